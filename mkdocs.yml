@@ -30,6 +30,7 @@ nav:
       - docs/data.md
       - docs/training.md
       - docs/preprocessing.md
+      - docs/answers.md
       - docs/scores.md
       - docs/evaluations.md
       - docs/translation.md

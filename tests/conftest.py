@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import gc
 import os
 import re
@@ -19,6 +20,7 @@ import pytest
 
 from polyshare.catalogue.migrate import upgrade
 from polyshare.jobs.steps import Place
+from polyshare.sandbox import definitions
 from tests.support import job_platform, postgres_server, quick_catalogues
 from tests.support.machine import Machine
 from tests.support.paths import BIN, CACHE
@@ -44,6 +46,8 @@ os.environ.setdefault("ORT_DISABLE_TELEMETRY", "1")  # likewise
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
 quick_catalogues.install()
+# Each registered job hashes its environment, and the library does not change during a run.
+definitions.library_files = functools.cache(definitions.library_files)
 
 hypothesis.settings.register_profile("seeded", derandomize=not SEED, deadline=None)
 hypothesis.settings.load_profile("seeded")

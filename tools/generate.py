@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 
 from polyshare.events import ROUTES
-from polyshare.translation import certificate
+from polyshare.translation import certificate, description
 from tests.support import verdicts
 from tests.support.paths import ROOT
 from tools import benchmarks, openapi, proof_schema, references, translation_matrix
@@ -17,6 +17,7 @@ def main() -> None:
     _write_json(ROOT / "docs/proof.schema.json", proof_schema.schema())
     _write_json(ROOT / "infra/terraform/modules/eventing/routes.json", ROUTES)
     _write_json(ROOT / "shared/polyshare/translation/certificate.schema.json", certificate.schema(), sort=True)
+    _write_json(ROOT / "docs/signature.schema.json", description.schema())
     _write_json(verdicts.FILE, verdicts.verdicts(), indent=1)
     for name, page in references.pages().items():
         (references.FOLDER / name).write_text(page, "utf-8")

@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import pandas as pd
 import pytest
 
 from tests.support.machine import Machine, wait_until
@@ -87,7 +88,10 @@ def test_imported_model_is_compared_on_the_users_example(stack: Machine, quiet: 
     model = stack.json("model", "import", str(next(folder.rglob("*.skops"))))
     assert "has no ONNX translation yet" in stack.polyshare("run", model["id"], expect=1).stderr
     alone = stack.json("translate", model["id"], "--wait")
-    (tmp_path / "rows.csv").write_text("a,b\n" + "".join(f"{i},{i % 5}\n" for i in range(40)))
+    rows = pd.DataFrame([(i, i % 5) for i in range(40)], columns=["a", "b"])
+    with stack.client() as client:
+        answers = client.load(alone["id"]).predict(rows).to_pandas().iloc[:, 0]
+    rows.assign(polyshare_answer=answers).to_csv(tmp_path / "rows.csv", index=False)
     known = stack.json("translate", model["id"], "--example", str(tmp_path / "rows.csv"), "--wait")
     assert known["id"] != alone["id"]
     assert stack.json("translate", model["id"], "--example", str(tmp_path / "rows.csv"))["id"] == known["id"]
@@ -97,6 +101,16 @@ def test_imported_model_is_compared_on_the_users_example(stack: Machine, quiet: 
         stack.polyshare("fetch", one["id"], "-o", str(tmp_path / basis))
         certificate = json.loads((tmp_path / basis / "certificate.json").read_bytes())
         assert (certificate["inputs"]["basis"], certificate["verdict"]) == (basis, "agrees")
+    assert "its answers are checked on 40 examples" in stack.polyshare("verify", str(tmp_path / "data")).stdout
+
+    rows.assign(polyshare_answer=[987654, *answers[1:]]).to_csv(tmp_path / "other.csv", index=False)
+    example = "--example", str(tmp_path / "other.csv")
+    failed = stack.json("model", "import", str(next(folder.rglob("*.skops"))), *example, expect=1)
+    assert "other answers than 1 of 40 examples" in failed["reason"]
+    for part in ("work", "report"):
+        stack.polyshare("fetch", failed["id"], "--part", part, "-o", str(tmp_path / "failed" / part))
+    quoting = [path.name for path in tmp_path.glob("failed/*/*") if "expected 987654" in path.read_text()]
+    assert quoting == ["differences.txt"]
 
 
 def test_failed_translation_keeps_the_model_and_provides_a_report(stack: Machine, dataset: str, tmp_path: Path) -> None:

@@ -69,7 +69,7 @@ def follow_tutorial(machine: Machine, page: str) -> tuple[str, object]:
 def test_a_plain_pytorch_script_is_served(machine: Machine) -> None:
     shown, label = follow_tutorial(machine, "pytorch-to-server.md")
     assert "the model translates to ONNX" in shown
-    assert shown.count("preprocessing: raw") == 3
+    assert shown.count("preprocessing: raw") == shown.count("answers: checked on 20 examples") == 3
     assert label == 2
 
 

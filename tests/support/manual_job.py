@@ -15,11 +15,13 @@ class ManualJob:
         world.deliver()
         self.world = world
         (self.job,) = world.runner.queue.values()
-        self.inputs = self._post("start", attempt=self.job.attempt).inputs
+        self.document = self._post("start", attempt=self.job.attempt)
         self._post("progress", attempt=self.job.attempt, stage="running")
 
     def complete(self, files, report=None, work=None, *, prefix=WORK_UPLOAD_PREFIX, wheels=(), **more):
-        run = RunRecord(self.job.id, self.job.attempt, "train", "test", inputs=self.inputs, wheels=wheels)
+        run = RunRecord(
+            self.job.id, self.job.attempt, self.job.action, "test", inputs=self.document.inputs, wheels=wheels
+        )
         parts = {"files": self._upload(files), "report": self._upload(report), "work": self._upload(work, prefix)}
         more.setdefault("outcome", "trained")
         self._post("complete", attempt=self.job.attempt, run=run.statement([]), **parts, **more)

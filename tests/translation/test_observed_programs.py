@@ -1,12 +1,16 @@
 """A user's program gives a translation with the program's own answers, or one that refuses raw data."""
 
+from collections import Counter
+
 import numpy as np
 import pandas as pd
 import pytest
 
 from polyshare.inference import Refused
 from polyshare.inference.evaluation.failure import Failure
+from polyshare.translation.answers import OtherAnswers
 from tests.support.predictions.doors import Doors, Refusal
+from tests.translation.programs import final_answers
 from tests.translation.programs import generated as ways
 from tests.translation.programs.generated import cases
 from tests.translation.programs.trainings import Trainings
@@ -137,12 +141,6 @@ def test_scaler_that_is_left_out_is_always_reported(trainings, tmp_path):
     assert "step1.joblib" in predictor.predict([[40.0, 900.0]]).notices[-1]
 
 
-def test_scaled_target_is_reported(trainings, tmp_path):
-    fit = "from sklearn.linear_model import Ridge; joblib.dump(Ridge().fit(X, np.log(df.salt)), out + '/model.pkl')"
-    (model,) = trainings.train("sklearn", ways.SKLEARN.format(prepare="", save=fit), tmp_path).observed
-    assert "own units" in model["preprocessing"]["warnings"][0]
-
-
 def test_every_door_refuses_a_raw_row(trainings, tmp_path):
     predictor, made = trainings.translate(trainings.train("sklearn", sklearn_program("pandas"), tmp_path))
     doors = Doors(made.model.parent)
@@ -196,3 +194,75 @@ def test_bags_with_offsets_name_the_form_that_translates(trainings, tmp_path):
     assert "pad the texts to a matrix" in trained.observed[0]["problem"]
     trained = trainings.train("torch", BAGS.format("torch.arange(8).reshape(2, 4)"), tmp_path)
     assert len(trainings.translate(trained)[0].predict(np.array([[1, 2, 0, 0]]))) == 1
+
+
+def final_outcome(trainings, trained):
+    """Right, refused or wrong; and the refusal or the warnings."""
+    try:
+        answers = trainings.translate(trained)[0].predict(trained.data)
+    except Refused as refusal:
+        return "refused", str(refusal)
+    values = answers.outputs.get("label", next(iter(answers.outputs.values())))
+    warnings = " ".join(line for line in answers.notices if line.startswith("warning"))
+    return "right" if np.allclose(values.ravel(), trained.own["final"], atol=1e-3) else "wrong", warnings
+
+
+@pytest.mark.parametrize("rounds", [1, pytest.param(8, marks=pytest.mark.exhaustive)])
+def test_final_answer_is_right_or_refused_or_its_missing_step_is_named(trainings, tmp_path, rounds):
+    counts, faults = Counter(), []
+    for name, environment, program, write, words in final_answers.cases(rounds):
+        outcome, said = final_outcome(trainings, trainings.train(environment, program, tmp_path, write=write))
+        counts[outcome] += 1
+        is_expected = words in said if words else (outcome, said) == ("right", "")
+        if not is_expected or (name == "averaged" and outcome != "right"):
+            faults.append(f"{name}: {outcome}: {said}")
+    print(f"right: {counts['right']}, refused: {counts['refused']}, wrong with a warning: {counts['wrong']}")
+    assert not faults, "\n".join(faults)
+
+
+def with_examples(trainings, tmp_path, ending, *choices):
+    program = final_answers.sklearn_program(ending, *choices)
+    program += "df.assign(polyshare_answer=final).head(30).to_csv('polyshare-examples.csv', index=False)"
+    return trainings.train("sklearn", program, tmp_path, write=final_answers.write_measures)
+
+
+def test_examples_refuse_a_missing_step_and_confirm_its_description(trainings, tmp_path):
+    trained = with_examples(trainings, tmp_path, "shifted")
+    with pytest.raises(OtherAnswers, match=r"than 30 of 30 examples.*codes for the target") as failure:
+        trainings.translate(trained)
+    assert failure.value.details[0].startswith("polyshare-examples.csv, line 2: expected")
+    predictor, made = trainings.translate(trained, signature={"labels": [1, 2, 3]})
+    assert made.metadata["answers"] == "checked on 30 examples (label)"
+    assert predictor.predict([{"a": 2, "c": 3}]).notices == []
+    predictor, made = trainings.translate(trained, file="model.pkl")
+    assert made.metadata["answers"].startswith("the model's own outputs")
+    assert "other answers than 30 of 30" in predictor.predict([{"a": 2, "c": 3}]).notices[0]
+
+
+def test_examples_check_a_stated_scaler(trainings, tmp_path):
+    trained = with_examples(trainings, tmp_path, "bookkeeping", "df[['a', 'c']] / 10")
+    with pytest.raises(OtherAnswers, match=r'can.t answer the examples.*did you mean "steps"'):
+        trainings.translate(trained, signature={"step": []})
+    with pytest.raises(OtherAnswers, match="other answers"):
+        trainings.translate(trained, signature={"steps": [{"mean": [0, 0], "std": [10, 11]}]})
+    _, made = trainings.translate(trained, signature={"steps": [{"mean": [0, 0], "std": [10, 10]}]})
+    assert made.metadata["answers"].startswith("checked on 30")
+
+
+def test_examples_can_be_images(trainings, tmp_path):
+    save = """torch.save(net.state_dict(), out + '/net.pt')
+    __import__('shutil').copytree(data, 'polyshare-examples')
+    lines = [f'{os.path.relpath(path, data)},{label}' for (path, _), label in zip(rows.imgs, labels['labels'])]
+    print('file,polyshare_answer', *lines, sep='\\n', file=open('polyshare-examples/answers.csv', 'w'))"""
+    _, made = trainings.translate(trainings.train("torch", torch_program("crop", save), tmp_path))
+    assert made.metadata["answers"] == "checked on 18 examples (label)"
+
+
+def test_unknown_category_gets_a_notice(trainings, tmp_path):
+    prepare = "X['clay'] = step(LabelEncoder(), df.clay);"
+    prepare += "X['id'] = step(OrdinalEncoder(), df[['id']])"
+    program = ways.SKLEARN.format(prepare=prepare, save=ways.SKLEARN_SAVES["dict"])
+    predictor, _ = trainings.translate(trainings.train("sklearn", program, tmp_path))
+    row = {"minutes": 40, "heat": 900, "clay": "red", "id": 7}
+    assert predictor.predict([row]).notices == []
+    assert "in no category" in predictor.predict([row | {"clay": "Red"}]).notices[0]

@@ -8,6 +8,7 @@ import shutil
 
 import pytest
 
+from polyshare.errors import Invalid
 from polyshare.translation.pipeline import TranslationFailed
 from tests.support.translation import own_answers, workshop
 from tests.translation.tables.residents import Residents
@@ -39,13 +40,13 @@ SHELVES = {"name": "shelf", "categories": ["3", "5", "8"]}
 GLAZES = {"name": "glaze", "categories": ["matt", "gloss"]}
 MISTAKES = [
     ("bundle", {"key": None}, 'for example: {"model": "bundle.pkl", "key": ["model"], "steps": [' + json.dumps(SCALER)),
-    ("bundle", {"key": "model"}, '"key" must be a list of keys'),
+    ("bundle", {"key": "model"}, "got `str` - at `$.key`"),
     ("bundle", {"key": ["net"]}, "bundle.pkl holds a dict with 'model', 'scaler'"),
     ("bundle", {"steps": [{"file": "bundle.pkl"}]}, 'set "key" of step 1 (bundle.pkl) to one of ["scaler"]'),
     ("bundle", {"steps": [SCALER | {"key": ["spare", 1]}]}, "MinMaxScaler, which is not a fitted transformer"),
     ("bundle", {"steps": [{"file": "../answers.json"}]}, "not among the model's files"),
-    ("bundle", {"steps": [SCALER | {"column": "heat"}]}, "step 1 must be {"),
-    ("bundle", {"steps": [{"mean": [0, 0], "std": [1, 0]}]}, '"std" of step 1 must be a number above 0'),
+    ("bundle", {"steps": [SCALER | {"column": "heat"}]}, "unknown field `column` - at `$.steps[0]`"),
+    ("bundle", {"steps": [{"mean": [0, 0], "std": [1, 0]}]}, "> 0.0 - at `$.steps[0].std[1]`"),
     ("bundle", {"steps": [ON_HEAT]}, 'list all columns of the table in "columns"'),
     ("bundle", {"columns": ["heat", "minutes"], "steps": [SCALER, ON_HEAT]}, "after a step for the whole table"),
     ("bundle", {"columns": ["a", "b"], "steps": [ON_HEAT]}, "step 1 takes the column 'heat', but"),
@@ -109,5 +110,5 @@ def test_signature_has_unused_transformers_and_classes(changes, unused, classes,
 @pytest.mark.parametrize(("name", "changes", "message"), MISTAKES)
 def test_mistake_in_a_description_is_named(name, changes, message, trained, residents, tmp_path):
     model = described_otherwise(trained / name, changes, tmp_path)
-    with pytest.raises(TranslationFailed, match=re.escape(message)):
+    with pytest.raises((Invalid, TranslationFailed), match=re.escape(message)):
         residents.translate(model, None, tmp_path / "work")

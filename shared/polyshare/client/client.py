@@ -155,6 +155,7 @@ class Client:
         trained_on: tuple[str, ...] = (),
         all_formats: bool = False,
         unpack: bool = False,
+        example: str | PathLike[str] | None = None,
         name: str | None = None,
         organisation: str | None = None,
         metadata: Mapping[str, Any] | None = None,
@@ -174,6 +175,7 @@ class Client:
             trained_on: References to its datasets. Only you vouch for them.
             all_formats: With `hf://`: download the weights in all formats. Default: in one, preferably safetensors.
             unpack: Register the files of a .tar.gz archive, such as SageMaker's `model.tar.gz`, instead of the archive.
+            example: Also start a translation with this example, which stays private. See `translate`.
         """
         from polyshare.client.registration import folders
         from polyshare.client.registration.request import Details
@@ -187,9 +189,12 @@ class Client:
                 origin = replace(origin, path=stack.enter_context(archives.unpacked(origin.path, selection.takes)))
             elif origin.path.name == "model.tar.gz":
                 progress.note("model.tar.gz is registered as one file: to translate or load the model, add --unpack")
-            return folders.import_model(
+            imported = folders.import_model(
                 self._connection, origin, details, selection, progress, follow_links=follow_links, trained_on=trained_on
             )
+        if example is not None:
+            self.translate(imported.id, example=example, progress=progress)
+        return imported
 
     def add_model(
         self,
@@ -403,7 +408,8 @@ class Client:
         Args:
             model: A reference to a trained or imported model.
             example: Typical rows, texts, images or sounds: a dataset, or a file or folder to register privately, once.
-                Default: the model's own dataset. The translation fails if it can't read the example.
+                Default: the model's own dataset. The translation fails if it can't read the example,
+                or gives other answers than the example's column `polyshare_answer`.
             opset: The ONNX opset. Default: the newest that the converter supports.
             dtype: The type of floating-point inputs. Default: the type in which the model computes.
                 `float16` and `int8` make a network smaller instead, at a loss that is measured on real rows.

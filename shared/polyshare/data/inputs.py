@@ -10,7 +10,7 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.data import encoding, image_steps, layout, text_inputs
+from polyshare.data import encoding, examples, image_steps, layout, text_inputs
 from polyshare.data.conversion import Conversion, Input, Values, only, width
 from polyshare.data.decisions import Decisions
 from polyshare.data.files import charsets, formats, parts, records
@@ -90,7 +90,8 @@ class Reader:
         return None
 
     def table(self, source: Source, most: int | None = None, *, partial: bool = False) -> Table:
-        return formats.read(source, self.options, self.report, self.expected(), most=most, partial=partial)
+        table = formats.read(source, self.options, self.report, self.expected(), most=most, partial=partial)
+        return examples.without_answers(table) if self.labelled else table
 
     def tables(self, source: Source) -> Iterable[Table]:
         """The table in a file. A long one comes in parts, if its format allows that."""
@@ -166,6 +167,8 @@ class Reader:
 
     def _named(self, source: Source, arrays: dict[str, np.ndarray]) -> dict[str, np.ndarray]:
         names = [one["name"] for one in self.inputs]
+        answers = examples.answer_names(arrays) if len(arrays) > 1 else []
+        arrays = {name: array for name, array in arrays.items() if name not in answers}
         if arrays.keys() <= set(names) or arrays.keys() >= set(names):
             return {name: arrays[name] for name in names if name in arrays}
         if len(arrays) > 1 and "X" not in arrays:

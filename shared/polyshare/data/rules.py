@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import Any, Literal, NotRequired, TypedDict
 
+MOST_CATEGORIES = 500  # a shorter list of `categories` or `codes` is complete
+
 
 class ReadingRules(TypedDict, total=False):
     """How the table that the model was trained on was read."""
@@ -84,6 +86,7 @@ class Rules(TypedDict, total=False):
     ranges: dict[str, list[Any] | None]  # by input, the range of its values, or one range for each column
     valid_values: dict[str, list[Any]]  # by input, a value that it takes, or one value for each column
     categories: dict[str, list[list[str]]]  # by input of texts, some categories of each column
+    codes: dict[str, list[list[float]]]  # likewise, for the inputs of numbers that stand for categories
     refuses_nan: bool
     classes: list[str | int | float | bool]  # in the order of the model's scores
     positive_class: str | None  # that of the training's scores

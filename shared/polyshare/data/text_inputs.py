@@ -5,6 +5,7 @@
 | `column` | the column's name in training, if the model knows it |
 | `spellings` | the text for some cells of files without types, such as "" (a missing value) for NA |
 | `empty` | the text for an empty text of Parquet or JSON, where it differs from a missing value |
+| `categories` | all categories, if they are too many for the hints of the input |
 | `dates` | the cells are dates: the model takes them as 2024-01-31 or 2024-01-31 14:30:00, in UTC |
 | `zone` | of the model's own dates, such as Europe/Vienna or +0100; a cell without a zone is in this one |
 """
@@ -23,6 +24,7 @@ from polyshare.data.converters import Reading
 from polyshare.data.object_rows import texts_of
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Unreadable
+from polyshare.data.rules import MOST_CATEGORIES
 from polyshare.data.table import Table
 
 Rule = Mapping[str, Any]
@@ -39,7 +41,12 @@ def read(reading: Reading, name: str, rule: Rule, known: Collection[str], option
     spellings = {} if has_types else rule.get("spellings", {})
     if rule:
         spellings = {**spellings, **dict.fromkeys(options.missing or (), "")}
+    are_all_known = bool(rule.get("categories")) or 0 < len(known) < MOST_CATEGORIES
+    known = dict.fromkeys(rule.get("categories") or known)
     texts = _in_trained_types([spellings.get(text, text) for text in texts], known)
+    is_unknown = [bool(text) and text not in known for text in texts]
+    if are_all_known and any(is_unknown):
+        reading.count(np.take(is_unknown, codes).tobytes(), name, "unknown text", ", in no category")
     found: np.ndarray = np.array(texts, dtype=object).take(codes)
     if rule.get("empty"):
         found[rows.has_empty_text(name)] = rule["empty"]

@@ -13,6 +13,7 @@ PACKAGES = "python-packages"  # the channel of a job's own packages, see jobs.pa
 TRANSLATION, TEST = "translation", "test"  # the channels of an evaluation
 TRAINED = "trained-"  # with a number, its channel for each dataset that the model has learnt from
 BASE = "base-"  # with a channel of a training, a translation's channel for the possible base of an adapter
+EXAMPLES = "polyshare-examples"  # a translation's channel for the work files whose paths start with this name
 INBOX, EARLIER = "inbox", "earlier"  # the channels of an ingest: its files, and the version that it builds on
 _LONGEST_ROLE = 16  # that the catalogue stores
 
@@ -57,10 +58,18 @@ def shadowed(files: Iterable[T], path_of: Callable[[T], str]) -> list[str]:
 
 def _role_files(role: str, files: Iterable[T], path_of: Callable[[T], str]) -> Iterator[tuple[str, str, T]]:
     has_folder = role != CODE and any(path_of(file).startswith(f"{role}/") for file in files)
+    if role == "model" and has_folder:
+        has_folder = not _is_described_as_whole(set(map(path_of, files)))
     prefix = f"{role}/" if has_folder else ""
     for file in files:
         if path_of(file).startswith(prefix):
             yield role, path_of(file).removeprefix(prefix), file
+
+
+def _is_described_as_whole(paths: Collection[str]) -> bool:
+    """Whether a model with a folder `model` has its description outside that folder."""
+    has_outer = any(path.startswith(("polyshare-observed/", "signature.json", EXAMPLES)) for path in paths)
+    return has_outer and "model/signature.json" not in paths
 
 
 def _dataset_files(files: Iterable[T], path_of: Callable[[T], str]) -> Iterator[tuple[str, str, T]]:

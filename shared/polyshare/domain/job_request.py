@@ -78,6 +78,7 @@ class FromTraining(_Source, total=False):
 
     trained_by: TrainedBy
     code: str  # the content root of the training's source, which the job gets in the channel CODE
+    examples: Literal[True]  # the job gets the examples among the model's work files, in the channel EXAMPLES
     packages_last: Literal[True]  # the packages only fill in those that the translator lacks
     bases: dict[str, str]  # for each role of an input that may be an adapter's base, its channel in the training
 

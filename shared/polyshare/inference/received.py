@@ -10,7 +10,7 @@ import numpy as np
 from polyshare.data import bounds, preprocessing, raw_values
 from polyshare.data.conversion import Values
 from polyshare.data.report import ReadingReport, Refused, Unreadable
-from polyshare.data.rules import ObservedColumn, Rules
+from polyshare.data.rules import MOST_CATEGORIES, ObservedColumn, Rules
 from polyshare.inference.tensors import Tensor
 
 _OVERRIDE = "If they are prepared, pass --param prepared=true"
@@ -18,10 +18,11 @@ _PIXEL_MARGIN = 0.5  # of the range of a network's pixels
 
 
 class Received:
-    """All methods do nothing for a model whose training was not observed."""
+    """Only categories are checked for a model whose training was not observed."""
 
     def __init__(self, rules: Rules, inputs: Sequence[Tensor]) -> None:
         checked = rules.get("preprocessing") or {"takes": "unknown", "reason": ""}
+        self._codes = rules.get("codes") or {}
         self._takes_prepared = preprocessing.is_prepared(rules)
         self._steps = rules.get("image") or []
         self._refuses_images = checked.get("refuses_images", False)
@@ -41,6 +42,8 @@ class Received:
 
     def check(self, file: str, feed: Mapping[str, np.ndarray], report: ReadingReport, *, is_prepared: bool) -> None:
         """Raises Refused for evidently raw rows, unless the caller says that they are prepared."""
+        for name, columns in self._codes.items():
+            _note_unknown_codes(f"{file}, input {name!r}", feed[name], columns, report)
         if self._removed and not is_prepared:
             self._refuse_raw_texts(file, feed)
         if not self._inputs:
@@ -104,6 +107,15 @@ class Received:
     def _name(self, at: int) -> str:
         name = self._columns[at % len(self._columns)].get("name")
         return f"column {name!r}" if name else f"value {at + 1} of a row"
+
+
+def _note_unknown_codes(place: str, rows: np.ndarray, columns: list[list[float]], report: ReadingReport) -> None:
+    if rows.shape[1:] != (len(columns),):
+        return
+    for values, known in zip(rows.T, columns, strict=True):
+        is_unknown = ~np.isin(values, np.array(known, rows.dtype)) & ~np.isnan(values)
+        if len(known) < MOST_CATEGORIES and is_unknown.any():
+            report.count(int(is_unknown.sum()), "unknown number", ", in no category", place, place)
 
 
 def _refusal(subject: str) -> Refused:

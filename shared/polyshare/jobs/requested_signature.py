@@ -12,7 +12,7 @@ import rfc8785
 from polyshare.domain import decoding
 from polyshare.domain.documents import json_problem, utf8
 from polyshare.errors import Invalid
-from polyshare.translation import excerpts, translators
+from polyshare.translation import description, excerpts, translators
 
 _NAME = "signature.json"
 _MAX_BYTES = 512 * 1024  # the translation's document contains its request
@@ -40,7 +40,7 @@ def check(signature: Mapping[str, Any], file: str | None) -> None:
     """Raises Invalid unless a request with this `file` can contain the signature."""
     try:
         _check_storable(signature)
-        parsed = decoding.convert(signature, translators.Signature)
+        parsed = description.parse(signature)
     except ValueError as error:  # the errors of msgspec and rfc8785 too
         raise Invalid(f"the signature is invalid: {str(error)[:300]}") from error
     if parsed.framework:

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from polyshare.domain import decoding
+from polyshare.domain.channels import EXAMPLES
 from polyshare.domain.manifest import Entry, Manifest
 from polyshare.domain.saved import SAVED_CHECKPOINTS, SAVED_MODEL, SAVED_OUTPUT
 from polyshare.domain.selection import few
@@ -37,8 +38,21 @@ def find(layout: JobFolders, prefixes: Iterable[str], most_bytes: int) -> Iterat
         yield folder, found
 
 
-def work(layout: JobFolders, most_bytes: int) -> Survey:
-    """The files that the program left in its working folder, as the launcher has listed them."""
+def work(layout: JobFolders, most_bytes: int) -> Iterator[tuple[Path, Survey]]:
+    """The files for the readers of the data. An image has no working folder, and leaves its examples in the output."""
+    left = _left_in_working_folder(layout, most_bytes)
+    yield layout.code, left
+    if any(layout.output.glob(f"{EXAMPLES}*")) and not any(file.path in _Examples() for file in left.files):
+        yield layout.output, outputs.survey(layout.output, most_bytes=most_bytes, only=_Examples())
+
+
+class _Examples:
+    def __contains__(self, path: object) -> bool:
+        return str(path).startswith(EXAMPLES)
+
+
+def _left_in_working_folder(layout: JobFolders, most_bytes: int) -> Survey:
+    """The launcher has listed these files."""
     try:
         paths = decoding.decode(outputs.read_small(layout.output, WORK_LIST, _MAX_LIST) or b"[]", set[str])
     except ValueError:

@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, TypeVar
 
+from polyshare.observer import failures
 from polyshare.observer.notes import Model, Notes, Place, Transformer, stamp
 
 FOLDER = "polyshare-observed"  # as in polyshare.translation.observed
@@ -21,6 +22,7 @@ Saved = TypeVar("Saved", Model, Transformer)
 
 def main(notes_folder: Path, model_folder: Path) -> None:
     notes = _read(notes_folder)
+    failures.found.update(notes.failures)
     files = _Files(model_folder)
     models = _ranked([moved for model in notes.models for moved in files.moved(model)])
     out = model_folder / FOLDER
@@ -36,8 +38,10 @@ def main(notes_folder: Path, model_folder: Path) -> None:
     os.chdir(model_folder)  # the places are relative now
     describer = Describer(notes)
     out.mkdir(exist_ok=True)
-    entries = [_entry(model, describer.describe(model), out) for model in models]
-    (out / "models.json").write_text(json.dumps({"models": entries}, ensure_ascii=False, allow_nan=False), "utf-8")
+    origins = [model.received.origin for model in models]
+    entries = [_entry(model, describer.describe(model), origins.index(model.received.origin), out) for model in models]
+    document = {"models": entries, "failures": sorted(failures.found)}
+    (out / "models.json").write_text(json.dumps(document, ensure_ascii=False, allow_nan=False), "utf-8")
 
 
 def _read(folder: Path) -> Notes:
@@ -70,23 +74,18 @@ class _Files:
 
 
 def _ranked(models: list[Model]) -> list[Model]:
-    """One model for each file, the default first. Of several models in one file, the first counts."""
-    by_path: dict[Path, Model] = {}
-    for model in sorted(models, key=lambda model: bool(model.problem)):
-        by_path.setdefault(model.place.path, model)
+    """The default comes first. Inside one file, a model that the program evaluates comes before the others."""
+    newest = {(model.place.path, model.place.key): model for model in sorted(models, key=lambda model: model.order)}
+    saved_at = {model.place.path: model.order for model in sorted(newest.values(), key=lambda model: model.order)}
 
     def rank(model: Model) -> tuple[Any, ...]:
-        preference = not model.is_best, not _is_named_best(model), -model.order
-        return bool(model.problem), preference, not model.blueprint, model.place.path
+        preference = not model.is_best, not model.is_named_best, -saved_at[model.place.path]
+        return bool(model.problem), preference, not model.blueprint, model.place.path, not model.received.evaluation
 
-    return sorted(by_path.values(), key=rank)
-
-
-def _is_named_best(model: Model) -> bool:
-    return "best" in str(model.place.path).lower()
+    return sorted(newest.values(), key=rank)
 
 
-def _entry(model: Model, described: dict[str, Any], out: Path) -> dict[str, Any]:
+def _entry(model: Model, described: dict[str, Any], origin: int, out: Path) -> dict[str, Any]:
     signature = {"model": model.place.path.as_posix(), **model.signature, **described["signature"]}
     if model.place.key:
         signature["key"] = list(model.place.key)
@@ -94,10 +93,12 @@ def _entry(model: Model, described: dict[str, Any], out: Path) -> dict[str, Any]
         name = f"module-{hashlib.sha256(model.blueprint).hexdigest()[:8]}.json"
         (out / name).write_bytes(model.blueprint)
         signature["skeleton"] = f"{FOLDER}/{name}"
-    is_best = model.is_best or _is_named_best(model)
-    return {**described, "signature": signature, "best": is_best, "problem": model.problem}
+    marks = {"best": model.is_best, "named_best": model.is_named_best, "origin": origin}
+    return {**described, **marks, "signature": signature, "problem": model.problem}
 
 
 if __name__ == "__main__":
     warnings.simplefilter("ignore")
     main(Path(sys.argv[1]), Path(os.environ["SM_MODEL_DIR"]))
+    for failure in sorted(failures.found):
+        print(f"polyshare: in the observer, {failure}")

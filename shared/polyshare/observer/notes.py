@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import time
 from collections import Counter
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -33,6 +34,8 @@ class Received:
     training: list[Sample] = field(default_factory=list)
     evaluation: list[Sample] = field(default_factory=list)  # usually without augmentation
     target: Sample | None = None  # of the rows of `training`
+    is_target_of_outputs: bool = True  # False if the program may compute with the outputs before their loss
+    origin: int = field(default_factory=time.monotonic_ns)  # equal for the checkpoints and copies of one model
     tokens: list[tuple[int, ...]] = field(default_factory=list)  # some rows of input_ids, without padding
     categories: dict[int, Counter[str]] = field(default_factory=dict)  # with their rows, by column; only for CatBoost
 
@@ -42,7 +45,7 @@ class Model:
     """A saved model."""
 
     place: Place
-    order: int  # a later model has a larger number
+    order: int  # time.monotonic_ns() of its saving, which all processes share
     received: Received
     is_network: bool = False
     is_best: bool = False  # according to the program's own record
@@ -50,6 +53,10 @@ class Model:
     signature: dict[str, Any] = field(default_factory=dict)  # the fields that need no check
     blueprint: bytes = b""  # see polyshare.observer.watch.blueprint
     problem: str = ""  # why it has no description
+
+    @property
+    def is_named_best(self) -> bool:
+        return "best" in f"{self.place.path} {self.place.key}".lower()
 
 
 @dataclass
@@ -73,14 +80,24 @@ class ImageSteps:
 
 
 @dataclass
+class ImageDataset:
+    """A dataset such as MNIST, whose files polyshare can't read."""
+
+    size: int
+    images: list[Any]  # the pixels of some, from all over it
+
+
+@dataclass
 class Notes:
     models: list[Model] = field(default_factory=list)
     transformers: list[Transformer] = field(default_factory=list)  # in the order of their fits
     image_steps: list[ImageSteps] = field(default_factory=list)
-    images: list[Any] = field(default_factory=list)  # the first ones of each dataset, as paths or as pixels
+    images: list[str] = field(default_factory=list)  # the paths of each dataset's first ones
+    image_datasets: list[ImageDataset] = field(default_factory=list)
     classes: list[list[Any]] = field(default_factory=list)  # of each dataset that names some
     charsets: list[str] = field(default_factory=list)  # with which tables were read
     warnings: list[str] = field(default_factory=list)  # for the model's metadata
+    failures: list[str] = field(default_factory=list)  # see polyshare.observer.failures
 
     def uses(self) -> dict[str, list[Any]]:
         """The part that the launcher needs to choose the model's files: see its class `Uses`."""

@@ -24,6 +24,7 @@ class Sample:
     values: Any
     shape: tuple[int, ...]  # of one row
     names: list[str] | None = None  # of all columns
+    step: int = 1  # the distance between the sampled rows
 
     @classmethod
     def of(cls, data: Any, step: int | None = None) -> Sample:
@@ -31,6 +32,12 @@ class Sample:
         if hasattr(data, "to_pandas"):
             data = data.to_pandas()
         step = step or step_for(data)
+        sample = cls._of_rows(data, step)
+        sample.step = step
+        return sample
+
+    @classmethod
+    def _of_rows(cls, data: Any, step: int) -> Sample:
         if hasattr(data, "iloc") and data.ndim == 2:
             names = list(data.columns)
             rows = data.iloc[::step]

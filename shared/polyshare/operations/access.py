@@ -11,7 +11,7 @@ from typing import Any, TypeAlias
 
 import sqlalchemy as sa
 
-from polyshare.catalogue.assets import Asset, find_asset, read_asset
+from polyshare.catalogue.assets import Asset, find_asset, get_asset, read_asset
 from polyshare.catalogue.jobs import JobRow
 from polyshare.catalogue.statements import in_list, one_of
 from polyshare.catalogue.tables import aliases, assets, audit, field_values, grants, parents
@@ -120,6 +120,9 @@ def check_work_reader(connection: sa.Connection, caller: Caller, model: Asset, n
             f"only readers of {model.reference} and of all its inputs can read its work files:"
             " you can't read one of its inputs, or it was erased"
         )
+    if "examples" in (model.request or {}):  # a translation, whose work files quote those of its model
+        trained = sa.select(parents.c.parent).where(parents.c.asset == model.id, parents.c.role == "model")
+        check_work_reader(connection, caller, get_asset(connection, connection.scalars(trained).one()), now)
 
 
 def find_to_govern(

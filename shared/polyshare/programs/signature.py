@@ -47,3 +47,5 @@ class Conversion(Signature):
     features: list[str] = field(default_factory=list)  # the names of the columns that the model was fitted on
     caveats: list[str] = field(default_factory=list)  # likely causes of a failure
     unused: list[str] = field(default_factory=list)  # fitted transformers in the loaded files that are left out
+    other_models: list[str] = field(default_factory=list)  # likewise
+    other_items: list[str] = field(default_factory=list)  # likewise, such as a threshold

@@ -46,6 +46,7 @@ class Native(msgspec.Struct, frozen=True):
     framework_version: str
     loaded_by: str
     untrusted_types: list[str]  # types outside the framework whose code ran on loading, in the sandbox
+    left_out: list[str] | UnsetType = UNSET  # the places of other models and items in the loaded files
 
 
 class Onnx(msgspec.Struct, frozen=True):
@@ -121,6 +122,7 @@ class TextRule(msgspec.Struct, frozen=True, omit_defaults=True):
     empty: str = ""  # the text for an empty text of a file with types
     dates: bool = False
     zone: str = ""  # of the dates that the model knows, such as Europe/Vienna or +0100
+    categories: list[str] = []  # all of them, if they are too many for the input's hints
 
 
 class Reading(msgspec.Struct, frozen=True):
@@ -215,6 +217,15 @@ class Preprocessing(msgspec.Struct, frozen=True, omit_defaults=True):
     warnings: list[_Sentence] = []  # for every prediction
 
 
+class Answers(msgspec.Struct, frozen=True):
+    """Whether the predictor gives the final answers: `checked` on examples, in the units of the training's `target`, or
+    only the model's `own` outputs."""
+
+    basis: Literal["checked", "target", "own"]
+    reason: _Sentence
+    examples: int = 0  # that got their expected answers
+
+
 class Reduction(msgspec.Struct, frozen=True):
     """What a model in float16 or int8 gains and loses. Times are for one row on one thread of the gate's CPU."""
 
@@ -301,6 +312,7 @@ class Certificate(msgspec.Struct, frozen=True):
     reduction: Reduction | None = None
     preprocessing: Preprocessing | None = None  # earlier releases did not state it
     positive_class: str | UnsetType = UNSET  # of two classes, if the model states it
+    answers: Answers | UnsetType = UNSET  # earlier releases did not state it
 
     def rules(self) -> Rules:
         """How files become the model's inputs (polyshare.data.inputs), and what its scores stand for."""
@@ -318,6 +330,7 @@ class Certificate(msgspec.Struct, frozen=True):
             "categories": {
                 tensor.name: _categories(tensor.hints) for tensor in self.inputs.signature if tensor.dtype == "string"
             },
+            "codes": {tensor.name: codes for tensor in self.inputs.signature if (codes := _codes(tensor))},
             "refuses_nan": nan is not None and nan.native_refused == nan.rows and len(self.inputs.signature) == 1,
             "classes": self._typed_classes(),
             "positive_class": self.positive_class or None,
@@ -381,6 +394,13 @@ def _valid_values(hints: dict[str, Any]) -> list[Any]:
         if hints.get(name) and isinstance(hints[name][0], list):
             return [values[0] if values else None for values in hints[name]]
     return next((hints[name][:1] for name in ("categories", "range", "between") if hints.get(name)), [])
+
+
+def _codes(tensor: Input) -> list[list[float]]:
+    """The categories of each column of an input of numbers; empty if it has none."""
+    columns = tensor.hints.get("columns") or [tensor.hints.get("categories")]
+    are_numbers = all(isinstance(one, list) and one and set(map(type, one)) <= {int, float} for one in columns)
+    return columns if are_numbers and tensor.dtype != "string" else []
 
 
 def _categories(hints: dict[str, Any]) -> list[list[str]]:

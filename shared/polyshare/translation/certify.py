@@ -14,7 +14,7 @@ from polyshare.disk.hashing import hash_file
 from polyshare.domain import decoding
 from polyshare.errors import printable
 from polyshare.programs.signature import HINTS, Conversion
-from polyshare.translation import agreement, certificate, preprocessing, translators
+from polyshare.translation import agreement, certificate, translators
 from polyshare.translation.options import ConversionOptions
 
 
@@ -58,6 +58,7 @@ class Facts(msgspec.Struct, frozen=True):
     test_rows: int
     row_size: int = 0
     reduction: certificate.Reduction | None = None
+    has_answers: bool = False  # whether the user's example has expected answers
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,7 +109,6 @@ def certificate_of(
         classes=list(converted.classes),
         processing=converted.processing,
         reduction=reduction,
-        preprocessing=preprocessing.decide(results.native, converted.unused, options),
         positive_class=msgspec.UNSET if positive is None else str(positive),
     )
 
@@ -133,6 +133,7 @@ def _native(results: Results, converted: Converted) -> certificate.Native:
         framework_version=converted.framework_version,
         loaded_by=converted.loaded_by,
         untrusted_types=converted.untrusted_types[:1000],
+        left_out=[*converted.unused, *converted.other_models, *converted.other_items][:1000],
     )
 
 
@@ -216,8 +217,8 @@ def _file(path: Path, folder: Path) -> certificate.File:
     return certificate.File(str(path.relative_to(folder)), digest.size, str(digest))
 
 
-def metadata_of(document: certificate.Certificate, choice: str = "") -> dict[str, str | int | float]:
-    """The fields of the translation's metadata. `choice` says why the model's file was taken."""
+def metadata_of(document: certificate.Certificate, notes: list[str]) -> dict[str, str | int | float]:
+    """The fields of the translation's metadata."""
     judged = [m for o in document.outputs for origin, m in o.by_origin.items() if origin in o.judged]
     fields: dict[str, str | int | float] = {
         "format": "onnx",
@@ -236,7 +237,9 @@ def metadata_of(document: certificate.Certificate, choice: str = "") -> dict[str
     }
     if checked := document.preprocessing:
         fields["preprocessing"] = checked.takes
-        fields["notes"] = printable("; ".join(filter(None, [checked.reason, *checked.warnings, choice])))[:2000]
+        fields["notes"] = printable("; ".join(notes))[:2000]
+    if document.answers:
+        fields["answers"] = printable(document.answers.reason)
     if document.processing:
         fields["task"] = document.processing.task
     if document.reduction:

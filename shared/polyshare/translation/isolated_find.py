@@ -18,6 +18,7 @@ import msgspec
 from polyshare.domain import decoding
 from polyshare.errors import Invalid, Unavailable
 from polyshare.translation import translators
+from polyshare.translation.description import Signature
 from polyshare.translation.observed import ObservedModel
 
 _CPU_SECONDS = 20
@@ -31,11 +32,17 @@ class _Found(msgspec.Struct):
 
     translator: str = ""
     file: str = ""
-    signature: translators.Signature = translators.Signature()
+    signature: Signature = Signature()
     observed: ObservedModel | None = None
     unused: list[str] = []
     choice: str = ""
+    rivals: list[str] = []
+    thresholds: list[str] = []
+    is_key_stated: bool = False
     refused: str = ""
+
+
+_SHARED_FIELDS = set(_Found.__struct_fields__) - {"translator", "refused"}  # with NativeModel
 
 
 def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | None = None) -> translators.NativeModel:
@@ -54,7 +61,7 @@ def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | N
     if found.refused:
         raise Invalid(found.refused)
     translator = next(one for one in translators.TRANSLATORS if one.name == found.translator)
-    return translators.NativeModel(translator, found.file, found.signature, found.observed, found.unused, found.choice)
+    return translators.NativeModel(translator, **{name: getattr(found, name) for name in _SHARED_FIELDS})
 
 
 def main() -> None:
@@ -66,9 +73,7 @@ def main() -> None:
     sys.setrecursionlimit(_MAX_RECURSION)
     try:
         native = translators.find(Path(sys.argv[1]), sys.argv[2], json.load(sys.stdin.buffer))
-        found = _Found(
-            native.translator.name, native.file, native.signature, native.observed, native.unused, native.choice
-        )
+        found = _Found(native.translator.name, **{name: getattr(native, name) for name in _SHARED_FIELDS})
     except Invalid as error:
         found = _Found(refused=error.message)
     sys.stdout.buffer.write(msgspec.json.encode(found))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import Path, PurePosixPath
-from typing import Any
+from typing import Any, Literal
 
 import msgspec
 
@@ -20,6 +20,13 @@ _WAY_IN = ("columns", "steps", "image", "image_shape", "encoding", "max_length")
 _OTHER_WAY = Preprocessing("unknown", "preprocessing was not checked, because your description states it")
 
 
+class Target(msgspec.Struct, frozen=True):
+    """How the targets of the training relate to a registered column."""
+
+    form: Literal["column", "codes", "computed"]
+    column: str = ""
+
+
 class ObservedModel(msgspec.Struct, frozen=True):
     """A model's file, as its training has shown it."""
 
@@ -31,6 +38,16 @@ class ObservedModel(msgspec.Struct, frozen=True):
     unused: list[str] = []  # and the saved transformers that it doesn't
     best: bool = False  # whether the program marks it as its best
     problem: str = ""  # why the signature is incomplete
+    named_best: bool = False
+    origin: int = 0  # equal for the checkpoints and copies of one model
+    target: Target | None = None
+
+    @property
+    def merit(self) -> str:
+        """Why the model is the default, if it is the first one."""
+        if self.best:
+            return "the program marks it as the best"
+        return 'its name contains "best"' if self.named_best else "it is the last model that was saved"
 
     @property
     def file(self) -> PurePosixPath:
@@ -41,18 +58,21 @@ class ObservedModel(msgspec.Struct, frozen=True):
         own = dict(self.signature)
         if any(stated[name] != own.get(name) for name in ("key", "class") if stated.get(name)):
             return None
+        has_other_names = any(stated[name] != own.get(name) for name in ("labels", "classes") if name in stated)
+        target = None if has_other_names else self.target
         if "source" in stated:
             own.pop("skeleton", None)
         if all(stated[name] == own.get(name, []) for name in _WAY_IN if name in stated):
-            return msgspec.structs.replace(self, signature={**own, **stated})
+            return msgspec.structs.replace(self, signature={**own, **stated}, target=target)
         preprocessing = _OTHER_WAY
         if not any(stated.get(name) for name in ("steps", "image", "encoding")):
             bare = self.without_steps or self.preprocessing
-            preprocessing = bare if bare.takes != "raw" else _OTHER_WAY
+            settles_doubt = bare.takes == "unknown" and bool(stated.get("columns"))
+            preprocessing = _OTHER_WAY if bare.takes == "raw" or settles_doubt else bare
         kept = {name: value for name, value in own.items() if name not in _WAY_IN}
         if names := self._scaled_columns(stated.get("steps")):
             kept["columns"] = names
-        return ObservedModel({**kept, **stated}, preprocessing, best=self.best, problem=self.problem)
+        return ObservedModel({**kept, **stated}, preprocessing, problem=self.problem, target=target)
 
     def _scaled_columns(self, steps: Any) -> list[str]:
         """The names of the model's columns, if the user's only step scales each of them."""

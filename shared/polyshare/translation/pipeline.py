@@ -29,6 +29,8 @@ from polyshare.translation import (
     translators,
     untrusted_files,
 )
+from polyshare.translation.answers import Checked, OtherAnswers, may_differ, of_program
+from polyshare.translation.claims import Evidence
 from polyshare.translation.dialogue import Dialogue
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.recognition import pretrained
@@ -56,6 +58,7 @@ def translate(
     data: Path | None = None,
     code: Path | None = None,
     bases: Mapping[str, Path] = {},
+    work_files: Path | None = None,
     options: ConversionOptions | None = None,
     prepare: Callable[[str], Prepared],
     limits: Limits | None = None,
@@ -66,6 +69,7 @@ def translate(
 
     `data` is a folder with rows like those that the model is used on: registered test data, else training data.
     `code` is the source of the model's training, and `bases` are the inputs of that training that an adapter needs.
+    `work_files` is a folder with the examples that the training's program has left.
 
     `execute` runs a command in a sandbox, from several threads at once if `concurrent`; `prepare` prepares an
     environment; `find` finds the model and its translator. The sandbox reads our files as another user, so
@@ -96,20 +100,13 @@ def translate(
         model, native, gated.model, gated.data, gated.inputs, gated.facts, pinned, compared.searched, first
     )
     document = certify.certificate_of(results, gated.converted, gated.reason, measured, verdict, gated.options)
+    evidence = Evidence(native, gated.converted, options)
     result = work / "result"
     result.mkdir()
     path = result / "certificate.json"
-    try:
-        path.write_bytes(document.encode())
-    except ValueError as error:
-        raise TranslationFailed(f"the signature has a number that JSON can't represent: {error}") from error
+    document = _write(document, evidence, path)
     if document.verdict == "disagrees":
-        where = f"; the first disagreement is at {first.stage or first.operator}" if first else ""
-        if document.inputs.differing:
-            where += f". Inputs that differ: {'; '.join(document.inputs.differing)}"
-        reasons = "; ".join(document.reasons)
-        message = f"the translation does not agree with the model: {reasons}{where}"
-        raise TranslationFailed(". ".join([*gated.converted.caveats, message]), path)
+        raise TranslationFailed(". ".join([*gated.converted.caveats, _disagreement(document)]), path)
     files = [gated.model]
     if gated.data:
         files.append(gated.data)
@@ -117,7 +114,34 @@ def translate(
         files += runs.processor.iterdir()
     for file in files:
         file.rename(result / file.name)
-    return Translated(result / "model.onnx", path, certify.metadata_of(document, native.choice))
+
+    examples = data if gated.facts.has_answers else of_program(runs, work_files)
+    if examples:
+        checked = runs.check_answers(result, runs.write("rules.json", document.rules()), examples, Checked)
+        if checked.problem and not may_differ(options, are_of_user=gated.facts.has_answers):
+            raise OtherAnswers(checked, evidence.likely_causes())
+        evidence = replace(evidence, checked=checked)
+        document = _write(document, evidence, path)
+    return Translated(result / "model.onnx", path, certify.metadata_of(document, evidence.notes()))
+
+
+def _write(document: certificate.Certificate, evidence: Evidence, path: Path) -> certificate.Certificate:
+    """Add the claims about inputs and answers to a certificate, and write it."""
+    document = msgspec.structs.replace(document, preprocessing=evidence.preprocessing(), answers=evidence.answers())
+    try:
+        path.write_bytes(document.encode())
+    except ValueError as error:
+        raise TranslationFailed(f"the signature has a number that JSON can't represent: {error}") from error
+    return document
+
+
+def _disagreement(document: certificate.Certificate) -> str:
+    message = f"the translation does not agree with the model: {'; '.join(document.reasons)}"
+    if first := document.first_disagreement:
+        message += f"; the first disagreement is at {first.stage or first.operator}"
+    if document.inputs.differing:
+        message += f". Inputs that differ: {'; '.join(document.inputs.differing)}"
+    return message
 
 
 def _copy_processor(runs: Runs) -> None:
@@ -230,7 +254,7 @@ def _pass(
     document["targets"] = described.targets
     document["encoding"] = converted.encoding(runs.native)
     document["image"] = described.image
-    document["preprocessing"] = preprocessing.decide(runs.native, converted.unused, options)
+    document["preprocessing"] = Evidence(runs.native, converted, options).preprocessing()
     if described.encoding or described.reading:  # our own reader made the training data
         document["reads_cells"] = False
     signature = runs.write(f"signature-{attempt}.json", document)

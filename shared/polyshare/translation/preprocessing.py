@@ -1,4 +1,4 @@
-"""Decides whether a translation takes raw data, and prepares the gate for that."""
+"""Chooses the rows on which the gate compares a model, by the inputs that its training has shown."""
 
 from __future__ import annotations
 
@@ -7,36 +7,7 @@ from typing import Any
 import msgspec
 
 from polyshare.data import preprocessing
-from polyshare.translation.certificate import Preprocessing
-from polyshare.translation.options import ConversionOptions
 from polyshare.translation.translators import NativeModel
-
-_NOT_CHECKED = "preprocessing was not checked, because "
-_UNOBSERVED = {
-    None: Preprocessing("unknown", _NOT_CHECKED + "the model was imported"),
-    "program": Preprocessing("unknown", _NOT_CHECKED + "the training was not observed"),
-    "observed program": Preprocessing("unknown", _NOT_CHECKED + "this model was not seen in the training"),
-    "trainer": Preprocessing("raw", "the built-in trainer got its inputs from the reader that predictions use"),
-}
-
-
-def decide(native: NativeModel, unused: list[str], options: ConversionOptions) -> Preprocessing:
-    """The certificate's statement. `unused` are the transformers that the converter found and left out."""
-    trained_by = options.trained_by
-    found = _UNOBSERVED["program" if trained_by == "trainer" and options.signature else trained_by]
-    if native.observed:
-        observed = native.observed.preprocessing
-        if trained_by == "observed program" or observed.takes == "prepared":  # anybody can import such a claim
-            found = observed
-        unused = [name for name in unused if name.partition("[")[0] not in native.observed.used]
-        unused += native.observed.unused
-    if names := sorted({*native.unused, *unused}):
-        warning = (
-            f"the translation leaves out the fitted preprocessing in {', '.join(names)[:300]}. If the model needs it, "
-            'state it in "steps" or "labels", and translate with --signature'
-        )
-        found = msgspec.structs.replace(found, warnings=[*found.warnings, warning])
-    return found
 
 
 def takes_registered_rows(native: NativeModel) -> bool:

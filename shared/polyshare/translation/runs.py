@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Protocol
+from typing import Protocol, TypeVar
 
 import msgspec
 
@@ -16,6 +16,7 @@ from polyshare.sandbox.run import NO_TELEMETRY, PROGRAMS, Finished, Mount, Prepa
 from polyshare.translation import certify, translators, untrusted_files
 from polyshare.translation.dialogue import Dialogue
 
+T = TypeVar("T")
 MAX_ONNX = 2**31 - 1  # protobuf's limit
 DATA = "model.onnx.data"  # the external data of a larger model
 MAX_ARRAYS = 4 * 1024**3
@@ -118,6 +119,13 @@ class Runs:
 
         limits = {"npz": MAX_ARRAYS, "json": MAX_JSON}
         return Dialogue(start, self.work / name, limits, concurrent=self.concurrent and not stages)
+
+    def check_answers(self, translation: Path, rules: Path, examples: Path, result: type[T]) -> T:
+        """Run the predictor. Neither the converter nor the native model ever sees a program's examples."""
+        out = self._folder("examples-out")
+        paths = {"model": (translation, "model"), "rules": (rules, "rules.json"), "examples": (examples, "examples")}
+        self._run("the check of the examples", self.gate_environment, "check_answers.py", paths, out, never)
+        return untrusted_files.decode(out / "checked.json", MAX_JSON, result)
 
     def write(self, name: str, document: object) -> Path:
         """Write a JSON file to the work folder."""

@@ -10,9 +10,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path, PurePosixPath
-from typing import Annotated, Any
+from typing import Any
 
 import msgspec
 
@@ -23,8 +23,10 @@ from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.model_files import content, formats
 from polyshare.model_files.formats import Format, format_of
-from polyshare.translation import mlmodel, observed
-from polyshare.translation.certificate import Feature, ImageStep, Reading, Series
+from polyshare.model_files.thresholds import has_threshold
+from polyshare.pickles import versions
+from polyshare.translation import description, mlmodel, observed
+from polyshare.translation.description import Signature
 from polyshare.translation.observed import ObservedModel
 from polyshare.translation.recognition import jax, pretrained, sklearn
 
@@ -32,56 +34,7 @@ GATE = "uv:gate"  # the environment of the gate
 DEFAULT = "onnx/model.onnx"  # among several models, as in repositories of the Hugging Face Hub
 
 _MAX_SIGNATURE = 16 * 1024 * 1024  # it describes each column of a table
-_Size = Annotated[int, msgspec.Meta(ge=1)]
-
-
-class StatedInput(msgspec.Struct, frozen=True):
-    """An input as the model's own description states it."""
-
-    name: str = ""
-    dtype: str = ""
-    shape: list[int | str | None] | None = None  # null: any size; equal names: equal sizes
-
-
-class Signature(msgspec.Struct, frozen=True):
-    """The description that comes with a model."""
-
-    framework: str = ""
-    model: str = ""  # file or folder of the model, relative to the folder
-    target: str | int | list[str] | None = None  # the column of test data that is not an input, or several
-    series: Series | None = None
-    positive_class: str | int | float | bool | None = None  # of two classes, the one that the model is meant to find
-    encoding: list[Feature] = []  # of the table that the model was trained on
-    reading: Reading | None = None
-    inputs: list[StatedInput] = []
-    image: list[ImageStep] = []
-    image_shape: tuple[_Size, _Size, _Size] | None = None  # of an image that the network takes flattened
-    max_length: _Size | None = None  # in tokens, if the training has cut its texts
-    stated: dict[str, Any] = {}  # the whole document, for the translator
-    source: str = "signature.json"  # or MLmodel
-
-    def __post_init__(self) -> None:
-        if len(set(self.targets)) < len(self.targets):
-            raise ValueError("target names a column twice")
-
-    @property
-    def column_names(self) -> list[str]:
-        columns = self.stated.get("columns")
-        if not isinstance(columns, list):
-            return []
-        return [str(one.get("name") if isinstance(one, dict) else one) for one in columns]
-
-    @property
-    def only_target(self) -> str | int | None:
-        """The target, if there is exactly one."""
-        if not isinstance(self.target, list):
-            return self.target
-        return self.target[0] if len(self.target) == 1 else None
-
-    @property
-    def targets(self) -> list[str]:
-        """The targets, if there are several."""
-        return self.target if isinstance(self.target, list) and len(self.target) > 1 else []
+_FOLD = re.compile("fold(?!er)|member", re.IGNORECASE)  # a program can train one object again for each
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,6 +64,9 @@ class NativeModel:
     observed: ObservedModel | None = None
     unused: list[str] = field(default_factory=list)  # files of fitted transformers that the signature leaves out
     choice: str = ""  # why this file was taken, if there are several
+    rivals: list[str] = field(default_factory=list)  # other files of models that the program may answer with
+    thresholds: list[str] = field(default_factory=list)  # files beside the model
+    is_key_stated: bool = False  # whether the user chose among the models in the file
 
     @property
     def framework(self) -> str:
@@ -151,7 +107,7 @@ def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | N
     if file:
         signature = _choosing(folder, file, signature)
     stated = _stated_translators(signature)
-    place = _named_file(folder, signature.model, signature.source) if signature.model else folder
+    place = _named_file(folder, signature.model, signature.origin) if signature.model else folder
     files = sorted(path for path in (place, *place.rglob("*")) if content.is_file(path))
     candidates = stated or _unstated()
     if "class" in signature.stated:  # a state dict with its source, whatever lies beside it
@@ -166,43 +122,54 @@ def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | N
             found = [(stated[0], files[0])]  # the owner names the framework: its loader, in the sandbox, will decide
     preferred = (place, folder / DEFAULT) if signature.model else (folder / DEFAULT, place)
     seen = observed.read(folder)
-    found, choice = _by_training(folder, _prefer(found, preferred), seen)
-    return _completed(folder, _only_model(folder, found, files, signature), seen, choice)
+    found = _prefer(found, preferred)
+    default = next((model for model in seen if any(path == folder / model.file for _, path in found)), None)
+    chosen = [one for one in found if default is None or one[1] == folder / default.file]
+    native = _completed(folder, _only_model(folder, chosen, files, signature), seen)
+    others = [one for one in found if one not in chosen and not sklearn.is_transformer(one[1])]
+    if default is None or not others:
+        return native
+    choice = f"{default.file} was taken, because {default.merit}. Choose another with --file: {_names(folder, others)}"
+    return replace(native, choice=choice, rivals=_rivals(default, seen))
 
 
-def _by_training(
-    folder: Path, found: list[tuple[Translator, Path]], seen: list[ObservedModel]
-) -> tuple[list[tuple[Translator, Path]], str]:
-    """Of several models, the first that was observed; and a sentence about that choice."""
-    for model in seen:
-        if chosen := [one for one in found if one[1] == folder / model.file]:
-            others = [one for one in found if one not in chosen and not sklearn.is_transformer(one[1])]
-            reason = "the program marks it as the best" if model.best else "it is the last model that was saved"
-            choice = f"{model.file} was taken, because {reason}. Choose another with --file: {_names(folder, others)}"
-            return chosen, choice if others else ""
-    return found, ""
+def _rivals(default: ObservedModel, seen: list[ObservedModel]) -> list[str]:
+    """The files that have as good a claim as the default, and are no checkpoints of a model in its file."""
+    origins = {model.origin for model in seen if model.file == default.file}
+    equals = [model for model in seen if model.merit == default.merit and model.file != default.file]
+    return sorted({str(one.file) for one in equals if one.origin not in origins or _FOLD.search(str(one.file))})
 
 
-def _completed(folder: Path, native: NativeModel, seen: list[ObservedModel], choice: str) -> NativeModel:
-    """A model with its observed description, and with the transformers beside it."""
+def _completed(folder: Path, native: NativeModel, seen: list[ObservedModel]) -> NativeModel:
+    """A model with its observed description, and with the transformers and thresholds beside it."""
     signature = native.signature
     stated = signature.stated
-    if signature.source == mlmodel.NAME:  # MLflow has guessed these inputs
+    if signature.origin == mlmodel.NAME:  # MLflow has guessed these inputs
         stated = {name: value for name, value in stated.items() if name != "inputs"}
-    own = next((model.below(stated) for model in seen if model.file == PurePosixPath(native.file)), None)
+    own = next(filter(None, (model.below(stated) for model in seen if model.file == PurePosixPath(native.file))), None)
     if own:
-        signature = _checked(signature.stated | own.signature, signature.source)
-    steps = signature.stated.get("steps")
-    used = [step.get("file") for step in steps if isinstance(step, dict)] if isinstance(steps, list) else []
-    used += [native.file, *(own.used if own else ())]
-    beside = (path.relative_to(folder).as_posix() for path in sorted(folder.rglob("*")))
-    unused = [name for name in beside if name not in used and sklearn.is_transformer(folder / name)]
-    return NativeModel(native.translator, native.file, signature, own, unused, choice)
+        signature = _checked(signature.stated | own.signature, signature.origin)
+    if native.translator.environment in versions.TRANSLATORS:
+        try:
+            description.check_for_tables(signature)
+        except ValueError as error:
+            raise Invalid(f"{signature.origin} can't be read: {error}") from error
+    used = [native.file, *(step.file for step in signature.steps or ()), *(own.used if own else ())]
+    names = (path.relative_to(folder).as_posix() for path in sorted(folder.rglob("*")))
+    beside = [name for name in names if name not in used and not name.startswith(observed.FOLDER)]
+    return replace(
+        native,
+        signature=signature,
+        observed=own,
+        unused=[name for name in beside if sklearn.is_transformer(folder / name)],
+        thresholds=[f"the threshold in {name}" for name in beside if has_threshold(folder / name)],
+        is_key_stated=bool(stated.get("key")),
+    )
 
 
 def _checked(stated: Mapping[str, Any], source: str) -> Signature:
     try:
-        return decoding.convert({**stated, "stated": stated, "source": source}, Signature)
+        return description.parse(stated, source)
     except (ValueError, RecursionError) as error:
         raise Invalid(f"{source} can't be read: {error}") from error
 
@@ -213,7 +180,7 @@ def _stated_translators(signature: Signature) -> list[Translator]:
     stated = [one for one in TRANSLATORS if framework in one.frameworks or framework in one.within]
     if framework and not stated:
         raise Invalid(
-            f"{signature.source} names the unsupported framework {signature.framework[:100]!r}; supported: {_formats()}"
+            f"{signature.origin} names the unsupported framework {signature.framework[:100]!r}; supported: {_formats()}"
         )
     return stated
 
@@ -228,7 +195,7 @@ def _refuse_other_framework(folder: Path, place: Path, signature: Signature) -> 
     if others := _recognised(place, _unstated()):
         translator, path = others[0]
         raise Invalid(
-            f"{signature.source} names the framework {signature.framework!r}, "
+            f"{signature.origin} names the framework {signature.framework!r}, "
             f"but {path.relative_to(folder)} is a model of {translator.frameworks[0]}: correct it"
         )
 
@@ -337,7 +304,7 @@ def _signature(folder: Path) -> Signature:
             raise ValueError(f"it is over {_MAX_SIGNATURE} bytes")
         data = utf8(data)
         stated = mlmodel.read(data) if name == mlmodel.NAME else decoding.decode(data, dict[str, Any])
-        return decoding.convert({**stated, "stated": stated, "source": name}, Signature)
+        return description.parse(stated, name)
     except (ValueError, RecursionError) as error:  # msgspec's errors are ValueErrors
         raise Invalid(f"the model's {name} can't be read: {json_problem(error, data)}") from error
 

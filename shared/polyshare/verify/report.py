@@ -325,6 +325,8 @@ def _agreement(report: Report, document: AssetDocument) -> Check:
     detail = f"{verdict}; the compared outputs differ by at most {measured.get('max_absolute_difference')}"
     if measured.get("preprocessing") == "prepared":
         detail += "; it takes prepared values, not raw data"
+    if "answers" in measured:
+        detail += f"; its answers are {measured['answers']}"
     claim = _claim(report, "agreement", _RESULT, detail if "agreement" in measured else "unknown")
     return claim if measured.get("agreement") == "agrees" and has_real_rows else _unproven(claim)
 

@@ -71,7 +71,9 @@ class Trainings(ExitStack):
         """The predictor, and the translation."""
         work = trained.root / f"translation-{len(list(trained.root.glob('translation-*')))}"
         options = ConversionOptions(rows=64, trained_by=trained_by, **options)
-        made = self._residents.translate(trained.root / "model", trained.data, work, options=options)
+        made = self._residents.translate(
+            trained.root / "model", trained.data, work, options=options, work_files=trained.root / "code"
+        )
         return Predictor(made.model, read_certificate(made.certificate).rules()), made
 
     def _server(self, environment, mode):

@@ -20,6 +20,7 @@ import pytest
 
 from polyshare.errors import Invalid
 from polyshare.translation import translators, untrusted_files
+from polyshare.translation.description import StatedInput
 
 SKLEARN = pickle.dumps({"module": "sklearn.linear_model._logistic"})
 
@@ -225,7 +226,7 @@ def mlflow(folder: Path, flavor: str = SKLEARN_FLAVOR, inputs: str = COLUMNS, **
 def test_mlflow_model_is_detected_from_its_mlmodel_file(flavor, files, file, translator, tmp_path) -> None:
     found = translators.find(mlflow(tmp_path, flavor, **files))
     assert (found.translator.name, found.file) == (translator, file)
-    assert found.signature.inputs[0] == translators.StatedInput("age", "float64", [None, 1])
+    assert found.signature.inputs[0] == StatedInput("age", "float64", [None, 1])
     assert found.signature.stated["inputs"][1] == {"name": "city", "dtype": "string", "shape": [None, 1]}
     assert translators.framework_of(tmp_path) in found.translator.frameworks
 
@@ -253,7 +254,7 @@ def test_mlmodel_files_of_mlflow_3_are_supported(recorded, data, tmp_path) -> No
 def test_mlmodel_tensors_become_inputs_with_their_shape(tmp_path) -> None:
     tensor = '[{"type": "tensor", "tensor-spec": {"dtype": "uint8", "shape": [-1, 8, 8]}}]'
     found = translators.find(mlflow(tmp_path, inputs=tensor, model_pkl=SKLEARN))
-    assert found.signature.inputs == [translators.StatedInput("", "uint8", [None, 8, 8])]
+    assert found.signature.inputs == [StatedInput("", "uint8", [None, 8, 8])]
 
 
 def test_signature_overrides_the_mlmodel_file(tmp_path) -> None:

@@ -34,6 +34,6 @@ def print_translated(result: Mapping[str, object]) -> None:
     """Print the fields of a translation's result that its users must know."""
     if verdict := verdict_of(result):
         echo(f"verdict: {verdict}")
-    for name in ("preprocessing", "notes"):
+    for name in ("preprocessing", "answers", "notes"):
         for line in str(result.get(name) or "").splitlines():
             echo(f"{name}: {line}")

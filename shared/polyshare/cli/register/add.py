@@ -293,6 +293,11 @@ def add_model(
 @click.option(
     "--unpack", is_flag=True, help="Register the files of a .tar.gz archive, such as SageMaker's model.tar.gz."
 )
+@click.option(
+    "--example",
+    type=click.Path(exists=True),
+    help="Also translate the model, and check it on these rows and their column polyshare_answer. They stay private.",
+)
 @_NAME
 @_ORGANISATION
 @META
@@ -301,7 +306,9 @@ def add_model(
 @SIGN
 @_selecting
 @with_json
-def import_model(out: Output, path: Path | str, metadata: tuple[str, ...], **options: Any) -> None:
+def import_model(
+    out: Output, path: Path | str, metadata: tuple[str, ...], example: str | None, **options: Any
+) -> int | None:
     """Register a model that was trained elsewhere. It is always labelled as imported.
 
     PATH can be a URL: hf://ORG/NAME, s3://BUCKET/FOLDER, or https://…#sha256=HEX.
@@ -309,7 +316,13 @@ def import_model(out: Output, path: Path | str, metadata: tuple[str, ...], **opt
     given_fields = pairs(metadata, "--meta")
     with out.client() as client:
         registered = client.import_model(path, metadata=given_fields, progress=out.progress, **options)
+        if example is not None:
+            if not out.as_json:
+                print_registered(registered)
+            translation = client.translate(registered.id, example=example, progress=out.progress)
+            return follow_asset(out, client, translation.id, is_announced=True)
     out.answer(registered, lambda: print_registered(registered, f"polyshare show {reference_of(registered)}"))
+    return None
 
 
 @click.group()

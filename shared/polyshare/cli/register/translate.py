@@ -19,8 +19,8 @@ from polyshare.errors import Invalid
 @click.option(
     "--example",
     metavar="FILE",
-    help="Typical rows, texts, images or sounds: a file, a folder or a registered dataset.  [default: the model's "
-    "own dataset]",
+    help="Typical rows, texts, images or sounds: a file, a folder or a registered dataset. A column "
+    "polyshare_answer has the answers that the translation must give.  [default: the model's own dataset]",
 )
 @click.option("--opset", type=click.IntRange(9, 26), help="ONNX opset version.  [default: the newest supported]")
 @click.option(

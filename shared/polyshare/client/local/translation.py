@@ -24,6 +24,7 @@ def translate(
     cache: Path,
     say: Callable[[str], None],
     logs: Path | None = None,
+    work_files: Path | None = None,
 ) -> pipeline.Translated:
     """Translate the model in a folder, after the job's run. The result lies in the job's folders.
 
@@ -54,6 +55,7 @@ def translate(
             data=data_of(job),
             code=job.source if uses_source and job.source.is_dir() else None,
             bases=_bases(layout, model) if uses_source else {},
+            work_files=work_files,
             options=replace(options, opset=translator.opset, packages_last=packages_last),
             prepare=lambda name: environment.prepare(environment.resolve(name), cache, say),
             limits=sizing.for_translation(sizing.fit({}, job.estimates(), {}, job.capacity())),

@@ -28,6 +28,7 @@ from polyshare.jobs import contract, outputs, packages, results, saved, sizing
 from polyshare.sandbox import environment
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Prepared
+from polyshare.translation.answers import OtherAnswers
 from polyshare.translation.options import ConversionOptions
 
 if TYPE_CHECKING:
@@ -90,7 +91,12 @@ def _with_translation(trial: Trial, job: LocalJob, trainer: TrainedBy, progress:
     options = ConversionOptions(trained_by=trainer)
     target = trial.folder / "translation"
     try:
-        translated = translation.translate(job, trial.folder / "model", options, _cache(), _say(progress), target)
+        translated = translation.translate(
+            job, trial.folder / "model", options, _cache(), _say(progress), target, trial.folder / "work"
+        )
+    except OtherAnswers as error:
+        error.write_details(target)
+        return replace(trial, translation_failure=". ".join([error.message, *error.details[:3]]))
     except PolyshareError as error:
         return replace(trial, translation_failure=error.message)
     shutil.move(translated.model.parent, target)
@@ -218,6 +224,7 @@ def _copy_outputs(job: LocalJob, limits: Limits, target: Path) -> list[str]:
         warnings += saved.warnings(found)
         for output in found.files:
             outputs.copy(folder, output, target / output.path.removeprefix(SAVED))
-    for output in saved.work(job.layout, limits.disk_bytes).files:
-        outputs.copy(job.layout.code, output, target / "work" / output.path)
+    for folder, found in saved.work(job.layout, limits.disk_bytes):
+        for output in found.files:
+            outputs.copy(folder, output, target / "work" / output.path)
     return warnings

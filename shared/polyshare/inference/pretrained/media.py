@@ -10,6 +10,7 @@ from functools import partial
 import numpy as np
 
 from polyshare.data import layout
+from polyshare.data.examples import without_answers
 from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Topic, Unreadable, listed
@@ -70,7 +71,7 @@ def stream(
     for source in tables:
         columns: list[str] = []
         for table in text_tables.read(source, options, report, stated, most):
-            columns = columns or text_tables.columns(table, stated, model.about["task"], report)
+            columns = columns or text_tables.columns(without_answers(table), stated, model.about["task"], report)
             yield from _texts(table, columns, model, report, has_siblings=len(tables) > 1)
 
 

@@ -182,16 +182,20 @@ class Attempt:
 
     def publish_work(self) -> None:
         """Keep the rest of the working folder. The model's readers see the warnings, so these name no file."""
-        found = saved.work(self.layout, self.limits.disk_bytes)
+        for folder, found in saved.work(self.layout, self.limits.disk_bytes):
+            self.publish_privately(folder, found)
+        if self._work:
+            with self.log.open("a") as log:
+                log.write(f"polyshare: {self.work_advice}\n")
+
+    def publish_privately(self, folder: Path, found: outputs.Survey) -> None:
+        """Add to the files that only the readers of the data get."""
         try:
-            self._work = self._upload(self.layout.code, found.files, WORK_UPLOAD_PREFIX)
+            self._work += self._upload(folder, found.files, WORK_UPLOAD_PREFIX)
         except (Invalid, Mismatch, TooLarge) as error:
             found.problems.append(error.message)
         if found.problems or found.lost_links:
             self._warn(["some files of the working folder could not be kept"])
-        if self._work:
-            with self.log.open("a") as log:
-                log.write(f"polyshare: {self.work_advice}\n")
 
     @property
     def work_advice(self) -> str:

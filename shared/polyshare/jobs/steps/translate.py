@@ -7,14 +7,15 @@ from dataclasses import replace
 from pathlib import Path
 
 from polyshare.api import CompleteJob
-from polyshare.domain.channels import BASE, CODE
+from polyshare.domain.channels import BASE, CODE, EXAMPLES
 from polyshare.domain.manifest import Entry
 from polyshare.errors import Invalid
-from polyshare.jobs import contract, imported_code, packages, sizing
+from polyshare.jobs import contract, imported_code, outputs, packages, sizing
 from polyshare.jobs.steps.attempt import Attempt
 from polyshare.jobs.steps.place import TRANSLATION_RUNS
 from polyshare.sandbox.run import Finished, Prepared, Run, Wheel, never
 from polyshare.translation import isolated_find, pipeline
+from polyshare.translation.answers import OtherAnswers
 from polyshare.translation.options import ConversionOptions
 
 
@@ -42,6 +43,7 @@ def perform(attempt: Attempt) -> CompleteJob:
             data=_registered_data(attempt.layout),
             code=attempt.layout.code if CODE in channels else None,
             bases={name.removeprefix(BASE): attempt.layout.channel(name) for name in channels if name.startswith(BASE)},
+            work_files=attempt.layout.channel(EXAMPLES),
             options=options,
             prepare=runs.prepare,
             limits=attempt.limits,
@@ -49,7 +51,8 @@ def perform(attempt: Attempt) -> CompleteJob:
         )
     except pipeline.TranslationFailed as error:
         report = _publish_report(attempt, work, error)
-        return attempt.failure(error.message, report)
+        advice = _publish_differences(attempt, work, error)
+        return attempt.failure(error.message + advice, report)
     finally:
         attempt.record.wheels = runs.wheels()
 
@@ -103,6 +106,17 @@ def _registered_data(layout: contract.JobFolders) -> Path | None:
     """The folder of the rows on which the model and its translation are compared."""
     folders = map(layout.channel, ("test", "train"))
     return next(filter(Path.is_dir, folders), None)
+
+
+def _publish_differences(attempt: Attempt, work: Path, error: pipeline.TranslationFailed) -> str:
+    """Keep the differing answers for the readers of the examples. Returns the end of the failure's reason."""
+    if not (isinstance(error, OtherAnswers) and error.details):
+        return ""
+    folder = work / "differences"
+    folder.mkdir()
+    error.write_details(folder)
+    attempt.publish_privately(folder, outputs.survey(folder, most_bytes=attempt.limits.disk_bytes))
+    return f". Readers of the data get the details with `polyshare fetch {attempt.document.asset} --part work`"
 
 
 def _publish_report(attempt: Attempt, work: Path, error: pipeline.TranslationFailed) -> list[Entry]:

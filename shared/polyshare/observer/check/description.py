@@ -35,7 +35,7 @@ class Describer:
         try:
             outcome = self._check(model, samples)
         except Exception as error:  # its message can quote the data
-            outcome = Outcome.of("unknown", f"the comparison with the training failed with {type(error).__name__}")
+            outcome = Outcome.in_doubt(f"the comparison with the training failed with {type(error).__name__}")
         if model.is_network and (classes := self._classes_of_datasets(model)):
             outcome.signature.setdefault("classes", classes)
         if model.received.categories:
@@ -47,6 +47,7 @@ class Describer:
         return {
             "signature": outcome.signature,
             "preprocessing": outcome.preprocessing,
+            "target": outcome.target,
             "without_steps": outcome.without_steps,
             "ranges": [] if outcome.signature.keys() & {"steps", "image_shape"} else list(map(_range, samples)),
             "used": sorted({place.path.as_posix() for place in used if place}),
@@ -57,8 +58,8 @@ class Describer:
         if model.received.tokens and model.place.path.is_dir():
             return tokens.check(model, self._data)
         if not samples:
-            return Outcome.of("unknown", "the model's inputs were not seen in its training")
-        has_images = bool(self._notes.images or self._data.images)
+            return Outcome.in_doubt("the model's inputs were not seen in its training")
+        has_images = bool(self._notes.image_datasets or self._data.images)
         if has_images and takes_images([{"shape": [None, *sample.shape]} for sample in samples]):
             return images.check(model.received, self._notes, self._data)
         if has_images and model.is_network and len(samples) == 1:

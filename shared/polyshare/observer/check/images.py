@@ -5,7 +5,6 @@ from __future__ import annotations
 import io
 import math
 from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -19,32 +18,43 @@ from polyshare.observer.check.registered import Registered
 from polyshare.observer.notes import ImageSteps, Notes, Received
 from polyshare.observer.sample import Sample, positions
 
-_TRIED_FILES = 32
+_MIN_TRIED, _MAX_TRIED = 32, 3000  # images that are read for one sample
 _MIN_FOUND = 3  # images
-_MIN_EXPECTED = 8  # images that a sample must be expected to have, before their absence counts
+_MIN_EXPECTED = 12  # images that a sample must be expected to have, before their absence counts
 _LEVELS, _JPEG_LEVELS = 0.3, 1.5  # the tolerated mean difference, of 255; decoders of JPEG differ
 _MIN_CONTRAST = 4  # times the tolerance; a blank image would fit any steps
 
 
 def check(received: Received, notes: Notes, data: Registered) -> Outcome:
     samples = [*received.evaluation, *received.training]  # without augmentation first
-    files = _tried_files(notes, data)
+    total = sum(dataset.size for dataset in notes.image_datasets) or len(data.images)
+    are_absent = False
     for sample in samples:
-        rows = np.column_stack(sample.columns).astype(np.float32)
-        for steps in _candidates(notes, sample):
-            found = sum(_is_among(rows, sample.shape, steps, file) for file in files)
+        rows = np.unique(np.column_stack(sample.columns).astype(np.float32), axis=0)
+        share = min(1, len(rows) / total)  # the chance that the sample has a certain image
+        candidates = list(_candidates(notes, sample))
+        wanted = max(_MIN_TRIED, math.ceil(2 * _MIN_EXPECTED / share))
+        files = _tried_files(notes, data, min(wanted, _MAX_TRIED // len(candidates)))
+        for steps in candidates:
+            found, absent = _search(rows, sample.shape, steps, files)
             if found >= min(_MIN_FOUND, len(files)):
                 reason = f"{counted(found, 'registered image')} became inputs that the model received"
                 return _with_steps(Outcome.of("raw", reason), steps, sample)
-    sample = samples[0]
+            are_absent |= absent * share >= min(_MIN_EXPECTED, total / 2)
+    return _without_match(samples[0], notes, are_absent=are_absent)
+
+
+def _without_match(sample: Sample, notes: Notes, *, are_absent: bool) -> Outcome:
+    """`are_absent` says that the samples lack so many images that chance can't explain it."""
     unsupported = sorted({name for one in notes.image_steps for name in one.unsupported})
-    expected = len(notes.images) + len(files) * max(map(len, samples)) / max(1, len(data.images))
     is_augmented = bool(notes.image_steps) and all(one.is_random for one in notes.image_steps)
-    if not unsupported and (is_augmented or expected < _MIN_EXPECTED):
+    if not unsupported and (is_augmented or not are_absent):
         for one in sorted(notes.image_steps, key=lambda one: one.is_random):
             if _has_bounds_of(one, sample):
                 reason = "the program's deterministic transforms are applied, but no unchanged image was seen"
                 return _with_steps(Outcome.of("unknown", reason), one.steps, sample)
+        if not are_absent:
+            return Outcome.in_doubt("too few of the model's images could be compared", columns=pooled(sample))
     reason = "the model received other pixels than polyshare makes of the registered images"
     if unsupported:
         reason += f", probably because of {', '.join(unsupported)}"
@@ -83,21 +93,25 @@ def _with_steps(outcome: Outcome, steps: list[dict[str, Any]], sample: Sample) -
     return outcome
 
 
-def _tried_files(notes: Notes, data: Registered) -> list[Source]:
-    """The first images of the program's datasets, or else some from all over the registered ones."""
+def _tried_files(notes: Notes, data: Registered, count: int) -> list[Source]:
+    """The first images of the program's datasets, and about `count` from all over them."""
+    registered = {str(file.path): file for file in data.images}
+    first = [registered.get(str(Path(path).resolve())) for path in notes.images]
+    pixels = [image for dataset in notes.image_datasets for image in dataset.images]
+    spread = list(map(_as_file, _evenly(pixels, count))) or _evenly(data.images, count)
+    return list(dict.fromkeys([*filter(None, first), *spread]))
+
+
+def _evenly(items: list[Any], count: int) -> list[Any]:
+    return items[:: max(1, len(items) // count)]
+
+
+def _as_file(pixels: np.ndarray) -> Source:
     from PIL import Image
 
-    registered = {str(file.path): file for file in data.images}
-    files = []
-    for image in notes.images:
-        if isinstance(image, np.ndarray):
-            content = io.BytesIO()
-            Image.fromarray(image).save(content, "PNG")
-            files.append(Source.in_memory("image.png", content.getvalue()))
-        elif file := registered.get(str(Path(image).resolve())):
-            files.append(file)
-    files = files or data.images
-    return files[:: math.ceil(len(files) / _TRIED_FILES)]
+    content = io.BytesIO()
+    Image.fromarray(pixels).save(content, "PNG")
+    return Source.in_memory(f"{id(pixels)}.png", content.getvalue())
 
 
 def _candidates(notes: Notes, sample: Sample) -> Iterator[list[dict[str, Any]]]:
@@ -114,14 +128,27 @@ def _candidates(notes: Notes, sample: Sample) -> Iterator[list[dict[str, Any]]]:
                 yield [{"resize": size, "filter": method}, {"divide": divisor}]
 
 
-def _is_among(rows: np.ndarray, shape: tuple[int, ...], steps: list[dict[str, Any]], file: Source) -> bool:
-    with suppress(Unreadable):
-        pixels = image_steps.read(file, steps, shape).ravel()[positions(math.prod(shape))]
-        low, high = preprocessing.pixel_range(steps)
+def _search(
+    rows: np.ndarray, shape: tuple[int, ...], steps: list[dict[str, Any]], files: list[Source]
+) -> tuple[int, int]:
+    """The numbers of images that are among the rows, and that are not. It ends when enough are found."""
+    low, high = preprocessing.pixel_range(steps)
+    found = absent = 0
+    for file in files:
+        try:
+            pixels = image_steps.read(file, steps, shape).ravel()[positions(math.prod(shape))]
+        except Unreadable:  # the steps give another size
+            absent += 1
+            continue
         has_other_decoder = file.suffix != ".png" and steps[0].get("filter") == "linear"
         tolerance = (_JPEG_LEVELS if has_other_decoder else _LEVELS) * (high - low) / 255
-        return bool(np.abs(rows - pixels).mean(1).min() <= tolerance < pixels.std() / _MIN_CONTRAST)
-    return False
+        if np.abs(rows - pixels).mean(1).min() > tolerance:
+            absent += 1
+        elif pixels.std() > _MIN_CONTRAST * tolerance:
+            found += 1
+        if found == _MIN_FOUND:
+            break
+    return found, absent
 
 
 def _has_bounds_of(candidate: ImageSteps, sample: Sample) -> bool:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
-from functools import cached_property
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import cache, cached_property
 
 import numpy as np
 
@@ -18,6 +19,9 @@ _ABSENT, _NAN = -1, -2  # codes
 _MIXER = np.uint64(0x9E3779B97F4A7C15)
 _MIN_ROWS = 16  # different ones that must be found, if only a part of the data was read
 _MAX_WINDOWS = 8
+_DEVIATIONS, _SPARE_ROWS = 5, 3  # by which the count of a row may differ from the expected one
+_MAX_TRIES, _TRIES_PER_COLUMN = 3000, 20  # of a search
+_MAX_COMPARED_ROWS = 20_000_000
 
 
 @dataclass(eq=False)
@@ -28,6 +32,7 @@ class Column:
     read: Callable[[], np.ndarray]  # numbers, or objects that are texts
     read_texts: Callable[[], np.ndarray] | None = None  # the cells of a file, also if they are numbers
     is_computed: bool = False
+    recodes: Column | None = None  # the column whose values this one has under other codes
 
     @cached_property
     def values(self) -> np.ndarray:
@@ -87,27 +92,102 @@ class Match:
     sampled: np.ndarray  # and of each sampled row
 
     def extended(self, column: Column, values: np.ndarray) -> Match:
-        own, sampled = (codes.astype(np.uint64) for codes in column.codes(values))
-        return Match([*self.columns, column], (self.own + own) * _MIXER, (self.sampled + sampled) * _MIXER)
+        return replace(self.tied(*column.codes(values)), columns=[*self.columns, column])
 
-    def holds(self, *, is_complete: bool) -> bool:
-        """Whether all sampled rows are registered ones; or enough of them, if only a part of the data was read."""
-        is_found = np.isin(self.sampled, self.own)
-        return bool(is_found.all()) or (not is_complete and len(np.unique(self.sampled[is_found])) >= _MIN_ROWS)
+    def tied(self, own: np.ndarray, sampled: np.ndarray) -> Match:
+        """The match in which rows are equal only if these numbers are equal too."""
+        own = (self.own + own.astype(np.uint64)) * _MIXER
+        sampled = (self.sampled + sampled.astype(np.uint64)) * _MIXER
+        return Match(self.columns, own, sampled)
+
+    def has_rows(self) -> bool:
+        """Whether all sampled rows are registered ones."""
+        return bool(np.isin(self.sampled, self.own).all())
+
+    def has_some_rows(self) -> bool:
+        """Whether enough of them are, for data that were read only in part."""
+        return self.has_rows() or len(np.intersect1d(self.sampled, self.own)) >= _MIN_ROWS
+
+    def has_counts(self) -> bool:
+        """Whether each row occurs as often as in a random part of the registered rows, or in epochs over one."""
+        if not self.has_rows():
+            return False
+        hashes, own = np.unique(self.own, return_counts=True)
+        sampled = np.bincount(np.searchsorted(hashes, self.sampled), minlength=len(hashes))
+        sampled //= np.gcd.reduce(sampled)  # the number of whole epochs
+        share = sampled.sum() / len(self.own)
+        if share <= 1 and (sampled > own).any():
+            return False
+        expected = own * share
+        margin = _DEVIATIONS * np.sqrt(expected * max(1, share)) + _SPARE_ROWS
+        return bool((np.abs(sampled - expected) <= margin).all())
 
 
-_EMPTY = Match([], np.zeros(1, np.uint64), np.zeros(1, np.uint64))
+EMPTY = Match([], np.zeros(1, np.uint64), np.zeros(1, np.uint64))
+
+
+class TooManyChoices(Exception):
+    """A search has reached its limit. A limit of time would not be repeatable."""
+
+
+class Search:
+    """Chooses one column at a time. Those with the most different values come first, because they identify the rows."""
+
+    def __init__(self, sample: Sample) -> None:
+        self._sample = sample
+        self._order = sorted(range(sample.width), key=lambda at: -len(set(sample.columns[at][:1000].tolist())))
+        self._tries = 0
+
+    def matches(
+        self, choices: Callable[[int], list[Column]], start: Match, holds: Callable[[Match], bool]
+    ) -> Iterator[Match]:
+        """`choices` gives the possible columns for a place in the sampled rows. Raises TooManyChoices."""
+        waiting = [iter([start])]
+        while waiting:
+            match = next(waiting[-1], None)
+            if match is None:
+                waiting.pop()
+            elif len(match.columns) == self._sample.width:
+                yield replace(match, columns=[match.columns[at] for at in np.argsort(self._order)])
+            else:
+                at = self._order[len(match.columns)]
+                waiting.append(filter(holds, self._longer(match, choices(at), self._sample.columns[at])))
+
+    def _longer(self, match: Match, columns: list[Column], values: np.ndarray) -> Iterator[Match]:
+        taken = {column.recodes or column for column in match.columns}
+        for column in columns:
+            if (column.recodes or column) in taken:
+                continue
+            self._tries += 1
+            affordable = min(_MAX_TRIES, _MAX_COMPARED_ROWS // (len(column.values) + len(values)))
+            if self._tries > affordable + _TRIES_PER_COLUMN * self._sample.width:
+                raise TooManyChoices
+            yield match.extended(column, values)
 
 
 def find(sample: Sample, tables: Sequence[Sequence[Column]], *, is_complete: bool) -> Match | None:
-    """The columns of `tables` that have the sample's rows. The tables are aligned, and earlier ones win."""
+    """Some columns of `tables` that have the sample's rows. The tables are aligned, and earlier ones win."""
+    holds = Match.has_rows if is_complete else Match.has_some_rows
     for columns in _usual_choices(sample, tables):
-        if found := _tried(sample, columns, is_complete=is_complete):
+        found = _tried(sample, columns, is_complete=is_complete)
+        if found and holds(found):
             return found
     if sample.width > MAX_WIDTH:
         return None
-    candidates = [column for table in tables if len(table) <= 2 * MAX_WIDTH for column in table]
-    return _searched(sample, candidates, is_complete=is_complete)
+
+    @cache
+    def choices(at: int) -> list[Column]:
+        values = sample.columns[at]
+        possible = [column for column in candidates(tables) if may_have(column, values, is_complete=is_complete)]
+        return sorted(possible, key=lambda column: _distance(column, values))
+
+    with suppress(TooManyChoices):
+        return next(Search(sample).matches(choices, EMPTY, holds), None)
+    return None
+
+
+def candidates(tables: Sequence[Sequence[Column]]) -> list[Column]:
+    return [column for table in tables if len(table) <= 2 * MAX_WIDTH for column in table]
 
 
 def is_missing(values: np.ndarray) -> np.ndarray:
@@ -127,37 +207,20 @@ def _usual_choices(sample: Sample, tables: Sequence[Sequence[Column]]) -> Iterat
 
 
 def _tried(sample: Sample, columns: list[Column], *, is_complete: bool) -> Match | None:
-    match = _EMPTY
+    match = EMPTY
     for at, values in zip(positions(sample.width), sample.columns, strict=True):
-        if not _may_have(columns[at], values, is_complete=is_complete):
+        if not may_have(columns[at], values, is_complete=is_complete):
             return None
         match = match.extended(columns[at], values)
-    return Match(columns, match.own, match.sampled) if match.holds(is_complete=is_complete) else None
+    return Match(columns, match.own, match.sampled)
 
 
-def _searched(sample: Sample, candidates: list[Column], *, is_complete: bool) -> Match | None:
-    """Choose one column at a time. Those with the most different values come first, because they identify the rows."""
-    order = sorted(range(sample.width), key=lambda at: -len(set(sample.columns[at][:1000].tolist())))
-    match = _EMPTY
-    for at in order:
-        values = sample.columns[at]
-        free = (column for column in candidates if column not in match.columns)
-        possible = [column for column in free if _may_have(column, values, is_complete=is_complete)]
-        possible.sort(key=lambda column: _distance(column, values))
-        longer = (match.extended(column, values) for column in possible)
-        found = next((one for one in longer if one.holds(is_complete=is_complete)), None)
-        if found is None:
-            return None
-        match = found
-    return Match([match.columns[at] for at in np.argsort(order)], match.own, match.sampled)
-
-
-def _may_have(column: Column, values: np.ndarray, *, is_complete: bool) -> bool:
+def may_have(column: Column, values: np.ndarray, *, is_complete: bool) -> bool:
     return bool(column.contains(values[:_MIN_ROWS]).all() if is_complete else column.contains(values).any())
 
 
 def _distance(column: Column, values: np.ndarray) -> float:
-    """Decides between columns that have the same few values, such as flags."""
+    """Says which column to try first, of several that have the same few values."""
     if object in (values.dtype, column.values.dtype):
         return 0.0
     return float(np.nan_to_num(abs(np.nanmean(column.values) - np.nanmean(values))))

@@ -24,10 +24,17 @@ class Outcome:
     signature: dict[str, Any] = field(default_factory=dict)
     without_steps: dict[str, Any] | None = None  # the `preprocessing` of the bare model, if the signature has steps
     used: list[Transformer] = field(default_factory=list)
+    target: dict[str, str] | None = None  # as polyshare.translation.observed.Target
 
     @classmethod
     def of(cls, takes: Takes, reason: str, **details: Any) -> Outcome:
         return cls({"takes": takes, "reason": reason, **details})
+
+    @classmethod
+    def in_doubt(cls, reason: str, **details: Any) -> Outcome:
+        """Too little evidence, where raw data could get wrong answers. Each prediction warns of that."""
+        warning = f"the preprocessing is not checked, and raw data may get wrong answers: {reason}"
+        return cls.of("unknown", reason, warnings=[warning], **details)
 
 
 def bounds_of(*columns: np.ndarray) -> list[float] | None:

@@ -51,7 +51,9 @@ def describe(samples: list[Sample], table: RawTable, *, is_complete: bool) -> Ou
         columns = [_column(*own, everything) for own in zip(names, received, origins, strict=True)]
     apart = _are_apart(columns, received)
     if not (is_complete or apart):
-        return Outcome.of("unknown", "the data are too large to find the rows that the model received", columns=columns)
+        return Outcome.in_doubt(
+            "the part of the data that was read lacks the rows that the model received", columns=columns
+        )
     reason = "the model received other values than the registered ones"
     if changed := [one["name"] for one in columns if one.get("name") and ("raw" in one or "filled" in one)]:
         reason += f", in {listed(map(repr, changed), 4)}"

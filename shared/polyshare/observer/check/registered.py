@@ -43,6 +43,7 @@ class Registered:
     def __init__(self, charset: str | None) -> None:
         self.charset = charset
         self.is_complete = True  # whether `tables` has all rows
+        self.has_unread_table = False
         self._cells = 0
 
     @cached_property
@@ -59,6 +60,10 @@ class Registered:
         return found
 
     @cached_property
+    def columns(self) -> list[Column]:
+        return [column for table in self.tables for column in table.columns]
+
+    @cached_property
     def _files(self) -> list[Source]:
         channels = sorted(json.loads(os.environ["SM_CHANNELS"]), key=lambda name: name != "train")
         folders = [Path(os.environ["SM_INPUT_DIR"], "data", name) for name in channels]
@@ -70,9 +75,11 @@ class Registered:
         files.sort(key=lambda file: (layout.rank(file), layout.split_of(file) not in (None, "train")))
         by_header: dict[tuple[str, ...], list[Table]] = {}
         for file in files[:_MAX_FILES]:
-            with suppress(Unreadable):
+            try:
                 for part in self._parts(file):
                     by_header.setdefault(tuple(part.columns), []).append(part)
+            except Unreadable:
+                self.has_unread_table |= file.suffix not in (".txt", ".json")  # these can be anything
         if any(file.suffix != ".txt" for file in files[_MAX_FILES:]):
             self.is_complete = False
         for names, own in by_header.items():
@@ -118,11 +125,23 @@ class Registered:
 
 
 def _values(own: list[Table], name: str) -> np.ndarray:
+    """The first file decides the type. A bad cell in another file is no evidence about the program."""
+    numbers = []
+    for part in own:
+        try:
+            numbers.append(encoding.apply([{"column": name}], part, Options(), ReadingReport())[:, 0])
+        except Unreadable:
+            if part.file == own[0].file:
+                return _texts(own, name)
+            numbers.append(np.array(list(map(_number, _texts([part], name)))))
+    return np.concatenate(numbers)
+
+
+def _number(text: str) -> float:
     try:
-        numbers = [encoding.apply([{"column": name}], part, Options(), ReadingReport()) for part in own]
-    except Unreadable:
-        return _texts(own, name)
-    return np.concatenate(numbers)[:, 0]
+        return float(text)
+    except ValueError:
+        return np.nan
 
 
 def _texts(own: list[Table], name: str) -> np.ndarray:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial, reduce
 from typing import Any
@@ -12,7 +11,8 @@ from typing import Any
 import numpy as np
 
 from polyshare.model_files.formats import Format, format_of
-from polyshare.observer.check import matching
+from polyshare.observer import failures
+from polyshare.observer.check import evidence, matching
 from polyshare.observer.check.matching import Column
 from polyshare.observer.notes import Place, Transformer
 from polyshare.observer.sample import MAX_WIDTH, Sample, column_of
@@ -27,6 +27,7 @@ class Applied:
     transformer: Transformer
     inputs: list[Column]
     outputs: list[Column]
+    doubt: evidence.Doubt | None  # about the inputs
 
 
 @dataclass(frozen=True)
@@ -41,20 +42,22 @@ class Plan:
 class Derived:
     """A table's columns, and those that transformers make of them."""
 
-    def __init__(self, raw: list[Column], *, is_complete: bool) -> None:
+    def __init__(self, raw: list[Column], targets: np.ndarray | None, *, is_complete: bool) -> None:
         self._raw = raw
+        self._targets = targets
         self._is_complete = is_complete
         self._applied: list[Applied] = []  # the latest first
 
-    def find(self, sample: Sample) -> matching.Match | None:
+    def find(self, sample: Sample) -> evidence.Finding | None:
         tables = [*(applied.outputs for applied in self._applied), self._raw]
-        return matching.find(sample, tables, is_complete=self._is_complete)
+        return evidence.find(sample, tables, self._targets, is_complete=self._is_complete)
 
     def apply(self, transformer: Transformer) -> None:
         """Add a transformer's outputs, if it was fitted on columns that are here."""
-        with suppress(Exception):  # such as a class of the user's, which no translator supports
-            if (match := self.find(transformer.received)) is None:
+        with failures.noted(f"applying {transformer.kind}"):
+            if (found := self.find(transformer.received)) is None:
                 return
+            match = found.match
             may_be_sparse = transformer.place is not None and len(match.columns) > MAX_WIDTH
             if transformer.scale and not may_be_sparse:  # loading a scaler would import scikit-learn, for seconds
                 numbers = np.column_stack([column.values for column in match.columns])
@@ -64,7 +67,7 @@ class Derived:
             width = table.shape[1]
             names = [column.name for column in match.columns] if width == len(match.columns) else [""] * width
             outputs = [Column(name, partial(column_of, table, at), is_computed=True) for at, name in enumerate(names)]
-            self._applied.insert(0, Applied(transformer, match.columns, outputs))
+            self._applied.insert(0, Applied(transformer, match.columns, outputs, found.doubt))
 
     def plan(self, columns: list[Column]) -> Plan:
         """Undo the transformers one by one, until only raw columns are left. Raises Inexpressible."""

@@ -11,6 +11,7 @@ import numpy as np
 from polyshare.data.names import key
 from polyshare.data.report import counted
 from polyshare.observer.check import prepared, steps, target
+from polyshare.observer.check.evidence import Doubt, Finding, lacks_mixed_rows
 from polyshare.observer.check.matching import Column
 from polyshare.observer.check.outcome import Outcome, bounds_of
 from polyshare.observer.check.registered import RawTable, Registered
@@ -29,18 +30,20 @@ def check(model: Model, samples: list[Sample], transformers: list[Transformer], 
     if model.is_network:  # other models have the names of their columns in their own files
         _withhold_computed_names(samples, data)
     nearest = prepared.nearest(samples, data.tables)
-    outcome = prepared.describe(samples, nearest, is_complete=data.is_complete)
+    outcome = prepared.describe(samples, nearest, is_complete=data.is_complete and not data.has_unread_table)
     unsaved = sorted({one.kind for one in transformers if one.place is None and one.classes is None})
     if unsaved and "removed" not in outcome.preprocessing:  # a model of texts contains its vectoriser
         outcome.preprocessing["reason"] += f"; the program fits {', '.join(unsaved)} without saving it"
     inputs = {name for one in samples for name in one.names or ()}
-    target.add(outcome, model, [column for column in nearest.columns if column.name not in inputs], transformers)
+    if not nearest.is_array:
+        others = [column for column in nearest.columns if column.name not in inputs]
+        target.add(outcome, model, others, data.columns, transformers)
     return outcome
 
 
 def _withhold_computed_names(samples: list[Sample], data: Registered) -> None:
     """A name such as `owner_Ada`, from get_dummies, contains a value of the data."""
-    registered = {key(column.name) for table in data.tables for column in table.columns}
+    registered = {key(column.name) for column in data.columns}
     source = session.source_text()
     for sample in samples:
         if sample.names:
@@ -79,18 +82,22 @@ def _of_table(
     data: Registered,
 ) -> Outcome | None:
     """The outcome, if the model's inputs come from this table. Raises Inexpressible."""
-    derived = steps.Derived(table.columns, is_complete=data.is_complete)
+    derived = steps.Derived(table.columns, target.of(model), is_complete=data.is_complete)
     for transformer in transformers:
         if _can_be_step(transformer, model):
             derived.apply(transformer)
-    match = derived.find(sample)
-    if match is None:
+    found = derived.find(sample)
+    if found is None:
         return None
+    match = found.match
     plan = derived.plan(match.columns)
+    has_guessed_step = any(applied.doubt is Doubt.COLUMNS for applied in plan.used)
+    if found.doubt is Doubt.COLUMNS or (has_guessed_step and not lacks_mixed_rows(sample, match)):
+        return Outcome.in_doubt(f'{Doubt.COLUMNS.value}; state them in "columns", with any "steps"')
     received = dict(zip(match.columns, sample.columns, strict=False))
     for applied in plan.used:
         received.update(zip(applied.inputs, applied.transformer.received.columns, strict=False))
-    outcome = _matched(sample, plan, received, is_complete=data.is_complete)
+    outcome = _matched(plan, received, found, is_complete=data.is_complete)
     if _needs_columns(model, sample, table, plan):
         texts = {column for column, values in received.items() if values.dtype == object}
         outcome.signature["columns"] = [
@@ -102,11 +109,11 @@ def _of_table(
     if not table.is_array:
         inputs = set(plan.columns)
         others = [column for column in table.columns if column not in inputs]
-        target.add(outcome, model, others, transformers, match if data.is_complete else None)
+        target.add(outcome, model, others, data.columns, transformers, match if data.is_complete else None)
     return outcome
 
 
-def _matched(sample: Sample, plan: steps.Plan, received: dict[Column, np.ndarray], *, is_complete: bool) -> Outcome:
+def _matched(plan: steps.Plan, received: dict[Column, np.ndarray], found: Finding, *, is_complete: bool) -> Outcome:
     """`received` has the values that the model or a step got from each column."""
     after = f" after {', '.join(applied.transformer.kind for applied in plan.used)}" if plan.used else ""
     columns: Sequence[dict[str, Any]] = []
@@ -115,11 +122,16 @@ def _matched(sample: Sample, plan: steps.Plan, received: dict[Column, np.ndarray
             {"name": one.name, "bounds": bounds_of(one.values), "filled": one.has_unseen_gaps(received[one])}
             for one in plan.columns
         ]
-    if is_complete:
-        reason = f"{counted(len(sample), 'row')} that the model received equal registered rows{after}"
+    if found.doubt is Doubt.VALUES:
+        outcome = Outcome.in_doubt(found.doubt.value, columns=columns)
+    elif found.doubt:
+        outcome = Outcome.of("unknown", found.doubt.value, columns=columns)
+    elif is_complete:
+        rows = counted(len(np.unique(found.match.sampled)), "different row")
+        outcome = Outcome.of("raw", f"{rows} that the model received equal registered rows{after}", columns=columns)
     else:
         reason = f"some rows that the model received equal registered rows{after}, but the data are too large to check"
-    outcome = Outcome.of("raw" if is_complete else "unknown", reason, columns=columns)
+        outcome = Outcome.of("unknown", reason, columns=columns)
     outcome.used = [applied.transformer for applied in plan.used]
     return outcome
 

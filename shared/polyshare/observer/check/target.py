@@ -1,47 +1,54 @@
-"""Finds the column that a model predicts, and the names of its classes."""
+"""Finds the column that a model predicts and the names of its classes, or evidence of a step on that column."""
 
 from __future__ import annotations
 
-from collections import Counter
 from typing import Any
 
 import numpy as np
 
+from polyshare.observer.check import evidence, matching
 from polyshare.observer.check.matching import Column, Match
 from polyshare.observer.check.outcome import Outcome
 from polyshare.observer.notes import Model, Transformer
 from polyshare.observer.sample import column_of
 
 _MAX_CLASSES = 20  # a target with more different numbers is a quantity
-_DEVIATIONS = 4  # by which the share of a class may differ between a column and a sample of it
-_OTHER_UNITS = "the target of the training is no registered column, so the answers may be in the program's own units"
+_MIN_PAIRS = 16  # of a target and a cell, before one counts as a function of the other
+_MAX_TARGETS = 8  # that are compared, if a model has several
+_MIN_FOUND = 0.9  # the share of a quantity's values that a column in the same units has
 
 
 def add(
-    outcome: Outcome, model: Model, others: list[Column], transformers: list[Transformer], rows: Match | None = None
+    outcome: Outcome,
+    model: Model,
+    others: list[Column],
+    everything: list[Column],
+    transformers: list[Transformer],
+    rows: Match | None = None,
 ) -> None:
-    """Add `target` and the classes to a signature. `others` are the raw columns that aren't the model's inputs."""
-    encoders = [one for one in transformers if one.classes and all(one is not used for used in outcome.used)]
-    y = _targets(model)
+    """`others` are the raw columns that aren't the model's inputs, and `everything` the columns of all tables."""
+    unused = [one for one in transformers if all(one is not used for used in outcome.used)]
+    encoders = [one for one in unused if one.classes]
+    y = of(model)
+    found: list[tuple[Column, Transformer | None]] = []
     if y is not None:
         found = _explanations(y, others, encoders, rows)
     elif rows:
         found = [(column, one) for one in encoders for column in others if _encodes(one, column, model.class_count)]
-    else:
-        return
-    if len({column for column, _ in found}) != 1:
-        if y is not None and _is_computed_quantity(y, others):
-            outcome.preprocessing["warnings"] = [_OTHER_UNITS]
-        return
-    column, encoder = found[0]
-    outcome.signature["target"] = column.name
-    outcome.used += [one for _, one in found if one]
-    if encoder:
-        outcome.signature["classes" if model.is_network else "labels"] = encoder.classes
+    if len({column for column, _ in found}) == 1:
+        column, encoder = found[0]
+        outcome.signature["target"] = column.name
+        outcome.used += [one for _, one in found if one]
+        if encoder:
+            outcome.signature["classes" if model.is_network else "labels"] = encoder.classes
+        if y is not None and _answers_like_targets(model, y):
+            outcome.target = {"form": "column", "column": column.name}
+    elif not found and others:
+        outcome.target = _step_on_target(model, others, everything, unused, rows)
 
 
-def _targets(model: Model) -> np.ndarray | None:
-    """One value for each sampled row."""
+def of(model: Model) -> np.ndarray | None:
+    """The target of each sampled row, if it is one value."""
     sample = model.received.target
     if sample is None:
         return None
@@ -50,6 +57,13 @@ def _targets(model: Model) -> np.ndarray | None:
     flags = np.column_stack(sample.columns)
     is_one_hot = np.isin(flags, (0, 1)).all() and (flags.sum(1) == 1).all()
     return flags.argmax(1) if is_one_hot else None
+
+
+def _answers_like_targets(model: Model, y: np.ndarray) -> bool:
+    """Networks and plain boosters answer with scores for classes."""
+    if _is_quantity(y):
+        return model.received.is_target_of_outputs
+    return model.class_count is not None and not model.is_network
 
 
 def _explanations(
@@ -68,11 +82,8 @@ def _has(column: Column, values: np.ndarray, rows: Match | None) -> bool:
     """Compare row by row if the rows are known, and otherwise how often each value occurs."""
     if not column.contains(values).all():
         return False
-    if rows:
-        return rows.extended(column, values).holds(is_complete=True)
-    own, sampled = (Counter(codes.tolist()) for codes in column.codes(values))
-    expected = {code: count * sampled.total() / own.total() for code, count in own.items()}
-    return all(abs(sampled[code] - count) <= _DEVIATIONS * count**0.5 for code, count in expected.items())
+    longer = (rows or matching.EMPTY).extended(column, values)
+    return longer.has_counts() if rows is None or rows.has_counts() else longer.has_rows()
 
 
 def _encodes(encoder: Transformer, column: Column, class_count: int | None) -> bool:
@@ -80,9 +91,56 @@ def _encodes(encoder: Transformer, column: Column, class_count: int | None) -> b
     return len(encoder.classes or ()) == class_count and _has(column, encoder.received.columns[0], None)
 
 
-def _is_computed_quantity(y: np.ndarray, others: list[Column]) -> bool:
-    is_quantity = y.dtype.kind == "f" and len(np.unique(y)) > _MAX_CLASSES
-    return is_quantity and bool(others) and not any(column.contains(y).mean() > 0.5 for column in others)
+def _step_on_target(
+    model: Model, others: list[Column], everything: list[Column], unused: list[Transformer], rows: Match | None
+) -> dict[str, str] | None:
+    """The evidence that the targets were computed or recoded, if there is any."""
+    sample = model.received.target
+    if sample is None:
+        scaled = [one.received.columns[0] for one in unused if one.scale and one.received.width == 1]
+        names = [column.name for values in scaled for column in others if rows and _has(column, values, None)]
+        return {"form": "computed", "column": names[0]} if names else None
+    y = of(model)
+    for values in sample.columns[:_MAX_TARGETS] if y is None else [y]:
+        for column in reversed(others):
+            if _is_recoded(values, column, rows):
+                is_computed = _is_quantity(values) and column.values.dtype != object
+                return {"form": "computed" if is_computed else "codes", "column": column.name}
+        if _is_quantity(values) and not any(column.contains(values).mean() > _MIN_FOUND for column in everything):
+            return {"form": "computed"}
+    return None
+
+
+def _is_recoded(y: np.ndarray, column: Column, rows: Match | None) -> bool:
+    """Whether each target stands for one other value of a column."""
+    if _has(column, y, rows):
+        return False
+    in_order = evidence.as_values_of(column, y)
+    if in_order is not None and _has(column, in_order, rows):
+        return True
+    if rows is None:
+        return False
+    targets, cells = _pairs(y, column, rows)
+    pairs = np.unique([targets, cells], axis=1)
+    is_one_to_one = pairs.shape[1] == len(set(targets)) == len(set(cells)) > 1
+    has_repeats = pairs.shape[1] <= len(targets) / 2
+    is_monotonic = len(set(np.sign(np.diff(pairs[1])))) == 1
+    return len(targets) >= _MIN_PAIRS and is_one_to_one and (has_repeats or is_monotonic)
+
+
+def _pairs(y: np.ndarray, column: Column, rows: Match) -> tuple[np.ndarray, np.ndarray]:
+    """The ranks of the target and of the column's cell, for each sampled row whose inputs determine that cell."""
+    cells = np.unique(column.values, return_inverse=True)[1]
+    hashes, first, group = np.unique(rows.own, return_index=True, return_inverse=True)
+    undetermined = rows.own[cells != cells[first][group]]
+    sampled, places = np.unique(rows.sampled, return_index=True)
+    is_usable = ~np.isin(sampled, undetermined)
+    targets = np.unique(y, return_inverse=True)[1][places]
+    return targets[is_usable], cells[first][np.searchsorted(hashes, sampled)][is_usable]
+
+
+def _is_quantity(y: np.ndarray) -> bool:
+    return y.dtype != object and len(np.unique(y)) > _MAX_CLASSES
 
 
 def _as_column(classes: list[Any] | None) -> np.ndarray:

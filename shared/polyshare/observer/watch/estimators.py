@@ -3,21 +3,25 @@
 from __future__ import annotations
 
 import functools
+import math
+import time
 from collections import Counter, deque
 from collections.abc import Callable
-from contextlib import suppress
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 
 import numpy as np
 
+from polyshare.observer import failures
 from polyshare.observer.notes import Key, Model, Place, Received, Transformer
 from polyshare.observer.sample import Sample, step_for
 from polyshare.observer.watch import hooks, saving, session
 
 _LIBRARIES = ("sklearn", "imblearn", "xgboost", "lightgbm")  # a user's class can be pickled with its methods
-_MAX_MODELS, _MAX_UNSAVED = 16, 16
+_MODEL_LIBRARIES = (*_LIBRARIES, "catboost")
+_MAX_UNSAVED = 16
+_MIN_PREDICTED, _MAX_PREDICTED = 16, 1000  # rows; fewer ones are often made up
 
 _estimators = hooks.Scope()
 _pipelines = hooks.Scope()  # apart, so that the steps of a pipeline are watched too
@@ -25,13 +29,29 @@ _received = saving.ByIdentity[Received]()  # of estimators, boosters and the boo
 _fits = saving.ByIdentity[tuple[int, Transformer]]()  # with their order
 _recent_fits: deque[tuple[int, Transformer]] = deque(maxlen=_MAX_UNSAVED)
 _saved_fits: dict[tuple[Path, Key], tuple[int, Transformer]] = {}
-_models: deque[Model] = deque(maxlen=_MAX_MODELS)
+_models = saving.Saved()
 
 
 def watch_sklearn(base: ModuleType) -> None:
     _watch_subclasses(base.BaseEstimator)
     _watch_subclasses(base.TransformerMixin)  # it replaces their fit_transform
     _listen()
+
+
+def watch_predictions(validation: ModuleType) -> None:
+    """Another process may have fitted a model. Then the rows that it answers here show its inputs."""
+
+    def validated(
+        _: object, estimator: object, /, X: Any = None, *__: object, reset: bool = True, **___: object
+    ) -> None:
+        if reset or _estimators.is_busy or _pipelines.is_busy:
+            return
+        received = _received_by(estimator)
+        if not (received.training or received.evaluation) and np.shape(X)[0] >= _MIN_PREDICTED:
+            received.evaluation = [Sample.of(X, math.ceil(np.shape(X)[0] / _MAX_PREDICTED))]
+
+    if hasattr(validation, "validate_data"):  # since scikit-learn 1.6
+        hooks.after(validation, "validate_data", validated)
 
 
 def watch_xgboost(xgboost: ModuleType) -> None:
@@ -62,13 +82,14 @@ def _watch_boosting(datasets: list[type], models: list[type]) -> None:
 @functools.cache
 def _listen() -> None:
     saving.listeners.append(_saved)
+    saving.inherited_by_copies += [_received, _fits]
     session.at_end.append(_complete)
 
 
 def _watch_subclasses(parent: Any) -> None:
     def on_subclass(subclass: Any, /, **options: Any) -> None:
         super(parent, subclass).__init_subclass__(**options)
-        with suppress(Exception):
+        with failures.noted("watching a class of scikit-learn"):
             _watch_class(subclass)
 
     if "__init_subclass__" not in vars(parent):
@@ -114,7 +135,7 @@ def _searching(estimator: Any, _: object, /, *args: Any, **kwargs: Any) -> Calla
 
 
 def _fitting_part(estimator: Any, /, *args: Any, **kwargs: Any) -> Callable[[], None] | None:
-    return None if _received.get(estimator) else _fitting(estimator, *args, **kwargs)
+    return None if _received_by(estimator).training else _fitting(estimator, *args, **kwargs)
 
 
 def _sampled(x: Any, y: Any) -> Received:
@@ -130,7 +151,7 @@ def _fitted(estimator: Any, data: Any, received: Received) -> None:
     if _is_transformer(estimator):
         kind = type(estimator).__name__
         classes = estimator.classes_.tolist() if kind in ("LabelEncoder", "LabelBinarizer") else None
-        fit = next(session.order), Transformer(kind, received.training[0], _scale(estimator), classes)
+        fit = time.monotonic_ns(), Transformer(kind, received.training[0], _scale(estimator), classes)
         _fits[estimator] = fit
         _recent_fits.append(fit)
     elif hasattr(estimator, "best_estimator_"):
@@ -168,12 +189,20 @@ def _saved(part: Any, place_of: Callable[[], Place]) -> None:
         place = fit[1].place = place_of()
         fit[1].scale = _scale(part)  # the saved numbers, which the check applies
         _saved_fits[place.path, place.key] = fit
-        return
-    received = _received.get(part)
-    if received is None and type(part).__name__ == "Pipeline":  # put together from fitted steps
-        received = _received.get(part[0])
-    if received is not None and hasattr(part, "predict"):
-        _models.append(Model(place_of(), next(session.order), received, class_count=_class_count(part)))
+    elif hasattr(part, "predict") and (_received.get(part) or type(part).__module__.startswith(_MODEL_LIBRARIES)):
+        _models.add(Model(place_of(), time.monotonic_ns(), _received_by(part), class_count=_class_count(part)))
+
+
+def _received_by(estimator: Any) -> Received:
+    """The notes about an estimator's inputs. They are empty if none were seen so far."""
+    if received := _received.get(estimator):
+        return received
+    if type(estimator).__name__ == "Pipeline":  # put together from fitted steps
+        return _received_by(estimator[0])
+    if hasattr(estimator, "best_estimator_"):
+        return _received_by(estimator.best_estimator_)
+    received = _received[estimator] = Received()
+    return received
 
 
 def _class_count(model: Any) -> int | None:
@@ -184,4 +213,4 @@ def _class_count(model: Any) -> int | None:
 def _complete() -> None:
     fits = dict([*_recent_fits, *_saved_fits.values()])
     session.notes.transformers += [fits[order] for order in sorted(fits)]
-    session.notes.models += _models
+    session.notes.models += _models.values()

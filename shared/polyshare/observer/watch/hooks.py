@@ -12,6 +12,8 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any
 
+from polyshare.observer import failures
+
 # Gets the object and the arguments of a call. It can return a function to run after the call.
 Before = Callable[..., Callable[[], object] | None]
 
@@ -46,8 +48,10 @@ def after(owner: Any, name: str, note: Callable[..., object]) -> None:
     @functools.wraps(original)
     def watched(*args: Any, **kwargs: Any) -> Any:
         result = original(*args, **kwargs)
-        with suppress(Exception):
+        try:
             note(result, *args, **kwargs)
+        except Exception as error:
+            failures.note(f"watching {name}", error)
         return result
 
     if isinstance(owner, ModuleType):  # so that pickle finds it
@@ -99,11 +103,12 @@ def _call(before: Before, scope: Scope, instance: object, bound: Any, /, *args: 
     try:
         try:
             finish = before(instance, *args, **kwargs)
-        except Exception:
+        except Exception as error:
+            failures.note(f"sampling the inputs of {type(instance).__name__}", error)
             finish = None
         result = bound(*args, **kwargs)
         if finish:
-            with suppress(Exception):
+            with failures.noted(f"noting the fit of {type(instance).__name__}"):
                 finish()
         return result
     finally:

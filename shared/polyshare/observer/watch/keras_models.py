@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import itertools
-from collections import deque
+import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from types import ModuleType
 from typing import Any
 
+from polyshare.observer import failures
 from polyshare.observer.notes import ImageSteps, Model, Place, Received
 from polyshare.observer.sample import Sample, step_for
 from polyshare.observer.watch import hooks, saving, session
 
-_MAX_MODELS = 16
 _MAX_ROWS, _MAX_BATCHES = 512, 64  # that are read from a dataset
 _FIRST_IMAGES = 16
 
@@ -30,7 +30,8 @@ class _Use:
 
 
 _uses = saving.ByIdentity[_Use]()
-_models: deque[tuple[Model, _Use]] = deque(maxlen=_MAX_MODELS)
+_models = saving.Saved()
+_datasets = saving.ByIdentity[dict[str, Any]]()  # those of a saved model, by its `received`
 
 
 def watch_models(keras: ModuleType) -> None:
@@ -43,6 +44,7 @@ def watch_models(keras: ModuleType) -> None:
         hooks.method(keras.Model, name, _using, _scope)
     hooks.after(keras.Model, "export", saving.saved)
     saving.listeners.append(saved)
+    saving.inherited_by_copies.append(_uses)
     session.at_end.append(_complete)
 
 
@@ -82,7 +84,7 @@ def _use_of(model: object) -> _Use:
 
 
 def _fitting(model: object, x: Any, y: Any = None, *_: object, validation_data: Any = None, **__: object) -> None:
-    use = _uses[model] = _Use()
+    use = _uses[model] = _Use(Received(origin=_use_of(model).received.origin))
     _keep(use, "training", x, y)
     if validation_data is not None:
         _using(model, validation_data[0] if isinstance(validation_data, list | tuple) else validation_data)
@@ -123,20 +125,19 @@ def _samples(x: Any, step: int) -> list[Sample]:
 
 def _saved(network: Any, place: Place) -> None:
     use = _use_of(network)
-    model = Model(place, next(session.order), use.received, is_network=True)
+    model = Model(place, time.monotonic_ns(), use.received, is_network=True)
     with suppress(AttributeError, ValueError):  # a subclass doesn't know its outputs
         ((_, model.class_count),) = [output.shape for output in network.outputs]
-    for earlier in [entry for entry in _models if entry[0].place.path == place.path]:
-        _models.remove(earlier)
-    _models.append((model, use))
+    _datasets[use.received] = use.datasets
+    _models.add(model)
 
 
 def _complete() -> None:
-    for model, use in _models:
-        while use.datasets:
-            purpose, dataset = use.datasets.popitem()
-            with suppress(Exception):
-                setattr(use.received, purpose, _read(dataset))
+    for model in _models.values():
+        while datasets := _datasets.get(model.received):
+            purpose, dataset = datasets.popitem()
+            with failures.noted("reading a dataset"):
+                setattr(model.received, purpose, _read(dataset))
                 _note_generator(dataset)
         session.notes.models.append(model)
 

@@ -11,14 +11,17 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, Generic, TypeVar
 
-from polyshare.observer.notes import Place, stamp
+from polyshare.observer.notes import Key, Model, Place, stamp
 from polyshare.observer.watch import hooks
 from polyshare.pickles.nested import walk
 
 T = TypeVar("T")
 Listener = Callable[[Any, Callable[[], Place]], None]  # gets each saved object, and a function for its place
 
+_MAX_MODELS, _MAX_SAMPLED_MODELS = 200, 16  # the checkpoints of one model share their sample
+
 listeners: list[Listener] = []
+inherited_by_copies: list[ByIdentity[Any]] = []
 _written: weakref.WeakSet[Any] = weakref.WeakSet()  # open files
 
 
@@ -40,8 +43,28 @@ class ByIdentity(Generic[T]):
         return [(reference(), value) for reference, value in list(self._entries.values())]
 
 
+class Saved(dict[tuple[Path, Key], Model]):
+    """The model that each place has now. Of very many, the oldest are forgotten, unless they are named best."""
+
+    def add(self, model: Model) -> None:
+        self[model.place.path, model.place.key] = model
+        if len(self) > _MAX_MODELS or len({id(one.received) for one in self.values()}) > _MAX_SAMPLED_MODELS:
+            del self[min(self, key=lambda place: (self[place].is_named_best, self[place].order))]
+
+
 def watch_dump(library: ModuleType) -> None:
     hooks.after(library, "dump", saved)
+
+
+def watch_copies(library: ModuleType) -> None:
+    hooks.after(library, "deepcopy", _copied)
+
+
+def _copied(copy: object, x: object, *__: object, **___: object) -> None:
+    for notes in inherited_by_copies:
+        for (_, original), (_, copied) in zip(walk(x), walk(copy), strict=False):
+            if (noted := notes.get(original)) is not None:
+                notes[copied] = noted
 
 
 def saved(_: object, /, *args: Any, **kwargs: Any) -> None:
@@ -51,6 +74,8 @@ def saved(_: object, /, *args: Any, **kwargs: Any) -> None:
     arguments = [*args, *kwargs.values()]
     file = next(one for one in arguments if isinstance(one, str | os.PathLike | io.IOBase))
     content = next(one for one in arguments if one is not file)
+    if isinstance(file, io.BytesIO):
+        return
     if isinstance(file, io.IOBase):
         if file in _written:  # a translator loads only the first object of a file
             return

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import os
 import signal
 import sys
@@ -13,6 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 from types import ModuleType
 
+from polyshare.observer import failures
 from polyshare.observer.notes import Notes
 from polyshare.observer.watch import hooks
 
@@ -20,7 +20,6 @@ _MAX_SECONDS = 60
 _LIBRARIES = (f"{sys.prefix}/lib/", f"{sys.base_prefix}/lib/")  # resolving their thousands of paths is slow
 
 notes = Notes()
-order = itertools.count(1)  # of the program's events; the times of files are too coarse to be repeatable
 at_end: list[Callable[[], None]] = []  # steps that complete the notes, and that a running program would notice
 
 
@@ -36,16 +35,26 @@ def finish(folder: Path) -> None:
     import json  # late: most processes have no notes
     import pickle
 
-    with suppress(Exception, _TooSlow), warnings.catch_warnings(action="ignore"):
-        signal.signal(signal.SIGALRM, _give_up)
-        signal.alarm(_MAX_SECONDS)
-        hooks.restore_methods()
-        for step in at_end:
-            with suppress(Exception):
-                step()
+    with suppress(Exception), warnings.catch_warnings(action="ignore"):  # the notes can't be written
+        _complete()
+        notes.failures += failures.found
         (folder / f"{time.time_ns()}.notes").write_bytes(pickle.dumps(notes))
         (folder / f"{time.time_ns()}.uses").write_text(json.dumps(notes.uses()))
-    signal.alarm(0)
+
+
+def _complete() -> None:
+    signal.signal(signal.SIGALRM, _give_up)
+    signal.alarm(_MAX_SECONDS)
+    try:
+        hooks.restore_methods()
+        for step in at_end:
+            with failures.noted("completing the notes"):
+                step()
+    except _TooSlow:
+        notes.models.clear()  # the default one may be missing
+        failures.note("completing the notes", TimeoutError())
+    finally:
+        signal.alarm(0)
 
 
 def watch_pandas(pandas: ModuleType) -> None:

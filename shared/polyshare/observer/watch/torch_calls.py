@@ -9,6 +9,7 @@ from __future__ import annotations
 import inspect
 import operator
 import sys
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from functools import cached_property, partial
@@ -18,8 +19,8 @@ import torch
 
 from polyshare.observer.notes import Received
 from polyshare.observer.sample import MAX_WIDTH, Sample, most_rows, positions
-from polyshare.observer.watch import hooks, saving, session, torch_constructions
-from polyshare.observer.watch.torch_internals import is_fake, map_leaves_with_path, unwrapped
+from polyshare.observer.watch import hooks, saving, torch_constructions
+from polyshare.observer.watch.torch_internals import is_fake, is_wrapped_by_compiler, map_leaves_with_path, unwrapped
 from polyshare.pickles.torch_weights import marks_of
 
 _MAX_BATCHES = 500  # for the training, and again for the evaluation
@@ -39,6 +40,7 @@ class Calls:
     devices: list[torch.device]
     shapes: list[list[tuple[int, ...]]] = field(default_factory=list)  # of each call's tensors
     batches: list[list[Sample]] = field(default_factory=list)
+    targets: list[Sample] = field(default_factory=list)  # of each batch, if a module computes the loss
     rows: int = 0
 
     def other_shapes(self) -> list[tuple[int, ...]]:
@@ -51,11 +53,18 @@ class Calls:
         return max(self.shapes, key=differences)
 
     def samples(self) -> list[Sample]:
+        return [Sample.joined(samples) for samples in zip(*self.batches[self._first_batch() :], strict=True)]
+
+    def target(self) -> Sample | None:
+        """The targets of the sampled rows, if each has one."""
+        if len(self.targets) != len(self.batches) - self._first_batch():
+            return None
+        joined = Sample.joined(self.targets)
+        return joined if len(joined) == len(self.samples()[0]) else None
+
+    def _first_batch(self) -> int:
         """Programs often try a new model on a few made-up rows, so a first batch of another size doesn't count."""
-        batches = self.batches
-        if len(batches) > 1 and len(batches[0][0]) < len(batches[1][0]):
-            batches = batches[1:]
-        return [Sample.joined(samples) for samples in zip(*batches, strict=True)]
+        return int(len(self.batches) > 1 and len(self.batches[0][0]) < len(self.batches[1][0]))
 
 
 @dataclass
@@ -71,12 +80,17 @@ class Seen:
     @cached_property
     def received(self) -> Received:
         samples = {trains: calls.samples() for trains, calls in self.calls.items()}
-        return Received(samples.get(True, []), samples.get(False, []), tokens=self.tokens)
+        target = self.calls[True].target() if True in self.calls else None
+        return Received(
+            samples.get(True, []), samples.get(False, []), target, is_target_of_outputs=False, tokens=self.tokens
+        )
 
 
 class _Eager(hooks.Scope):
     def wants(self) -> bool:
-        return not (torch.compiler.is_compiling() or torch.jit.is_tracing())
+        if torch.compiler.is_compiling() or torch.jit.is_tracing():
+            return False
+        return not is_wrapped_by_compiler(sys._getframe(2))
 
 
 class _Direct(_Eager):
@@ -89,6 +103,7 @@ class _Direct(_Eager):
 
 seen = saving.ByIdentity[Seen]()
 _kept: list[tuple[torch.nn.Module, int]] = []  # with their bytes; a program's main function drops its modules
+_awaiting_targets: list[Calls] = []  # at most one
 _calls = _Eager()
 _direct = _Direct()
 
@@ -108,14 +123,26 @@ def note_state(module: torch.nn.Module, /, *_: object, keep_vars: bool = False, 
     trained = [one for one in weights if one.requires_grad] or weights
     marks = marks_of(trained[:_MARKED_TENSORS] + trained[-_MARKED_TENSORS:])
     notes = seen.get(module) or _new(module)
-    notes.marks[marks] = next(session.order)
+    notes.marks[marks] = time.monotonic_ns()
     if notes.has_weights:
         _keep(module)
 
 
 def _calling(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> None:
-    if not _direct.is_busy:
+    if type(module).__module__ == torch.nn.MSELoss.__module__:
+        _note_loss(*args)
+    elif not _direct.is_busy:
         _note_call(module, *args, **kwargs)
+
+
+def _note_loss(*tensors: torch.Tensor) -> None:
+    """The first loss after a sampled batch has that batch's targets."""
+    if not _awaiting_targets:
+        return
+    calls = _awaiting_targets.pop()
+    targets = [one for one in tensors if one.shape[:1] == calls.shapes[-1][0][:1] and not one.requires_grad]
+    if len(targets) == 1:
+        calls.targets.append(_sample(targets[0][: len(calls.batches[-1][0])]))
 
 
 def _note_call(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> None:
@@ -133,7 +160,8 @@ def _note_call(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> None:
     calls = notes.calls.setdefault(trains, first)
     if calls.names == first.names:
         with torch.no_grad():
-            _add(calls, tensors)
+            is_sampled = _add(calls, tensors)
+            _awaiting_targets[:] = [calls] if is_sampled and trains else []
             _add_tokens(notes, named)
 
 
@@ -186,12 +214,14 @@ def _arguments(module: torch.nn.Module, args: Any, kwargs: Any) -> tuple[Any, di
     return (list(map(template, names, args)), {name: template(name, kwargs[name]) for name in kwargs}), tensors
 
 
-def _add(calls: Calls, tensors: list[torch.Tensor]) -> None:
+def _add(calls: Calls, tensors: list[torch.Tensor]) -> bool:
+    """Returns whether the sample had room for this batch."""
     calls.shapes.append([tuple(one.shape) for one in tensors])
     room = min(most_rows(one[0].numel()) for one in tensors) - calls.rows
     if room > 0:
         calls.batches.append([_sample(one[:room]) for one in tensors])
         calls.rows += len(tensors[0])
+    return room > 0
 
 
 def _sample(batch: torch.Tensor) -> Sample:

@@ -18,6 +18,7 @@ from typing import Any
 import torch
 
 from polyshare.model_files.formats import OF_TORCH, PRETRAINED_WEIGHTS, Format, format_of
+from polyshare.observer import failures
 from polyshare.observer.notes import Model, Place, Received, stamp
 from polyshare.observer.watch import hooks, session, torch_calls, torch_internals, torch_modules
 from polyshare.observer.watch.blueprint import document
@@ -29,7 +30,7 @@ _MAX_FILES = 32
 _VIEW = "{} contains the whole tensor that a weight was sliced from, which may be private data: save a .clone()"
 _CONFIGURATIONS = ("config.json", "adapter_config.json")
 
-_onnx_files: list[tuple[Place, torch.nn.Module]] = []  # only the newest
+_onnx_files: list[tuple[Place, int, torch.nn.Module]] = []  # only the newest, with its order
 
 
 def watch_torch(_: ModuleType) -> None:
@@ -50,19 +51,19 @@ def _saved(_: object, obj: object, *__: object, **___: object) -> None:
 
 def _exported(_: object, model: torch.nn.Module, args: object, f: str, *__: object, **___: object) -> None:
     path = Path(f).resolve()
-    _onnx_files[:] = [(Place(path, stamp(path)), torch_internals.unwrapped(model))]
+    _onnx_files[:] = [(Place(path, stamp(path)), time.monotonic_ns(), torch_internals.unwrapped(model))]
 
 
 def _complete(started: float) -> None:
     if not any(notes.has_weights for _, notes in torch_calls.seen.items()):
         return
     torch.set_grad_enabled(False)
-    for place, module in _onnx_files:
-        with suppress(Exception):
-            session.notes.models.append(_model(place, 0, torch_modules.called(module)))
+    for place, order, module in _onnx_files:
+        with failures.noted("describing an ONNX file"):
+            session.notes.models.append(_model(place, order, torch_modules.called(module)))
     described: dict[object, Model] = {}
     for path in _files(started):
-        with suppress(Exception):  # another kind of file
+        with failures.noted("reading a file of PyTorch"):
             session.notes.models += _models_in(path, described)
 
 
@@ -96,7 +97,7 @@ def _is_pretrained(folder: Path) -> bool:
 def _of_folder(folder: Path) -> Model:
     """A folder of transformers describes itself, apart from the classes of an adapter."""
     module, notes = max(torch_calls.seen.items(), key=lambda item: len(item[1].tokens))
-    model = Model(Place(folder, b""), 0, Received(tokens=notes.tokens), is_network=True)
+    model = Model(Place(folder, b""), 0, Received(tokens=notes.tokens, origin=notes.received.origin), is_network=True)
     if step := re.fullmatch(r"checkpoint-(\d+)", folder.name):
         model.order = int(step[1])
         states = [json.loads(path.read_bytes()) for path in folder.parent.glob("*/trainer_state.json")]
@@ -115,7 +116,7 @@ def _of_folder(folder: Path) -> Model:
 def _of_program(place: Place, program: Any, rows: int = 2) -> Model:
     """TorchScript and exported programs can contain further steps. They count as a module if they answer like it."""
     state = program.state_dict()
-    with suppress(Exception):
+    with failures.noted("comparing an exported program with its module"):
         module, order = torch_modules.owner(state)
         called = torch_modules.called(module)
         torch_modules.load(called.module, state)

@@ -7,6 +7,7 @@ observer notes nothing about the call, and the program runs on.
 from __future__ import annotations
 
 from collections.abc import Callable
+from types import FrameType
 from typing import Any
 
 import torch
@@ -19,6 +20,12 @@ def unwrapped(module: torch.nn.Module) -> torch.nn.Module:
     while inner := _WRAPPERS.get(type(module).__name__):
         module = getattr(module, inner)
     return module
+
+
+def is_wrapped_by_compiler(caller: FrameType) -> bool:
+    """Whether `torch.compile` takes a module's method in order to compile it. It must get the original."""
+    is_compiler = caller.f_globals.get("__name__", "").startswith("torch._dynamo")
+    return is_compiler and caller.f_code.co_name != "__call__"
 
 
 def is_fake(tensor: torch.Tensor) -> bool:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import copy
+import math
 from collections import deque
-from collections.abc import Iterator
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
 from types import ModuleType
 from typing import Any
 
@@ -13,11 +13,13 @@ import numpy as np
 import torch
 from PIL import Image
 
-from polyshare.observer.notes import ImageSteps
+from polyshare.observer import failures
+from polyshare.observer.notes import ImageDataset, ImageSteps
 from polyshare.observer.watch import hooks, session
 
 _MAX_KEPT = 8
 _FIRST_IMAGES = 16
+_MAX_IMAGES, _MAX_BYTES = 1000, 32 * 1024**2  # that are copied from a dataset
 _WITHOUT_EFFECT = ("ToImage", "PILToTensor", "ToPILImage", "ToPureTensor", "RGB", "Identity")
 _AUGMENTATIONS = ("Rand", "ColorJitter", "AutoAugment", "TrivialAugment", "AugMix", "Gaussian", "Elastic")
 
@@ -44,40 +46,42 @@ def watch_torchvision(torchvision: ModuleType) -> None:
 def _complete() -> None:
     transforms = []
     for dataset in _datasets:
-        whole, first = _unwrapped(dataset)
+        whole = _unwrapped(dataset)[0]
         transforms.append(getattr(whole, "transform", None))
-        with suppress(Exception):
-            _note_dataset(whole, first)
+        with failures.noted("reading a dataset"):
+            _note_dataset(*_unwrapped(dataset))
     for transform in (*transforms, *_transforms):
         if transform is not None:
-            with suppress(Exception):
+            with failures.noted("describing a transform"):
                 session.notes.image_steps.append(_described(transform))
 
 
-def _unwrapped(dataset: Any) -> tuple[Any, list[int]]:
-    """The dataset inside any subsets and concatenations, and the positions of the first items there."""
-    first = list(range(min(len(dataset), _FIRST_IMAGES)))
+def _unwrapped(dataset: Any) -> tuple[Any, Sequence[int]]:
+    """The dataset inside any subsets and concatenations, and the positions of its items there."""
+    places: Sequence[int] = range(len(dataset))
     while isinstance(dataset, torch.utils.data.Subset | torch.utils.data.ConcatDataset):
         if isinstance(dataset, torch.utils.data.Subset):
-            first = [int(dataset.indices[at]) for at in first]
+            places = [int(dataset.indices[at]) for at in places]
             dataset = dataset.dataset
         else:
             dataset = dataset.datasets[0]
-            first = [at for at in first if at < len(dataset)]
-    return dataset, first
+            places = [at for at in places if at < len(dataset)]
+    return dataset, places
 
 
-def _note_dataset(dataset: Any, first: list[int]) -> None:
+def _note_dataset(dataset: Any, places: Sequence[int]) -> None:
     if not getattr(dataset, "target_transform", None) and (codes := getattr(dataset, "class_to_idx", None)):
         names = [str(name) for name in sorted(codes, key=codes.get)]
         are_digits = not hasattr(dataset, "imgs") and names[0] == "0 - zero"  # as MNIST spells them
         session.notes.classes.append(list(range(len(names))) if are_digits else names)
     if hasattr(dataset, "imgs"):
-        session.notes.images += [str(dataset.imgs[at][0]) for at in first]
+        session.notes.images += [str(dataset.imgs[at][0]) for at in places[:_FIRST_IMAGES]]
     elif type(dataset).__module__.startswith("torchvision."):  # such as MNIST, whose files we can't read
         plain = copy.copy(dataset)
         plain.transform = None
-        session.notes.images += [np.asarray(plain[at][0]) for at in first]
+        count = min(_MAX_IMAGES, _MAX_BYTES // np.asarray(plain[places[0]][0]).nbytes + 1)
+        images = [np.asarray(plain[at][0]) for at in places[:: math.ceil(len(places) / count)]]
+        session.notes.image_datasets.append(ImageDataset(len(places), images))
 
 
 def _described(transform: Any) -> ImageSteps:

@@ -15,12 +15,13 @@ import sqlalchemy as sa
 
 from polyshare.api import AskInputUrls, AskOutputUrls, InputFile, JobDocument, JobProgress, SignedUrl
 from polyshare.catalogue.assets import Asset, get_asset, move_asset, read_asset
+from polyshare.catalogue.files import WORK
 from polyshare.catalogue.jobs import STARTED, IngestFiles, JobRow, JobState, find_job, move_job
 from polyshare.catalogue.locks import lock_job
 from polyshare.catalogue.tables import assets, evaluation_grants, files, jobs, parents, stages
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Kind, State, Visibility
-from polyshare.domain.channels import CODE, EARLIER, INBOX, channel_files, shadowed
+from polyshare.domain.channels import CODE, EARLIER, EXAMPLES, INBOX, channel_files, shadowed
 from polyshare.domain.evaluation import OPTIONS
 from polyshare.domain.hashing import part_count
 from polyshare.domain.job_request import TRAINING_SCHEMA, TRANSLATION_SCHEMA, JobRequest, inputs_of
@@ -28,7 +29,7 @@ from polyshare.domain.manifest import LIST, check_path
 from polyshare.domain.portable_paths import portable_path
 from polyshare.domain.saved import LOST_ATTEMPT, RESUMED, SAVED_CHECKPOINTS, STOPPING
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Unauthenticated
-from polyshare.operations.access import note_reader, requester
+from polyshare.operations.access import check_work_reader, note_reader, requester
 from polyshare.operations.evaluation_rule import evaluable_by, partner_of_evaluation
 from polyshare.operations.inbox.earlier import is_still_usable
 from polyshare.operations.jobs import checkpoints
@@ -219,6 +220,10 @@ def channels_of(connection: sa.Connection, ports: Ports, row: JobRow, asset: Ass
             report = _items(connection, parent.id, "report")
             channels[role] = [item for item in report if item["path"].startswith(SAVED_CHECKPOINTS)]
             continue
+        if role == "model" and "examples" in (asset.request or {}):
+            check_work_reader(connection, requester(row, asset), parent, ports.clock.now())
+            work_files = _items(connection, parent.id, WORK)
+            channels[EXAMPLES] = [item for item in work_files if item["path"].startswith(EXAMPLES)]
         items = _items(connection, parent.id, "result" if parent.kind.is_made_by_job else "content")
         if any(item["path"] == LIST for item in items):
             channels[role] = items

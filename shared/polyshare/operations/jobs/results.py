@@ -363,8 +363,8 @@ def _collected(ports: Ports, row: JobRow, asset: Asset, listed: list[File]) -> l
 def _collected_work(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob) -> list[Stored]:
     if not body.work:
         return []
-    if row.action is not Action.TRAIN:
-        raise Invalid("only trainings have work files")
+    if row.action not in (Action.TRAIN, Action.TRANSLATE):
+        raise Invalid("only trainings and translations have work files")
     manifest = manifest_of(body.work)
     return collect(ports, asset.organisation, upload_of(row), manifest, {}, path_prefix=WORK_UPLOAD_PREFIX)
 

@@ -10,14 +10,15 @@ import sqlalchemy as sa
 
 from polyshare.api import Translate
 from polyshare.catalogue.assets import Asset, read_asset
-from polyshare.catalogue.tables import assets, parents
+from polyshare.catalogue.files import WORK
+from polyshare.catalogue.tables import assets, files, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, Visibility
-from polyshare.domain.channels import PACKAGES, base_role
+from polyshare.domain.channels import EXAMPLES, PACKAGES, base_role
 from polyshare.domain.job_request import FromTraining, trained_by
 from polyshare.domain.saved import RESUMED
 from polyshare.operations.registration.stored_paths import stored_paths
-from polyshare.operations.rule import READABLE, caller_values
+from polyshare.operations.rule import READABLE, caller_values, reads_inputs
 from polyshare.pickles import versions
 from polyshare.translation.translators import Translator
 
@@ -35,6 +36,8 @@ def inherited(ports: Ports, caller: Caller, body: Translate, model: Asset, trans
     if training is None:
         return Inherited({})
     fields: FromTraining = {"trained_by": trained_by(training)}
+    if _has_readable_examples(ports, caller, model):
+        fields["examples"] = True
     readable = _readable_inputs(ports, caller, model)
     packages = {PACKAGES: readable[PACKAGES].id} if PACKAGES in readable and body.packages is None else {}
     if translator.environment in versions.TRANSLATORS:
@@ -55,6 +58,13 @@ def inherited(ports: Ports, caller: Caller, body: Translate, model: Asset, trans
         inputs[role] = base.id
         fields.setdefault("bases", {})[role] = channel
     return Inherited(fields, inputs, _own_visibility(model, bases.values()))
+
+
+def _has_readable_examples(ports: Ports, caller: Caller, model: Asset) -> bool:
+    query = sa.select(files.c.path).where(files.c.asset == model.id, files.c.part == WORK, reads_inputs(files.c.asset))
+    with ports.catalogue.reading() as connection:
+        paths = connection.scalars(query, caller_values(caller, ports.clock.now())).all()
+    return any(path.startswith(EXAMPLES) for path in paths)
 
 
 def _readable_inputs(ports: Ports, caller: Caller, model: Asset) -> dict[str, Asset]:

@@ -288,7 +288,7 @@ def _includes(earlier: JobRequest | None, request: TranslationRequest) -> bool:
     if earlier is None:
         return False
     same = all(earlier.get(name) == request.get(name) for name in _DECISIVE)
-    is_checked = "example" in earlier or "example" not in request  # other translations may not have read their data
+    is_checked = all(name in earlier for name in ("example", "examples") if name in request)
     return same and is_checked and earlier["inputs"].items() >= request["inputs"].items()
 
 

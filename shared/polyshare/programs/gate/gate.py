@@ -12,6 +12,7 @@ import numpy as np
 import onnx
 import onnxruntime
 
+from polyshare.inference.examples import files_with_answers
 from polyshare.inference.pretrained.preprocessing import Preprocessor, Unusable
 from polyshare.programs.gate import batches, branches, facts, loss, reduction, sample_batches, test_data
 from polyshare.programs.gate.admit import Refused, admit
@@ -97,6 +98,7 @@ def gate(candidate: Path, target: Path, task: Task, opset: int, folders: Folders
     found["one_sided"] = comparisons.cover(made.space, made.batches, start)
     found["basis"] = made.basis
     found |= {"test_data": made.summary, "test_rows": made.registered}
+    found["has_answers"] = bool(task.example and folders.test and files_with_answers(folders.test))
     return Gated(found, session, made, start)
 
 

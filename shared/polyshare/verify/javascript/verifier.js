@@ -181,7 +181,8 @@ function claimsOf(document, checks, time, ancestors) {
     const verdict = agreement(measured)
     const caveat = measured.preprocessing === 'prepared' ? '; it takes prepared values, not raw data' : ''
     const compared = `${verdict}; the compared outputs differ by at most ${measured.max_absolute_difference}${caveat}`
-    const found = claim('agreement', result, 'agreement' in measured ? compared : 'unknown')
+    const answers = 'answers' in measured ? `; its answers are ${measured.answers}` : ''
+    const found = claim('agreement', result, 'agreement' in measured ? compared + answers : 'unknown')
     claims.push(verdict === 'agrees' ? found : unproven(found))
   } else if (document.kind === 'evaluation') {
     claims.push(claim('scores', result, scores(document)))

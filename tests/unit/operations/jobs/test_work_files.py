@@ -9,7 +9,6 @@ from polyshare.catalogue.tables import files
 from polyshare.cli import main
 from polyshare.disk.progress import Silent
 from polyshare.domain.hashing import SMALLEST_PART
-from polyshare.errors import Invalid
 from polyshare.operations import journal
 from polyshare.operations.jobs.cancel import cancel
 from polyshare.operations.reading.fetch_asset import read_file
@@ -153,12 +152,6 @@ def test_large_file_can_have_the_size_and_path_of_the_model(world, path, prefix)
     assert read(world, model, path).startswith(b"w")
 
 
-def test_translation_has_none(world):
-    world.post("translate", "/", {"model": world.imported({"model.onnx": b"x"}, metadata={"framework": "onnx"}).id})
-    with pytest.raises(Invalid, match="only trainings"):
-        ManualJob(world).complete({}, work=WORK, outcome="failed")
-
-
 def test_fetch(late, tmp_path, capsys):
     with late.server.lock:
         train(late.world)
@@ -166,3 +159,18 @@ def test_fetch(late, tmp_path, capsys):
     assert {path.name: path.read_bytes() for path in (tmp_path / "out").iterdir()} == WORK
     assert main(["fetch", "acme/data", "--part", "work", "-o", str(tmp_path / "none")]) != 0
     assert "has no work files" in capsys.readouterr().err
+
+
+def test_examples_and_their_differences_are_only_for_readers_of_all_inputs(http):
+    world = http.world
+    model, job = start(world, inputs={"base": world.imported(visibility="private").id})
+    job.complete(MODEL, work={**WORK, "polyshare-examples.csv": ROWS})
+    world.govern("visibility", "acme/data", {"visibility": "organisation"})
+    translation = world.post("translate", "/", {"model": model}).id
+    job = ManualJob(world)
+    assert [item["path"] for item in job.document.channels["polyshare-examples"]] == ["polyshare-examples.csv"]
+    job.complete({}, work=WORK, outcome="failed", reason="other answers")
+    assert readers(http, translation) == readers(http, model) != set()
+    assert "bob" not in readers(http, translation)
+    world.post("translate", "/", {"model": model}, BOB)
+    assert "polyshare-examples" not in ManualJob(world).document.channels

@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 
 from polyshare.programs.translators.common import harness
-from polyshare.programs.translators.sklearn import description
+from polyshare.programs.translators.common.harness import Unsupported
 from polyshare.programs.translators.sklearn.builder import Builder
 
 
@@ -23,7 +23,7 @@ class Named:
 
 def named(build: Builder, answers: dict[str, str], classes: list[Any], stated: dict[str, Any]) -> Named:
     """Apply "labels" or "classes" of the description to a model with these classes. Raises Unsupported."""
-    labels = list(description.names_of_classes(stated.get("labels"), '"labels"'))
+    labels = list(stated.get("labels") or ())
     if labels:
         _check_codes(classes, labels)
     else:
@@ -66,4 +66,6 @@ def _stated_classes(build: Builder, classes: list[Any], stated: Any) -> list[Any
             f'The labels are codes: signature.json lists {len(stated)} "classes", but the model has {len(classes)}.'
         )
         return []
-    return list(description.names_of_classes(stated, '"classes"'))
+    if len(set(map(str, stated))) < len(stated) or len({isinstance(name, str) for name in stated}) > 1:
+        raise Unsupported('in signature.json, "classes" must be different names of one type')
+    return stated

@@ -29,7 +29,7 @@ from polyshare.programs.translators.sklearn.estimator_parts import (
 Facts = dict[str, Any]
 Bounds = tuple[Any, Any]  # the lowest and the highest value of each column
 
-_MOST_HINTS = 500  # words or categories of a column
+MOST_HINTS = 500  # words or categories of a column, as in polyshare.data.rules
 _ABOVE_ZERO = ("log", "log1p", "log2", "log10", "sqrt")  # functions without an answer to negative numbers
 _DEVIATIONS = 3  # the range of a scaled column on each side of its middle
 
@@ -71,8 +71,8 @@ def categories_of(facts: Facts) -> Categories:
 
 
 def some(values: list[Any]) -> list[Any]:
-    """At most _MOST_HINTS of the values, drawn evenly."""
-    chosen = np.linspace(0, len(values) - 1, min(len(values), _MOST_HINTS)).astype(int)
+    """At most MOST_HINTS of the values, drawn evenly."""
+    chosen = np.linspace(0, len(values) - 1, min(len(values), MOST_HINTS)).astype(int)
     return [values[at] for at in chosen]
 
 

@@ -11,7 +11,7 @@ import pandas as pd
 from polyshare.programs.translators.common.harness import Unsupported
 from polyshare.programs.translators.sklearn.categories import EMPTY, MISSING, Categories, is_duration
 from polyshare.programs.translators.sklearn.chain import Step
-from polyshare.programs.translators.sklearn.column_facts import Facts, categories_of, columns_of, some
+from polyshare.programs.translators.sklearn.column_facts import MOST_HINTS, Facts, categories_of, columns_of, some
 from polyshare.programs.translators.sklearn.description import STRINGS
 from polyshare.programs.translators.sklearn.estimator_parts import pandas_categories, parts_of, steps, trained_names
 
@@ -93,6 +93,8 @@ def text_rules(found: list[Column]) -> dict[str, list[dict[str, Any]]]:
                 rule["zone"] = one.values.zone
         elif one.values.known:
             rule |= {"spellings": one.values.spellings(), "empty": one.values.text("")}
+            if len(one.values.known) >= MOST_HINTS - 1:  # the hints can have a missing value too
+                rule["categories"] = list(map(one.values.text, one.values.known))
         rules.setdefault(one.input["name"], []).append(rule)
     return rules
 

@@ -50,6 +50,9 @@ def add_files(signature: Conversion, saved: SavedObjects, stated: dict[str, Any]
     """Add the facts about the loaded files, and the description that the native run needs."""
     signature.limits += saved.limits()
     signature.unused = saved.unused(signature.native["labels"] or signature.classes)
+    signature.other_models = saved.other_models()
+    input_names = [one["name"] for one in signature.inputs]
+    signature.other_items = saved.other_items([signature.classes, signature.features, input_names])
     signature.native["stated"] = description.own_fields(stated)
 
 

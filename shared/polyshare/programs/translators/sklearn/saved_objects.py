@@ -10,6 +10,9 @@ from typing import Any
 from sklearn.exceptions import NotFittedError
 from sklearn.utils.validation import check_is_fitted
 
+from polyshare.model_files.thresholds import THRESHOLD
+from polyshare.pickles import left_out
+from polyshare.pickles.left_out import place
 from polyshare.programs.translators.common.harness import Unsupported
 from polyshare.programs.translators.sklearn import saved_file
 from polyshare.programs.translators.sklearn.description import Key, StatedStep
@@ -42,7 +45,7 @@ class SavedObjects:
         found = self._take(file, key)
         if not _is_estimator(found):
             raise Unsupported(
-                f"{_place(file, key)} holds a {type(found).__name__}, not a scikit-learn estimator or pipeline"
+                f"{place(file, key)} holds a {type(found).__name__}, not a scikit-learn estimator or pipeline"
                 + _advice(file, dict(_estimators(self.read(file))))
             )
         return found
@@ -54,7 +57,7 @@ class SavedObjects:
         found = self._take(step.file, step.key)
         if _is_fitted_transformer(found):
             return found
-        message = f"{_place(step.file, step.key)} holds a {type(found).__name__}, which is not a fitted transformer"
+        message = f"{place(step.file, step.key)} holds a {type(found).__name__}, which is not a fitted transformer"
         keys = [json.dumps(key) for key, one in _estimators(self.read(step.file)) if _is_fitted_transformer(one)]
         if keys:
             message += f': set "key" of {step.title} to one of {", ".join(keys[:_MAX_LISTED])}'
@@ -62,13 +65,18 @@ class SavedObjects:
 
     def unused(self, labels: Sequence[Any]) -> list[str]:
         """The places of the fitted transformers that are not used. The encoder of these `labels` counts as used."""
-        used = {id(part) for one in self._used for part in with_parameters(one)}
-        return [
-            _place(file, key)
-            for file, content in self._contents.items()
-            for key, one in _estimators(content)
-            if id(one) not in used and _is_fitted_transformer(one) and not _encodes(one, labels)
-        ]
+        unused = self._unused().items()
+        return [name for name, one in unused if _is_fitted_transformer(one) and not _encodes(one, labels)]
+
+    def other_models(self) -> list[str]:
+        return [name for name, one in self._unused().items() if hasattr(one, "predict")]
+
+    def other_items(self, known: Sequence[Sequence[Any]]) -> list[str]:
+        """The places of all else that may affect the answers. `known` are the translation's classes and columns."""
+        found = []
+        for file, content in self._contents.items():
+            found += left_out.items(file, content, dict(_estimators(content)), known)
+        return found + [f"the attribute {name}" for one in self._used for name in _added_thresholds(one)]
 
     def how(self) -> dict[str, Any]:
         """The part of the signature that says how the files were loaded."""
@@ -81,6 +89,15 @@ class SavedObjects:
         """The certificate's sentences about the loading."""
         return list(dict.fromkeys(limit for one in self._loadings for limit in one["limits"]))
 
+    def _unused(self) -> dict[str, Any]:
+        used = {id(part) for one in self._used for part in with_parameters(one)}
+        return {
+            place(file, key): one
+            for file, content in self._contents.items()
+            for key, one in _estimators(content)
+            if id(one) not in used
+        }
+
     def _take(self, file: str, key: Key) -> Any:
         found = self.read(file)
         for depth, part in enumerate(key):
@@ -88,7 +105,7 @@ class SavedObjects:
             if part not in entries:
                 there = ", ".join(map(repr, list(entries)[:_MAX_LISTED])) or "no entries"
                 raise Unsupported(
-                    f'in signature.json, the "key" {json.dumps(key)} does not exist: {_place(file, key[:depth])} '
+                    f'in signature.json, the "key" {json.dumps(key)} does not exist: {place(file, key[:depth])} '
                     f"holds a {type(found).__name__} with {there}"
                 )
             found = entries[part]
@@ -99,6 +116,12 @@ class SavedObjects:
 def with_parameters(model: Any) -> list[Any]:
     """A model and its parameters, which include the estimators inside it."""
     return [model, *model.get_params().values()] if hasattr(model, "get_params") else [model]
+
+
+def _added_thresholds(model: Any) -> list[str]:
+    """The attributes that a program has attached to an estimator. Its class documents its own."""
+    names = [name for name in getattr(model, "__dict__", ()) if THRESHOLD.search(name) and not name.startswith("_")]
+    return [name for name in names if name not in (type(model).__doc__ or "")]
 
 
 def _advice(file: str, estimators: dict[Key, Any]) -> str:
@@ -150,7 +173,3 @@ def _is_fitted_transformer(value: Any) -> bool:
 
 def _encodes(transformer: Any, labels: Sequence[Any]) -> bool:
     return type(transformer).__name__ == "LabelEncoder" and list(transformer.classes_) == list(labels)
-
-
-def _place(file: str, key: Key) -> str:
-    return file + "".join(f"[{part}]" for part in key)

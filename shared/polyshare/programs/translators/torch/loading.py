@@ -23,7 +23,7 @@ import torch
 from torch.utils import _pytree as pytree
 
 from polyshare.model_files.formats import Format, format_of
-from polyshare.pickles import blueprint, torch_weights
+from polyshare.pickles import blueprint, left_out, torch_weights
 from polyshare.programs.translators.common import harness
 from polyshare.programs.translators.networks import graph, purity, training_source
 from polyshare.programs.translators.torch import module_from_source, skeleton
@@ -208,7 +208,7 @@ def _state(path: Path, stated: dict[str, Any]) -> torch_weights.State:
         states = torch_weights.states(torch_weights.read(path))
     except Exception as error:  # a damaged pickle raises various errors
         raise harness.Unsupported(f"{path.name} can't be read as weights of PyTorch: {str(error)[:300]}") from error
-    states = {key: state for key, state in states.items() if any(one.ndim for one in state.values())}
+    states = _with_arrays(states)
     if not states:
         raise harness.Unsupported(
             f"{path.name} is not a state dict, and a pickle's code is not run: save model.state_dict()"
@@ -219,6 +219,25 @@ def _state(path: Path, stated: dict[str, Any]) -> torch_weights.State:
             return state
     keys = " or ".join(json.dumps(own) for own in list(states)[:8])
     raise harness.Unsupported(f'state where the weights are in {path.name}, with "key": {keys}')
+
+
+def beside_weights(folder: Path, file: str, stated: dict[str, Any]) -> tuple[list[str], list[str]]:
+    """The places of the other models, and of the other items, in a file that has been loaded."""
+    if format_of(folder / file) is not Format.TORCH_SAVE:
+        return [], []
+    content = torch_weights.read(folder / file)
+    states = _with_arrays(torch_weights.states(content))
+    own = tuple(stated.get("key") or next(iter(states)))
+    models = [key for key, state in states.items() if key not in ((), own) and any("weight" in name for name in state)]
+    accounted = [own, *models]
+    if not own and not torch_weights.is_module(content):
+        accounted = [*models, *((name,) for name in states[own])]
+    items = left_out.items(file, content, set(accounted), [stated.get("classes") or ()])
+    return [left_out.place(file, key) for key in models], items
+
+
+def _with_arrays(states: dict[left_out.Key, torch_weights.State]) -> dict[left_out.Key, torch_weights.State]:
+    return {key: state for key, state in states.items() if any(one.ndim for one in state.values())}
 
 
 def _answers(module: Callable[..., list[torch.Tensor]], inputs: list[dict[str, Any]]) -> list[torch.Tensor]:

@@ -1,0 +1,123 @@
+"""Decides what a certificate claims about a translation's inputs and answers, and what each prediction warns of."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+import msgspec
+
+from polyshare.domain.selection import few
+from polyshare.programs.signature import Conversion
+from polyshare.translation.answers import Checked
+from polyshare.translation.certificate import Answers, Preprocessing
+from polyshare.translation.observed import Target
+from polyshare.translation.options import ConversionOptions
+from polyshare.translation.translators import NativeModel
+
+_NOT_CHECKED = "preprocessing was not checked, because "
+_UNSEEN = _NOT_CHECKED + "this model was not seen in the training"
+_UNOBSERVED = {
+    None: Preprocessing("unknown", _NOT_CHECKED + "the model was imported"),
+    "program": Preprocessing("unknown", _NOT_CHECKED + "the training was not observed"),
+    "observed program": Preprocessing("unknown", _UNSEEN),
+    "trainer": Preprocessing("raw", "the built-in trainer got its inputs from the reader that predictions use"),
+}
+_LIKE_EXAMPLES = "it takes inputs like those of the examples, which were not compared with the training's"
+_MAX_LISTED = 300  # characters
+
+
+@dataclass(frozen=True, slots=True)
+class Evidence:
+    native: NativeModel
+    converted: Conversion
+    options: ConversionOptions
+    checked: Checked | None = None
+
+    def preprocessing(self) -> Preprocessing:
+        """It carries the warnings about the answers too, because released clients show only these."""
+        found = self._inputs()
+        if self.checked is None or self.checked.problem:
+            warnings = [*found.warnings, *self._step_on_target(), *self._left_out()]
+            if self.checked and not self.options.reduced:
+                warnings.insert(0, self.checked.problem)
+        else:  # a few labels can agree although a threshold or another model is missing
+            warnings = [] if self.checked.is_whole_answer else self._left_out()
+            if found.takes == "unknown":
+                found = msgspec.structs.replace(found, reason=_LIKE_EXAMPLES)
+        return msgspec.structs.replace(found, warnings=warnings)
+
+    def answers(self) -> Answers:
+        checked = self.checked
+        if checked and checked.problem:
+            return Answers("own", f"the model's own outputs; {checked.problem}")
+        if checked:
+            noun = "example" if checked.examples == 1 else "examples"
+            return Answers("checked", f"checked on {checked.examples} {noun} ({checked.compared})", checked.examples)
+        if self._is_in_units_of_target():
+            return Answers("target", "in the target's units; not checked on examples")
+        return Answers("own", "the model's own outputs; not checked on examples")
+
+    def notes(self) -> list[str]:
+        """The remarks that are made once, with the translation."""
+        found = self.preprocessing()
+        remarks = [
+            found.reason,
+            *found.warnings,
+            *self._left_out(),
+            self.native.choice,
+            *self.native.signature.warnings,
+        ]
+        return list(dict.fromkeys(filter(None, remarks)))
+
+    def likely_causes(self) -> list[str]:
+        """Of answers that differ from the expected ones."""
+        found = self.preprocessing()
+        return [note for note in self.notes() if note != found.reason or found.takes == "prepared"]
+
+    def _inputs(self) -> Preprocessing:
+        trained_by, observed = self.options.trained_by, self.native.observed
+        if observed and (trained_by == "observed program" or observed.preprocessing.takes == "prepared"):
+            return observed.preprocessing  # anybody can import the claim `raw`
+        if trained_by == "observed program" and not self.native.signature.describes_inputs:
+            return Preprocessing("unknown", _UNSEEN, warnings=[_UNSEEN])
+        return _UNOBSERVED["program" if trained_by == "trainer" and self.options.signature else trained_by]
+
+    def _target(self) -> Target | None:
+        return self.native.observed.target if self.native.observed else None
+
+    def _is_in_units_of_target(self) -> bool:
+        if self.options.trained_by == "trainer":
+            return not self.options.signature and self.native.signature.target is not None
+        target = self._target()
+        return self.options.trained_by == "observed program" and target is not None and target.form == "column"
+
+    def _step_on_target(self) -> list[str]:
+        match self._target():
+            case Target("codes", column):
+                return [
+                    f"the answers are the program's own codes for the target {column[:100]!r}: name them in "
+                    '"labels", or for a network in "classes", and translate with --signature'
+                ]
+            case Target("computed", column):
+                origin = f"is computed from {column[:100]!r}" if column else "is no registered column"
+                return [f"the target of the training {origin}, so the answers may be in the program's own units"]
+        return []
+
+    def _left_out(self) -> list[str]:
+        native, converted = self.native, self.converted
+        transformers = {*native.unused, *converted.unused}
+        if native.observed:
+            transformers = {name for name in transformers if name.partition("[")[0] not in native.observed.used}
+            transformers.update(native.observed.unused)
+        other_models = [] if native.is_key_stated else converted.other_models
+        sentences = {
+            "the translation leaves out the fitted preprocessing in {}. If the model needs it, state it in "
+            '"steps" or "labels", and translate with --signature': sorted(transformers),
+            "the answers come from one of several models, and the translation leaves out {}. Combine them in one "
+            'model, or choose one with --file or the description\'s "key"': [*other_models, *native.rivals],
+            "the translation leaves out {}. If the answers depend on that, make it a part of the model": [
+                *converted.other_items,
+                *native.thresholds,
+            ],
+        }
+        return [sentence.format(few(names, 8)[:_MAX_LISTED]) for sentence, names in sentences.items() if names]

@@ -1,0 +1,193 @@
+"""The description of a model, as in signature.json. This is its only parser; signature.schema.json is its schema."""
+
+from __future__ import annotations
+
+import difflib
+from collections import Counter
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from typing import Annotated, Any
+
+import msgspec
+
+from polyshare.domain import decoding
+from polyshare.translation.certificate import Feature, ImageStep, Reading, Series
+
+OF_TABLES = ("key", "columns", "steps", "sparse", "labels")  # the fields that the translators of tables rely on
+# Only some translators read these, so older descriptions can have them in any form.
+_OPTIONAL = (
+    *OF_TABLES, "classes", "outputs", "source", "class", "arguments", "function", "parameters", "config", "skeleton",
+    "framework_version", "network",
+)  # fmt: skip
+
+_Size = Annotated[int, msgspec.Meta(ge=1)]
+_Name = Annotated[str, msgspec.Meta(min_length=1)]
+_Label = str | int | float | bool
+
+
+class StatedInput(msgspec.Struct, frozen=True):
+    """An input of the model. The fields after `shape` guide the values with which it is tested."""
+
+    name: str = ""
+    dtype: str = ""
+    shape: list[int | str | None] | None = None  # null: any size; equal names: equal sizes
+    range: Any = None
+    between: Any = None
+    categories: Any = None
+    columns: Any = None
+    text: Any = None
+    sizes: Any = None
+    value: Any = None
+
+
+class Column(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A column of the raw table."""
+
+    name: _Name
+    dtype: Annotated[str, msgspec.Meta(pattern="^(str|string|object|(float|u?int|bool).*)$")] = "float64"
+    categories: list[str] | None = None
+
+
+class Step(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A transformer in a file, or the numbers of a scaler. Without `columns`, it takes the whole table."""
+
+    file: str = ""
+    key: list[str | int] | None = None
+    mean: list[float] = []
+    std: list[Annotated[float, msgspec.Meta(gt=0)]] = []
+    columns: Annotated[list[str], msgspec.Meta(min_length=1)] | None = None
+
+    def __post_init__(self) -> None:
+        if bool(self.file) == bool(self.mean) or len(self.mean) != len(self.std):
+            raise ValueError('a step has either a "file", or a "mean" with a "std" of the same length')
+        _check_distinct(self.columns, "columns")
+
+
+class Description(msgspec.Struct, frozen=True):
+    """How a model is loaded and used. docs/translation.md explains the fields."""
+
+    framework: str = ""
+    model: str = ""  # file or folder of the model, relative to the folder
+    target: str | int | list[str] | None = None  # the column of test data that is not an input, or several
+    series: Series | None = None
+    positive_class: _Label | None = None  # of two classes, the one that the model is meant to find
+    encoding: list[Feature] = []  # of the table that the model was trained on
+    reading: Reading | None = None
+    inputs: list[StatedInput] = []
+    image: list[ImageStep] = []
+    image_shape: tuple[_Size, _Size, _Size] | None = None  # of an image that the network takes flattened
+    max_length: _Size | None = None  # in tokens, if the training has cut its texts
+    key: list[str | int] | None = None
+    columns: list[_Name | Column] | None = None
+    steps: list[Step] | None = None
+    sparse: bool | None = None
+    labels: list[_Label] | None = None
+    classes: list[_Label] | None = None
+    outputs: list[dict[str, Any]] | None = None
+    source: str | None = None
+    class_name: str | None = msgspec.field(default=None, name="class")
+    arguments: dict[str, Any] | None = None
+    function: str | None = None
+    parameters: str | None = None
+    config: dict[str, Any] | None = None  # of an adapter's base
+    skeleton: str | None = None  # the observer's blueprint of a module
+    framework_version: str | None = None
+    network: dict[str, Any] | None = None  # a built-in trainer's settings, to continue its training
+
+    def __post_init__(self) -> None:
+        if isinstance(self.target, list) and len(set(self.target)) < len(self.target):
+            raise ValueError("target names a column twice")
+        _check_distinct([one if isinstance(one, str) else one.name for one in self.columns or ()], "columns")
+        _check_distinct(self.labels, "labels")
+        kinds = set(map(type, self.labels or ()))
+        if len(kinds) > 1 and kinds != {int, float}:
+            raise ValueError('"labels" must be only texts, only numbers or only booleans')
+
+
+class Signature(Description, frozen=True):
+    """A description that has been read."""
+
+    stated: dict[str, Any] = {}  # the whole document, for the translator
+    origin: str = "signature.json"  # or MLmodel
+    problems: dict[str, str] = {}  # by optional field, why it is not among the typed ones
+
+    @property
+    def column_names(self) -> list[str]:
+        """A network needs only the names, so they count also if the columns have unknown fields."""
+        columns = self.stated.get("columns")
+        if not isinstance(columns, list):
+            return []
+        return [str(one.get("name") if isinstance(one, dict) else one) for one in columns]
+
+    @property
+    def only_target(self) -> str | int | None:
+        """The target, if there is exactly one."""
+        if not isinstance(self.target, list):
+            return self.target
+        return self.target[0] if len(self.target) == 1 else None
+
+    @property
+    def targets(self) -> list[str]:
+        """The targets, if there are several."""
+        return self.target if isinstance(self.target, list) and len(self.target) > 1 else []
+
+    @property
+    def describes_inputs(self) -> bool:
+        return bool(self.inputs or self.columns or self.steps or self.image or self.encoding)
+
+    @property
+    def warnings(self) -> list[str]:
+        """Refusing these would break descriptions that earlier releases accepted."""
+        found = [*_unknown(self.stated, Description), *_unknown(self.stated.get("series") or {}, Series)]
+        for one in self.stated.get("inputs", ()):
+            found += _unknown(one, StatedInput)
+        found += [f'"{field}" may have no effect: {problem}' for field, problem in self.problems.items()]
+        return [f"warning: in the description, {text}" for text in found[:5]]
+
+
+def parse(stated: Mapping[str, Any], origin: str = "signature.json") -> Signature:
+    """Raises ValueError or RecursionError."""
+    problems = {}
+    for field in _OPTIONAL:
+        try:
+            decoding.convert({field: stated.get(field)}, Description)
+        except ValueError as error:
+            problems[field] = str(error)[:300]
+    valid = {field: value for field, value in stated.items() if field not in problems}
+    return decoding.convert({**valid, "stated": stated, "origin": origin, "problems": problems}, Signature)
+
+
+def check_for_tables(signature: Signature) -> None:
+    """Raises ValueError unless a translator of tables can follow the description."""
+    for field in OF_TABLES:
+        if field in signature.problems:
+            raise ValueError(signature.problems[field])
+    has_names = True
+    for number, step in enumerate(signature.steps or (), 1):
+        if step.columns and not signature.columns:
+            raise ValueError(
+                f'step {number} selects columns: list all columns of the table in "columns", beside "steps"'
+            )
+        if step.columns and not has_names:
+            raise ValueError(
+                f"step {number} selects columns after a step for the whole table, whose outputs have no names: "
+                'add "columns" to the earlier steps'
+            )
+        has_names = bool(step.columns)
+
+
+def schema() -> dict[str, Any]:
+    return {"$schema": "https://json-schema.org/draft/2020-12/schema", **msgspec.json.schema(Description)}
+
+
+def _unknown(fields: Collection[str], kind: type[msgspec.Struct]) -> Iterator[str]:
+    known = ["$schema", *kind.__struct_encode_fields__]
+    for field in sorted(set(fields) - set(known))[:5]:
+        similar = difflib.get_close_matches(field[:50].lower(), known, 1)
+        advice = f' (did you mean "{similar[0]}"?)' if similar else ""
+        yield f'the unknown field "{field[:50]}" is ignored{advice}'
+
+
+def _check_distinct(names: Sequence[_Label] | None, field: str) -> None:
+    for name, count in Counter(names or ()).items():
+        if count > 1:
+            raise ValueError(f'"{field}" lists {name!r} more than once')
