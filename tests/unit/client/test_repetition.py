@@ -3,6 +3,7 @@
 import gzip
 import hashlib
 import io
+import itertools
 import json
 import pickle
 import random
@@ -10,6 +11,7 @@ import uuid
 import zipfile
 from datetime import UTC, datetime
 
+import numpy as np
 import pytest
 
 from polyshare.client.repetition import causes, files
@@ -27,14 +29,14 @@ TIMES = ("%Y-%m-%d@%H:%M:%S", "%Y-%m-%dT%H:%M:%S.%fZ", "%Y%m%d-%H%M%S", "%Y/%m/%
 def as_zip(content, moment):
     data = io.BytesIO()
     with zipfile.ZipFile(data, "w") as archive:
-        for name, member in {"about.json": content | {"weights": 0}, f"{content['ids'][0]}.npy": content}.items():
+        for name, member in {"about.json": content | {"weights": 0}, f"{content['__id__']}.npy": content}.items():
             archive.writestr(zipfile.ZipInfo(name, moment.timetuple()[:6]), json.dumps(member), zipfile.ZIP_DEFLATED)
     return data.getvalue()
 
 
 FORMATS = {
     "json": lambda content, _: json.dumps(content).encode(),
-    "pickle": lambda content, _: pickle.dumps(content | {"ids": list(map(str, content["ids"])), "at": ""}),
+    "pickle": lambda content, _: pickle.dumps({name: content[name] for name in ("saved", "object", "weights")}),
     "zip": as_zip,
     "gzip": lambda content, moment: gzip.compress(pickle.dumps(content["weights"]), mtime=moment.timestamp()),
 }
@@ -43,8 +45,9 @@ FORMATS = {
 def saved(path, form, weights, seconds, chance, time_format):
     moment = datetime.fromtimestamp(seconds, UTC)
     address = chance.randrange(0x7F0000000000, 0x7FFFFFFFFFFF)
-    ids = [address, hex(address + 64), str(uuid.UUID(int=chance.getrandbits(128))), f"{chance.getrandbits(128):032x}"]
-    content = {"saved": moment.strftime(time_format), "at": seconds + 0.25, "ids": ids, "weights": weights}
+    ids = {"__id__": address, "object": f"<f at {address + 64:#x}>", "run_id": f"{chance.getrandbits(128):032x}"}
+    ids["model_uuid"] = str(uuid.UUID(int=chance.getrandbits(128)))
+    content = {"saved": moment.strftime(time_format), "at": seconds + 0.25, **ids, "weights": weights}
     path.write_bytes(FORMATS[form](content, moment))
     return path
 
@@ -70,13 +73,13 @@ def test_any_stamps_are_explained_and_any_changed_weight_is_not(tmp_path, form):
 
 
 def test_ids_that_link_other_parts_are_a_difference(tmp_path):
-    write(tmp_path, {"a": "139000000000001 139000000000001", "b": "139000000000002 139000000000003"})
+    write(tmp_path, {"a": "/139000000000001 /139000000000001", "b": "/139000000000002 /139000000000003"})
     assert not STAMPS.are_only_difference(tmp_path / "a", tmp_path / "b")
 
 
 def test_bytes_before_an_archive_are_a_difference(tmp_path):
-    data = as_zip({"ids": [1]}, datetime.now(UTC))
-    write(tmp_path, {"a": as_zip({"ids": [2]}, datetime.now(UTC)) + data, "b": data})
+    data = as_zip({"__id__": 1}, datetime.now(UTC))
+    write(tmp_path, {"a": as_zip({"__id__": 2}, datetime.now(UTC)) + data, "b": data})
     assert not STAMPS.are_only_difference(tmp_path / "a", tmp_path / "b")
 
 
@@ -94,23 +97,60 @@ def test_files_are_paired_across_folders_of_other_times_and_names(tmp_path):
     assert differences(tmp_path, registered, repeated) == {
         "2026-12-30/10-00-00/a.pt": Difference.MOVED,
         "run-xq1/b.pt": Difference.BYTES,
-        "metrics.json": Difference.LOG,
+        "metrics.json": Difference.BYTES,
         "c.pt": None,
         "d.pt": Difference.ONLY_REGISTERED,
         "e.pt": Difference.ONLY_REPEATED,
     }
 
 
-def test_durations_count_only_beside_a_model(tmp_path):
+def test_durations_of_the_training_and_tensorboards_events_are_explained(tmp_path):
     def texts(number):
-        return {"model.txt": f"time={number}", "info.json": f'{{"seconds": {number}}}', "cut.json": f"[{number}]"}
+        return {
+            "a": f'{{"train_runtime": {number}}}',
+            "b": f"{number:21}\x1a\rbrain.Event:2",
+            "c.tfevents": f"{number}",
+        }
 
     found = differences(tmp_path, texts(1.5), texts(2.25))
-    assert found == {"model.txt": Difference.BYTES, "info.json": Difference.STAMPS, "cut.json": Difference.BYTES}
+    assert found == {"a": Difference.STAMPS, "b": Difference.LOG, "c.tfevents": Difference.BYTES}
 
 
-def test_a_table_is_compared_if_it_is_the_only_result(tmp_path):
-    assert differences(tmp_path, {"slopes.csv": "1"}, {"slopes.csv": "2"}) == {"slopes.csv": Difference.BYTES}
+def as_npy(values):
+    np.save(data := io.BytesIO(), list(values.values()))
+    return data.getvalue()
+
+
+WRITERS = {
+    ".csv": lambda values: "".join(f"{name},{value}\n" for name, value in values.items()).encode(),
+    ".json": lambda values: json.dumps(values).encode(),
+    ".yaml": lambda values: "".join(f"{name}: {value}\n" for name, value in values.items()).encode(),
+    ".log": lambda values: repr(values).encode(),
+    ".npy": as_npy,
+    ".pkl": pickle.dumps,
+    ".joblib": lambda values: gzip.compress(pickle.dumps(values), mtime=0),
+}
+STEMS = ("weights", "x_mean", "feature_scaler", "metrics", "config", "results", ".cache/a", "polyshare-observed/a")
+VALUES = (
+    lambda chance: chance.random(),
+    lambda chance: str(uuid.UUID(int=chance.getrandbits(128))),
+    lambda chance: f"{chance.getrandbits(128):032x}",
+    lambda chance: chance.randrange(10**14, 14 * 10**13),
+)
+
+
+@pytest.mark.parametrize("suffix", WRITERS)
+def test_no_name_excuses_a_changed_or_swapped_value(tmp_path, suffix):
+    chance = random.Random(SEED)
+    for stem, value in itertools.product(STEMS, VALUES):
+        values = {name: value(chance) for name in ("time", "seconds", "duration", "id", "class_id")}
+        first, second = chance.sample([*values], 2)
+        for changes in ({first: value(chance)}, {first: values[second], second: values[first]}):
+            folders = []
+            for side, own in ("registered", values | changes), ("repeated", values):
+                contents = {"model.onnx": b"equal", stem + suffix: WRITERS[suffix](own)}
+                folders.append(files.Folder(write(tmp_path / side, contents), contents))
+            assert [pair.path for pair in files.compare(*folders, STAMPS) if pair.is_unexplained] == [stem + suffix]
 
 
 @pytest.mark.parametrize(

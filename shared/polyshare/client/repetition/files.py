@@ -7,22 +7,21 @@ import re
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from dataclasses import dataclass
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 
 from polyshare.client.repetition.stamps import Stamps, without_stamps
-from polyshare.jobs.launcher.file_kinds import Kind, kind_of
-from polyshare.translation import observed
+from polyshare.model_files import content
+from polyshare.model_files.formats import format_of
 
-_REPORT = re.compile(r"(metrics?|trainer_state)\.json$")  # these have durations
+_EVENTS = re.compile(rb".{21}\x1a\rbrain\.Event:2", re.DOTALL)  # the first record of TensorBoard's files
 
 
 class Difference(enum.StrEnum):
     MOVED = "the same bytes under another path"
     STAMPS = "differs only in times and random ids"
-    LOG = "a log or data, which was not compared"
+    LOG = "a log of TensorBoard, which was not compared"
     TRANSLATED = "other bytes with the same translation"
     PART = "other bytes; the part that was translated is the same, and the rest was not compared"
-    BESIDE = "a description with other bytes, which the translation does not depend on"
     BYTES = "other bytes"
     ONLY_REGISTERED = "not in the repetition"
     ONLY_REPEATED = "only in the repetition"
@@ -35,11 +34,6 @@ class Folder:
     root: Path
     digests: Mapping[str, str]  # by path
 
-    def kind(self, path: str) -> Kind:
-        if path.startswith(f"{observed.FOLDER}/"):
-            return Kind.DESCRIPTION
-        return Kind.LOG if _REPORT.search(path) else kind_of(self.root, PurePosixPath(path))
-
 
 @dataclass(slots=True)
 class Pair:
@@ -47,7 +41,6 @@ class Pair:
 
     registered: str
     repeated: str
-    kind: Kind
     difference: Difference | None  # None for the same bytes under the same path
 
     @property
@@ -64,13 +57,9 @@ class Pair:
 
 
 def compare(registered: Folder, repeated: Folder, stamps: Stamps) -> list[Pair]:
-    """All files of both folders. The repetition decides the kind of a file, because nobody could tamper with it."""
-    kinds = set(map(repeated.kind, repeated.digests))
-    has_model = not kinds.isdisjoint((Kind.MODEL, Kind.UNKNOWN))
+    """All files of both folders. Only its content can excuse a file's other bytes."""
     pairs = []
     for theirs, ours in _paired(registered, repeated):
-        kind = repeated.kind(ours) if ours else registered.kind(theirs)
-        is_beside_model = Kind.MODEL in kinds and kind is not Kind.MODEL
         difference: Difference | None
         if not ours:
             difference = Difference.ONLY_REGISTERED
@@ -78,13 +67,13 @@ def compare(registered: Folder, repeated: Folder, stamps: Stamps) -> list[Pair]:
             difference = Difference.ONLY_REPEATED
         elif registered.digests[theirs] == repeated.digests[ours]:
             difference = None if theirs == ours else Difference.MOVED
-        elif stamps.are_only_difference(registered.root / theirs, repeated.root / ours, durations=is_beside_model):
+        elif stamps.are_only_difference(registered.root / theirs, repeated.root / ours):
             difference = Difference.STAMPS
-        elif has_model and kind in (Kind.LOG, Kind.DATA):
+        elif all(_EVENTS.match(content.head(path)) for path in (registered.root / theirs, repeated.root / ours)):
             difference = Difference.LOG
         else:
             difference = Difference.BYTES
-        pairs.append(Pair(theirs, ours, kind, difference))
+        pairs.append(Pair(theirs, ours, difference))
     return sorted(pairs, key=lambda pair: pair.path)
 
 
@@ -94,7 +83,7 @@ _KEYS: tuple[_Key, ...] = (  # the surest first; None pairs nothing
     lambda folder, path: (without_stamps(path), folder.digests[path]),
     lambda _, path: without_stamps(path),
     lambda _, path: without_stamps(path.rpartition("/")[2]) if "/" in path else None,  # in a folder of a random name
-    lambda folder, path: folder.digests[path] if folder.kind(path) is Kind.MODEL else None,
+    lambda folder, path: folder.digests[path] if format_of(folder.root / path) else None,
     lambda _, path: re.sub(r"\d+", "0", path),
 )
 

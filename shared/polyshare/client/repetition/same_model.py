@@ -6,6 +6,7 @@ ONNX bytes and equal preprocessing show the same model.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
@@ -14,15 +15,20 @@ from typing import Any
 
 from polyshare.client.repetition.files import Difference, Folder, Pair
 from polyshare.data.preprocessing import is_prepared
+from polyshare.data.rules import Rules
 from polyshare.errors import Invalid
 from polyshare.hardware.run import read_certificate
-from polyshare.jobs.launcher.file_kinds import Kind
-from polyshare.translation import isolated_find
+from polyshare.model_files.formats import PRETRAINED_WEIGHTS
+from polyshare.translation import isolated_find, observed
+from polyshare.translation.certificate import Certificate
 from polyshare.translation.runs import LimitExceeded, TranslationFailed
 from polyshare.translation.translators import NativeModel
 
 Translate = Callable[[Path, str | None, Mapping[str, Any] | None], Path]  # from a folder, a file and a signature
 Distance = Callable[[Path, Path], str]  # of two translations' answers, as a sentence
+_IN_FOLDER = re.compile(
+    rf"{PRETRAINED_WEIGHTS.pattern}|(saved_model|fingerprint|keras_metadata)\.pb|variables/variables\..*"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +72,8 @@ class Comparison:
                 return Finding(False, shown)
             further = next((pair for pair in self.pairs if pair.is_unexplained), None)
             if further is None:
-                return Finding(True, shown, is_open=any(pair.is_in_doubt for pair in self.pairs))
+                is_open = any(pair.is_in_doubt for pair in self.pairs)
+                return Finding(not is_open, shown, is_open)
             file, signature = self._model_with(further), None
             if file is None:
                 shown.append(f"{further.path} differs too, and is part of no translation")
@@ -86,21 +93,25 @@ class Comparison:
         name = "the model" if native.file == "." else native.file
         if (their_result.onnx.digest, their_result.onnx.data) != (our_result.onnx.digest, our_result.onnx.data):
             return Finding(False, [f"{name} translates to another ONNX file", self.distance(theirs, ours)])
-        if their_result.rules() != our_result.rules():
+        if _rules(their_result) != _rules(our_result):
             return Finding(False, [f"{name} translates to the same ONNX file, but with other preprocessing or classes"])
         takes_prepared = is_prepared(our_result.rules())
-        self._explain(native, takes_prepared=takes_prepared)
+        self._explain(native, their_result)
         steps = "which takes prepared values" if takes_prepared else "with the same preprocessing"
         return Finding(True, [f"{name} translates to the same ONNX file ({our_result.onnx.digest}), {steps}"])
 
-    def _explain(self, native: NativeModel, *, takes_prepared: bool) -> None:
-        """Mark the files that an equal translation accounts for. Prepared values can depend on any description."""
-        is_bundle = bool(native.signature.stated.get("key"))
+    def _explain(self, native: NativeModel, certificate: Certificate) -> None:
+        """Mark the files that an equal translation accounts for."""
+        has_keys = native.signature.key or any(step.key for step in native.signature.steps or ())
+        is_whole = not has_keys and not certificate.model.left_out
+        is_only_model = len(observed.read(self.repeated.root)) == 1
         for pair in self.pairs:
-            if pair.difference is Difference.BYTES and _is_part(pair.registered, native):
-                pair.difference = Difference.PART if is_bundle else Difference.TRANSLATED
-            elif pair.is_unexplained and pair.kind is Kind.DESCRIPTION and not takes_prepared:
-                pair.difference = Difference.BESIDE
+            if pair.difference is not Difference.BYTES:
+                continue
+            if _is_part(pair.registered, native):
+                pair.difference = Difference.TRANSLATED if is_whole else Difference.PART
+            elif pair.registered == observed.FILE and is_only_model:
+                pair.difference = Difference.TRANSLATED
 
     def _model_with(self, pair: Pair) -> str | None:
         """The file or folder of the model that a differing file belongs to."""
@@ -127,7 +138,15 @@ class Comparison:
 
 def _is_part(path: str, native: NativeModel) -> bool:
     """Whether a translation is made from this file."""
-    steps = native.signature.stated.get("steps") or []
-    used = [step.get("file") for step in steps if isinstance(step, dict)]
-    used += native.observed.used if native.observed else []
-    return path in used or native.file in (path, str(PurePosixPath(path).parent))
+    if path in (native.file, *(step.file for step in native.signature.steps or ())):
+        return True
+    file = PurePosixPath(path)
+    return file.is_relative_to(native.file) and bool(_IN_FOLDER.fullmatch(str(file.relative_to(native.file))))
+
+
+def _rules(certificate: Certificate) -> Rules:
+    """Without the warnings, which can name folders with times."""
+    rules = certificate.rules()
+    if checked := rules["preprocessing"]:
+        checked["warnings"] = []
+    return rules

@@ -1,7 +1,8 @@
 """Compares files apart from their stamps: the time of saving, and random ids. No file is loaded as a model.
 
 A time counts only where the repetition has its own time, so that a changed date or number of the model is no stamp.
-Ids must be replaced one for one, because they can link the parts of a model.
+An id counts only in a framework's own field, because a class can be named like one. Ids must be replaced one for one,
+because they can link the parts of a model. A duration counts only under a name that refers to the training.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from pathlib import Path
 from typing import IO
 
 from polyshare.data.files import zips
+from polyshare.model_files import content
 
 _CLOCK = rb"[T @_/-]\d\d[-:_]?\d\d(?:[-:_]?\d\d(?:[.,]\d{3,9})?)?"
 _TIMES = (
@@ -29,7 +31,12 @@ _IDS = (
     rb"(?:9|1[0-4])\d{13}",  # the same, as id() returns it
 )
 _STAMP = re.compile(rb"(?<!\d)(?<!\d\.)(?:(%b)|(%b))(?!\d)" % (b"|".join(_IDS), b"|".join(_TIMES)))
-_DURATION = re.compile(rb"""(?i)((?:seconds?|duration|elapsed|time|took)["']?[ :=]{1,3})\d+\.\d+(?:e-\d+)?""")
+# The texts before an id in the files of Keras, skops, MLflow, CatBoost and TensorFlow, and in paths.
+_BEFORE_ID = re.compile(rb"(?i)((__id__|object_id|(run|model|experiment)_?(uu|gu)?id)[\\\"' :=]{1,6}| at |/)(m-)?$")
+_DURATION = re.compile(
+    rb"(?i)(\b(?:elapsed|took|(?:train|training|fit|eval|epoch|wall)[_ ]"
+    rb"(?:time|runtime|seconds|duration|(?:samples|steps)_per_second))[\"']?[ :=]{1,3})\d+\.\d+(?:e-\d+)?"
+)
 _CHECKSUM = "/.data/serialization_id"  # in PyTorch's archives, of the other members
 _ZIP, _GZIP = b"PK\x03\x04", b"\x1f\x8b"
 _MAX_BYTES = 64 * 1024**2  # of a file or a member in which stamps are searched
@@ -51,13 +58,11 @@ class Stamps:
         days = {datetime.fromtimestamp(hour, UTC) for hour in hours}
         self._days = tuple({day.strftime(form).encode() for day in days for form in ("%Y%m%d", "%b%d")})
 
-    def are_only_difference(self, registered: Path, repeated: Path, *, durations: bool = False) -> bool:
-        """Whether two files are equal apart from stamps. Zip archives are compared member by member.
-
-        With `durations`, a number behind a word such as "seconds" is a stamp too.
-        """
+    def are_only_difference(self, registered: Path, repeated: Path) -> bool:
+        """Whether two files are equal apart from stamps. Zip archives are compared member by member."""
         size = max(registered.stat().st_size, repeated.stat().st_size)
-        if durations and size <= _MAX_BYTES:
+        is_text = b"\0" not in content.head(repeated)
+        if size <= _MAX_BYTES and is_text:
             theirs, ours = (_DURATION.sub(rb"\1", path.read_bytes()) for path in (registered, repeated))
             if self._are_like(theirs, ours, set()):
                 return True
@@ -75,7 +80,7 @@ class Stamps:
                 if theirs.infolist()[0].header_offset:  # another reader would take what stands before the archive
                     return False
                 for their, our in zip(theirs.infolist(), ours.infolist(), strict=True):
-                    if not self._are_like(their.filename.encode(), our.filename.encode(), ids):
+                    if not self._are_like(f"/{their.filename}".encode(), f"/{our.filename}".encode(), ids):
                         return False
                     if our.filename.endswith(_CHECKSUM):
                         continue
@@ -104,14 +109,24 @@ class Stamps:
         for their, our in zip(their_parts[2::3], our_parts[2::3], strict=True):
             if their != our and not (their and our and self._is_own_time(our)):
                 return False
-        ids.update(pair for pair in zip(their_parts[1::3], our_parts[1::3], strict=True) if all(pair))
-        return len(ids) == len({their for their, _ in ids}) == len({our for _, our in ids})
+        pairs = list(zip(their_parts[1::3], our_parts[1::3], strict=True))
+        for text, (their, our) in zip(our_parts[::3], pairs, strict=False):
+            if our and (their == our or _BEFORE_ID.search(text[-40:])):
+                ids.add((their, our))
+        return ids.issuperset(pair for pair in pairs if all(pair)) and _are_random(ids)
 
     def _is_own_time(self, stamp: bytes) -> bool:
         if re.sub(rb"[-_/]", b"", stamp).startswith(self._days):
             return True
         seconds = stamp[:10]
         return seconds.isdigit() and int(seconds) in self._seconds
+
+
+def _are_random(ids: _Ids) -> bool:
+    """Whether the ids are replaced one for one, and none has only changed its place."""
+    replaced = {their: our for their, our in ids if their != our}
+    is_one_for_one = len(ids) == len({their for their, _ in ids}) == len({our for _, our in ids})
+    return is_one_for_one and replaced.keys().isdisjoint(replaced.values())
 
 
 def _without_gzip_time(data: bytes) -> bytes:

@@ -145,7 +145,7 @@ def _by_models(recorded: Recorded, request: TrainingRequest, repeated: Repeated,
         if causes.is_random(source) or not _varies_here(recorded, repeated, pairs):
             outcome = MISMATCH
         else:
-            outcome = SAME_MODEL if finding.is_same else DIFFERENT
+            outcome = DIFFERENT
             shown = [*shown, _VARIES]
     return replace(
         found,
