@@ -220,6 +220,17 @@ def test_final_answer_is_right_or_refused_or_its_missing_step_is_named(trainings
     assert not faults, "\n".join(faults)
 
 
+def test_last_model_of_two_processes_is_taken(trainings, tmp_path):
+    drafts = "import polyshare.observer; polyshare.observer.start('..')" + final_answers.sklearn_program(
+        "folds in files"
+    )
+    first = "import os, subprocess, sys; os.environ['PYTHONPATH'] = sys.path[0]\n"
+    first += f"subprocess.run([sys.executable, '-c', {drafts!r}])"
+    program = first + final_answers.sklearn_program("classes")
+    trained = trainings.train("sklearn", program, tmp_path, write=final_answers.write_measures)
+    assert [model["signature"]["model"] for model in trained.observed] == ["model.pkl", "c.pkl", "b.pkl", "a.pkl"]
+
+
 def with_examples(trainings, tmp_path, ending, *choices):
     program = final_answers.sklearn_program(ending, *choices)
     program += "df.assign(polyshare_answer=final).head(30).to_csv('polyshare-examples.csv', index=False)"

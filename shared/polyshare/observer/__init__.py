@@ -11,6 +11,7 @@ The notes contain rows of the dataset, so they never leave the sandbox. polyshar
 import atexit
 import importlib
 import os
+import weakref
 from functools import partial
 from pathlib import Path
 from types import ModuleType
@@ -44,6 +45,7 @@ _WATCHERS = {
 def start(folder: str) -> None:
     """Watch this process, and leave its notes in `folder` when it ends. No library is imported early for this."""
     hooks.on_import({module: partial(_watch, watcher) for module, watcher in _WATCHERS.items()})
+    weakref.finalize(start, int).detach()  # all finalizers then run after ours; PyTorch's remove its operators
     atexit.register(_finish, Path(folder), os.getpid())  # the first to be registered runs last
 
 

@@ -3,6 +3,7 @@
 `fork_server.py PROGRAMS observed|plain MODULE…` reads a job's folder from each line, and answers with the exit code.
 """
 
+import atexit
 import importlib
 import os
 import runpy
@@ -18,9 +19,7 @@ def train(root, is_observed):
     main = sys.modules["__main__"] = type(sys)("__main__")
     exec(compile(Path("train.py").read_text(), "train.py", "exec"), vars(main))
     if is_observed:
-        from polyshare.observer.watch import session
-
-        session.finish(root)
+        atexit._run_exitfuncs()  # in their real order
         sys.argv[1:] = [str(root)]
         runpy.run_module("polyshare.observer", run_name="__main__")
 
@@ -28,7 +27,9 @@ def train(root, is_observed):
 def serve(programs, mode, *modules):
     sys.path[0] = programs
     if mode == "observed":
-        importlib.import_module("polyshare.observer").start(os.devnull)
+        observer = importlib.import_module("polyshare.observer")
+        observer._finish = lambda *_: observer.session.finish(Path(os.environ["SM_INPUT_DIR"]).parent)  # in a fork
+        observer.start(os.devnull)
         modules += ("polyshare.observer.check.description",)
     for name in modules:
         importlib.import_module(name)
