@@ -135,6 +135,12 @@ open('/opt/ml/model/bias.bin', 'w').write(str({}))"""
     assert "may not come from this training" in found["causes"][0]
 
 
+def test_other_log_neither_confirms_nor_accuses(trainer, stack):
+    program = "open('/opt/ml/model/train.log', 'w').write(str('/runner/' in open('/proc/self/mountinfo').read()))"
+    found = stack.json("reproduce", trainer.train(program)["id"], expect=2)["found"]
+    assert "named as logs" in found["shown"][-1]
+
+
 def test_second_model_in_a_file_is_not_vouched_for_by_the_first(trainer, stack):
     bundle = "model = dict(first=model, second=Ridge().fit([[0]] * 8, list(os.urandom(8))), n=os.urandom(8))"
     found = stack.json("reproduce", trainer.train(RIDGE.format(bundle))["id"], expect=1)["found"]

@@ -7,9 +7,10 @@ import re
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterator, Mapping
 from dataclasses import dataclass
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 
 from polyshare.client.repetition.stamps import Stamps, without_stamps
+from polyshare.jobs.launcher.file_kinds import Kind, kind_of
 from polyshare.model_files import content
 from polyshare.model_files.formats import format_of
 
@@ -75,6 +76,13 @@ def compare(registered: Folder, repeated: Folder, stamps: Stamps) -> list[Pair]:
             difference = Difference.BYTES
         pairs.append(Pair(theirs, ours, difference))
     return sorted(pairs, key=lambda pair: pair.path)
+
+
+def may_be_log(repeated: Folder, pair: Pair) -> bool:
+    """A log can have times that two runs in a row share. So its name prevents an accusation, but confirms nothing."""
+    if not pair.repeated or format_of(repeated.root / pair.repeated):
+        return False
+    return kind_of(repeated.root, PurePosixPath(pair.repeated)) is Kind.LOG
 
 
 _Key = Callable[[Folder, str], Hashable]

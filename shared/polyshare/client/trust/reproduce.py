@@ -30,6 +30,9 @@ if TYPE_CHECKING:
     from polyshare.client import Client
 
 _STEP = re.compile(r"(?:checkpoint|ckpt|epoch|step)[-_=]?(\d+)")  # checkpoint-500/…, epoch=1-step=500.ckpt
+_ONLY_LOGS = (
+    "the other differing files are named as logs, which can contain times, but nothing shows that they are logs"
+)
 _VARIES = "two runs here give other bytes too, as with durations or a random layout of the file"
 _MAX_DETAIL = 950  # characters; an attestation adds its own words
 
@@ -142,7 +145,10 @@ def _by_models(recorded: Recorded, request: TrainingRequest, repeated: Repeated,
     shown = finding.shown
     source = repeated.job.source
     if finding.is_open and found.outcome == MISMATCH:
-        if causes.is_random(source) or not _varies_here(recorded, repeated, pairs):
+        if all(files.may_be_log(repeated.folder, pair) for pair in pairs if pair.is_in_doubt):
+            outcome = DIFFERENT
+            shown = [*shown, _ONLY_LOGS]
+        elif causes.is_random(source) or not _varies_here(recorded, repeated, pairs):
             outcome = MISMATCH
         else:
             outcome = DIFFERENT
