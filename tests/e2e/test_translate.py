@@ -107,10 +107,9 @@ def test_imported_model_is_compared_on_the_users_example(stack: Machine, quiet: 
     example = "--example", str(tmp_path / "other.csv")
     failed = stack.json("model", "import", str(next(folder.rglob("*.skops"))), *example, expect=1)
     assert "other answers than 1 of 40 examples" in failed["reason"]
-    for part in ("work", "report"):
-        stack.polyshare("fetch", failed["id"], "--part", part, "-o", str(tmp_path / "failed" / part))
-    quoting = [path.name for path in tmp_path.glob("failed/*/*") if "expected 987654" in path.read_text()]
-    assert quoting == ["differences.txt"]
+    assert "expected 987654" not in str(failed)
+    stack.polyshare("fetch", failed["id"], "--part", "work", "-o", str(tmp_path / "work"))
+    assert "other.csv, line 2: expected 987654" in (tmp_path / "work/differences.txt").read_text()
 
 
 def test_failed_translation_keeps_the_model_and_provides_a_report(stack: Machine, dataset: str, tmp_path: Path) -> None:

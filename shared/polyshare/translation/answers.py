@@ -11,6 +11,7 @@ from polyshare.domain.channels import EXAMPLES
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.runs import Runs, TranslationFailed
 
+_ADVICE = "docs/answers.md shows the form of examples, and how to add a missing step"
 _MAX_MESSAGE = 2000  # characters; a job adds to it
 
 
@@ -39,7 +40,7 @@ class OtherAnswers(TranslationFailed):
     """Only the readers of the examples may see the `details`."""
 
     def __init__(self, checked: Checked, likely_causes: list[str]) -> None:
-        super().__init__("; ".join([checked.problem, *likely_causes])[:_MAX_MESSAGE])
+        super().__init__("; ".join([checked.problem, *(likely_causes or [_ADVICE])])[:_MAX_MESSAGE])
         self.details = [checked.refusal] if checked.refusal else checked.differences
 
     def write_details(self, folder: Path) -> None:

@@ -94,8 +94,9 @@ class Evidence:
     def _step_on_target(self) -> list[str]:
         match self._target():
             case Target("codes", column):
+                target = f"the target {column[:100]!r}" if column else "its target"
                 return [
-                    f"the answers are the program's own codes for the target {column[:100]!r}: name them in "
+                    f"the answers are the program's own codes for {target}: name them in "
                     '"labels", or for a network in "classes", and translate with --signature'
                 ]
             case Target("computed", column):

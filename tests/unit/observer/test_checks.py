@@ -152,6 +152,11 @@ def test_absent_images_count_only_if_they_were_expected(folder, seen, step, take
     assert found["preprocessing"]["takes"] == takes
 
 
+def test_counts_alone_name_no_target(folder):
+    table = kilns(folder)
+    assert described(table[["heat", "minutes"]] / 7, table.grade - 1)["target"] == {"form": "codes", "column": ""}
+
+
 def test_best_model_outlasts_any_number_of_checkpoints():
     saved = saving.Saved()
     for order, name in enumerate(["best", *range(300)]):

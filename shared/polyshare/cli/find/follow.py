@@ -182,7 +182,8 @@ def _print_job(found: Status) -> None:
         echo(f"{style('failed', fg='red', bold=True)}: {found.reason}")
     if _metrics(found) and not found.finished:
         echo(_metrics(found))
-    if found.log_tail and (has_failed or not found.finished):
+    has_cause_in_log = has_failed and (found.report or found.kind != "translation")
+    if found.log_tail and (has_cause_in_log or not found.finished):
         echo(style("end of the log:", dim=True))
         for line in found.log_tail.rstrip().splitlines()[-_LOG_LINES:]:
             echo(f"  {line.expandtabs()}")

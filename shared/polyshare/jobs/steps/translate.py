@@ -49,10 +49,12 @@ def perform(attempt: Attempt) -> CompleteJob:
             limits=attempt.limits,
             concurrent=attempt.place.concurrent,
         )
+    except OtherAnswers as error:
+        advice = _publish_differences(attempt, work, error)
+        return attempt.failure(error.message + advice)
     except pipeline.TranslationFailed as error:
         report = _publish_report(attempt, work, error)
-        advice = _publish_differences(attempt, work, error)
-        return attempt.failure(error.message + advice, report)
+        return attempt.failure(error.message, report)
     finally:
         attempt.record.wheels = runs.wheels()
 
@@ -108,9 +110,9 @@ def _registered_data(layout: contract.JobFolders) -> Path | None:
     return next(filter(Path.is_dir, folders), None)
 
 
-def _publish_differences(attempt: Attempt, work: Path, error: pipeline.TranslationFailed) -> str:
+def _publish_differences(attempt: Attempt, work: Path, error: OtherAnswers) -> str:
     """Keep the differing answers for the readers of the examples. Returns the end of the failure's reason."""
-    if not (isinstance(error, OtherAnswers) and error.details):
+    if not error.details:
         return ""
     folder = work / "differences"
     folder.mkdir()

@@ -41,7 +41,7 @@ def add(
         outcome.used += [one for _, one in found if one]
         if encoder:
             outcome.signature["classes" if model.is_network else "labels"] = encoder.classes
-        if y is not None and _answers_like_targets(model, y):
+        if y is not None and (rows or _is_quantity(y)) and _answers_like_targets(model, y):
             outcome.target = {"form": "column", "column": column.name}
     elif not found and others:
         outcome.target = _step_on_target(model, others, everything, unused, rows)
@@ -105,7 +105,8 @@ def _step_on_target(
         for column in reversed(others):
             if _is_recoded(values, column, rows):
                 is_computed = _is_quantity(values) and column.values.dtype != object
-                return {"form": "computed" if is_computed else "codes", "column": column.name}
+                name = column.name if rows else ""  # by their counts alone, two columns can look alike
+                return {"form": "computed" if is_computed else "codes", "column": name}
         if _is_quantity(values) and not any(column.contains(values).mean() > _MIN_FOUND for column in everything):
             return {"form": "computed"}
     return None
