@@ -88,7 +88,7 @@ def test_imported_model_is_compared_on_the_users_example(stack: Machine, quiet: 
     model = stack.json("model", "import", str(next(folder.rglob("*.skops"))))
     assert "has no ONNX translation yet" in stack.polyshare("run", model["id"], expect=1).stderr
     alone = stack.json("translate", model["id"], "--wait")
-    rows = pd.DataFrame([(i, i % 5) for i in range(40)], columns=["a", "b"])
+    rows = pd.DataFrame({"a": range(40)})
     with stack.client() as client:
         answers = client.load(alone["id"]).predict(rows).to_pandas().iloc[:, 0]
     rows.assign(polyshare_answer=answers).to_csv(tmp_path / "rows.csv", index=False)
