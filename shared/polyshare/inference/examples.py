@@ -25,6 +25,7 @@ MAX_EXAMPLES = 1000  # of a file
 _MAX_FILES = 200  # that are searched for answers
 _FILE = "file"  # the column that names an image or a sound
 _OF_SPREAD, _OF_LARGEST = 5e-3, 1e-5  # the parts of a number's tolerance
+_IN_NUMBERS = set("0123456789+-.,eE \N{MINUS SIGN}\N{NO-BREAK SPACE}\N{NARROW NO-BREAK SPACE}")
 _TRUTH = {"true": "1", "false": "0"}
 
 
@@ -132,7 +133,7 @@ def _table(file: Source) -> Table:
 def _cells(table: Table, name: str) -> np.ndarray:
     """Numbers, in the file's own notation; or else texts. A label such as "yes" or "3 stars" is a text."""
     cells = np.array(texts(table.columns[name]).to_pylist(), object)
-    if set("".join(cells)) <= set("0123456789+-.,eE "):
+    if set("".join(cells)) <= _IN_NUMBERS:
         with suppress(Unreadable):
             return encoding.apply([{"column": name}], table, Options(), ReadingReport())[:, 0]
     return cells
