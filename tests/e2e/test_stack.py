@@ -19,7 +19,7 @@ from polyshare.stack.doctor.machine import examine
 from polyshare.stack.embedded.parts import holder
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import read_json
-from tests.support.machine import PARTS, Machine, polyshare_command, wait_until
+from tests.support.machine import PARTS, Machine, choose_port, polyshare_command, wait_until
 
 pytestmark = pytest.mark.slow
 
@@ -195,9 +195,9 @@ def test_occupied_port_is_reported_or_replaced(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     machine.layout.make()
     with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))
+        port = choose_port(11_500)  # the stack takes the next one, which no outgoing connection may get meanwhile
+        taken.bind(("127.0.0.1", port))
         taken.listen()
-        port = taken.getsockname()[1]
         assert f"port {port} is in use" in printed(machine, "up", "--port", str(port), expect=2)
         machine.layout.ports.write_text(json.dumps({"functions": port}))
         try:
