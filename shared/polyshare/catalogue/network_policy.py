@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import socket
 
 import sqlalchemy as sa
 
@@ -13,7 +12,7 @@ _SECONDS = 20  # kube-router takes about 1.5 s; the rest is a margin for busy no
 
 
 def wait_for_network_policy(database: str) -> None:
-    """In a pod, wait until the database's port answers. If it never does, the first query reports the cause."""
+    """In a pod, wait until the database answers. If it never does, the first query reports the cause."""
     if "KUBERNETES_SERVICE_HOST" not in os.environ:
         return
     url = sa.make_url(database)
@@ -22,8 +21,8 @@ def wait_for_network_policy(database: str) -> None:
 
 
 def _answers(url: sa.URL) -> bool:
-    try:
-        socket.create_connection((url.host, url.port or 5432), timeout=2).close()
-    except OSError:
-        return False
-    return True
+    """As pg_isready: a server that is still starting has an open port, but refuses connections."""
+    from psycopg import conninfo, pq  # late: SQLite doesn't need it
+
+    server = conninfo.make_conninfo(host=url.host, port=url.port, user=url.username, connect_timeout=2)
+    return pq.PGconn.ping(server.encode()) == pq.Ping.OK
