@@ -172,3 +172,8 @@ shutil.rmtree('files'); pickle.dumps(os.listdir)
     process = start(tmp_path, program)
     assert process.communicate(timeout=30)[0].split() == ["dfcbea"] * 4
     assert process.returncode == 0
+
+
+def test_threshold_is_kept_but_no_list_that_is_named_after_it(tmp_path):
+    program = f"save('model.pkl', {FOREST}); save('threshold.txt', b'0.2'); save('above_threshold.txt', b'Ada')"
+    assert model_of(tmp_path, program) == {"model.pkl", "threshold.txt"}

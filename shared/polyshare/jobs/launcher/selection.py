@@ -19,7 +19,6 @@ from pathlib import Path, PurePath
 from polyshare.model_files import content
 from polyshare.model_files.formats import PRETRAINED_PROCESSOR, PRETRAINED_WEIGHTS, Format, format_of
 from polyshare.model_files.inventory import Inventory, inventory
-from polyshare.model_files.thresholds import THRESHOLD
 
 from .file_kinds import Kind
 
@@ -41,6 +40,7 @@ _RESULT = re.compile(
 # The keys of a checkpoint's own lists.
 _BOOKKEEPING = re.compile(r"loss|acc(s|urac|\b)|hist|metric|score|rng|random|sched|milestone|\blrs?\b")
 _MAY_BE_DATA = "which may be private data: look at it before you share the model"
+_THRESHOLD = re.compile(r"((best|decision|optimal|anomaly)_)?(threshold|cutoff)")  # not customers_above_threshold
 _VARIANT = re.compile(r"best|final|last|latest|epoch|step|[^a-z]")
 
 _MAX_VALUES = 200
@@ -85,7 +85,7 @@ class Selection:
         if not models and not transformers:
             return set()
         named = [
-            path for path, kind in self._kinds.items() if kind in companions or THRESHOLD.search(path.name.lower())
+            path for path, kind in self._kinds.items() if kind in companions or _THRESHOLD.fullmatch(path.stem.lower())
         ]
         beside = set(filter(self._is_companion, named))
         return models | parts | transformers | beside | self._external_weights(models)
