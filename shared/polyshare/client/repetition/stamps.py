@@ -33,6 +33,7 @@ _IDS = (
 _STAMP = re.compile(rb"(?<!\d)(?<!\d\.)(?:(%b)|(%b))(?!\d)" % (b"|".join(_IDS), b"|".join(_TIMES)))
 # The texts before an id in the files of Keras, skops, MLflow, CatBoost and TensorFlow, and in paths.
 _BEFORE_ID = re.compile(rb"(?i)((__id__|object_id|(run|model|experiment)_?(uu|gu)?id)[\\\"' :=]{1,6}| at |/)(m-)?$")
+_LONGEST_BEFORE_ID = 40  # bytes
 _DURATION = re.compile(
     rb"(?i)(\b(?:elapsed|took|(?:train|training|fit|eval|epoch|wall)[_ ]"
     rb"(?:time|runtime|seconds|duration|(?:samples|steps)_per_second))[\"']?[ :=]{1,3})\d+\.\d+(?:e-\d+)?"
@@ -111,7 +112,7 @@ class Stamps:
                 return False
         pairs = list(zip(their_parts[1::3], our_parts[1::3], strict=True))
         for text, (their, our) in zip(our_parts[::3], pairs, strict=False):
-            if our and (their == our or _BEFORE_ID.search(text[-40:])):
+            if our and (their == our or _BEFORE_ID.search(text[-_LONGEST_BEFORE_ID:])):
                 ids.add((their, our))
         return ids.issuperset(pair for pair in pairs if all(pair)) and _are_random(ids)
 
