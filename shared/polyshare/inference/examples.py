@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from decimal import Decimal
+from itertools import islice
 from pathlib import Path, PurePosixPath
 
 import numpy as np
@@ -42,7 +43,7 @@ class Comparison:
 def files_with_answers(folder: Path) -> list[Source]:
     found = []
     files = (file for file in sources.find(folder) if file.suffix == ".npz" or layout.rank(file) < len(layout.TABLES))
-    for file, _ in zip(files, range(_MAX_FILES), strict=False):
+    for file in islice(files, _MAX_FILES):
         with suppress(Unreadable):
             if answer_names(formats.arrays(file) if file.suffix == ".npz" else _table(file).columns):
                 found.append(file)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from argparse import Namespace
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from itertools import islice
 from typing import Any
 
 from polyshare.model_files.thresholds import THRESHOLD
@@ -61,7 +62,7 @@ def _leaves(content: Any, key: Key, accounted: Collection[Key]) -> Iterator[tupl
         yield key, content
         return
     entries = content.items() if isinstance(content, Mapping) else enumerate(content)
-    for (name, inner), _ in zip(entries, range(_MAX_ITEMS), strict=False):
+    for name, inner in islice(entries, _MAX_ITEMS):
         yield from _leaves(inner, (*key, name if isinstance(name, int) else str(name)), accounted)
 
 
