@@ -175,5 +175,5 @@ shutil.rmtree('files'); pickle.dumps(os.listdir)
 
 
 def test_threshold_is_kept_but_no_list_that_is_named_after_it(tmp_path):
-    program = f"save('model.pkl', {FOREST}); save('threshold.txt', b'0.2'); save('above_threshold.txt', b'Ada')"
-    assert model_of(tmp_path, program) == {"model.pkl", "threshold.txt"}
+    program = "save('model.cbm', b'CBM1'); save('threshold.txt', b'0.2'); save('above_threshold.txt', b'Ada')"
+    assert model_of(tmp_path, program) == {"model.cbm", "threshold.txt"}
