@@ -154,7 +154,7 @@ def test_running_stack_completes_the_erasure_and_loses_no_write(machine: Machine
 
         deadline = time.monotonic() + 180
         while not write():  # without a pause, so that the purge interrupts a write
-            assert time.monotonic() < deadline, "the erased data was not purged"
+            assert time.monotonic() < deadline, (machine.layout.log / "up.log").read_text()[-3000:]
         assert erased.found() == {}
         assert "saved/format-2" in (client.status(erased.ids[0]).stages[-1].detail or "")
         assert not erased.reached(ERASURE_COMPLETE)

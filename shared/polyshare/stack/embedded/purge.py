@@ -30,7 +30,9 @@ from polyshare.stack.processes import Supervisor
 from polyshare.stack.seaweedfs import weed
 from polyshare.stack.seaweedfs.compaction import Compaction
 from polyshare.store.reserve import Reserve, Space
+from polyshare.waiting import polls
 
+_BUSY_SECONDS = 30
 _ERASED = sa.select(assets).where(assets.c.erased.is_not(None), ~has_stage(assets.c.id, PRUNED))
 _PENDING = _ERASED.where(assets.c.erase_again.is_not(None), ~has_stage(assets.c.id, PURGED))
 _PURGED = _ERASED.where(has_stage(assets.c.id, PURGED), ~has_stage(assets.c.id, ERASURE_COMPLETE))
@@ -134,10 +136,13 @@ class Purge:
 
 def _vacuum(database: str) -> None:
     """Rewrite SQLite's file and empty its log. `secure_delete` would miss the copies that page splits leave."""
-    with closing(sqlite3.connect(database, timeout=30, isolation_level=None)) as connection:
+    with closing(sqlite3.connect(database, timeout=_BUSY_SECONDS, isolation_level=None)) as connection:
         connection.execute("VACUUM")
-        if connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()[0]:
-            raise Unavailable(f"another program keeps a transaction open in {database}: end it")
+        for _ in polls(_BUSY_SECONDS, pause=0.1):  # SQLite doesn't wait for another connection's checkpoint
+            is_busy = connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()[0]
+            if not is_busy:
+                return
+    raise Unavailable(f"another program keeps a transaction open in {database}: end it")
 
 
 def _empty_logs(layout: Layout) -> None:

@@ -152,7 +152,8 @@ class _Chore:
 
     purpose: str
     act: Callable[[], None]
-    retry_seconds: float
+    longest_pause: float  # in seconds. Many failures pass at once, so the pause only grows with each.
+    pause: float = _LOOK_SECONDS
     due: float = field(default_factory=lambda: time.monotonic() + _LOOK_SECONDS)
 
     def run_if_due(self) -> None:
@@ -160,10 +161,11 @@ class _Chore:
             return
         try:
             self.act()
-            self.due = time.monotonic() + _LOOK_SECONDS
+            self.pause = _LOOK_SECONDS
         except Exception:  # the registry must keep running
             logging.getLogger(__name__).exception("could not %s", self.purpose)
-            self.due = time.monotonic() + self.retry_seconds
+            self.pause = min(2 * self.pause, self.longest_pause)
+        self.due = time.monotonic() + self.pause
 
 
 def _purge_stopped(layout: Layout, say: Callable[[str], None]) -> None:
