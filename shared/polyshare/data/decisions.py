@@ -20,7 +20,7 @@ class Decisions:
     marks: Mapping[str, str] = field(default_factory=dict)
     durations: Mapping[str, str] = field(default_factory=dict)
     unix_times: Mapping[str, str] = field(default_factory=dict)
-    below_header: Sequence[Mapping[str, str]] = ()
+    below_header: Sequence[Mapping[str, str]] = ()  # these keep their names
 
     @classmethod
     def of(cls, reading: ReadingRules) -> Decisions:
@@ -30,7 +30,7 @@ class Decisions:
             by_key(reading.get("marks", {})),
             by_key(reading.get("durations", {})),
             by_key(reading.get("unix_times", {})),
-            list(map(by_key, reading.get("below_header", []))),
+            reading.get("below_header", []),
         )
 
     @property

@@ -251,6 +251,8 @@ class _Sample:
             return {}
         row = self.rows[at]
         texts = {name: cell for name, cell in zip(names, row, strict=True) if cell}
+        if unit_rows.are_formats(row, self.rows[at + 1 :]):
+            return texts
         if unit_rows.is_known(texts, expected.below_header) and not any(_kind(cell) == "value" for cell in row):
             return texts
         return {names[column]: row[column] for column in self.typed if row[column]} if self._has_units(at) else {}

@@ -19,9 +19,12 @@ from polyshare.data.training.folds import RowKey
 from polyshare.data.training.identifiers import ID_NAME
 from polyshare.data.training.neighbours import is_sorted
 
+_UNITS = r"[mun\u03bc]?s(ec)?|secs|(milli|micro|nano)?seconds|min(s|utes)?|h(rs?|ours)?|d(ays)?"
 _TIME_NAME = re.compile(
-    r"(unix|epoch|utc|local|elapsed)?(time|timestamp|datetime|date|ts|epoch|year|yr|week|day|period|quarter|step|zeit|datum)"
-    r"([(\[]?(s|ms|sec|seconds|min|h|utc|index|id|num|no)[)\]]?)?"
+    r"(unix|epoch|utc|local|elapsed|test|total|relative)?"
+    r"(time|timestamp|datetime|date|ts|epoch|year|yr|week|day|period|quarter|step|zeit|datum)"
+    rf"(([(\[{{/,:]|in)?({_UNITS}|utc|index|id|num|no)[)\]}}]?)?"
+    rf"|t[(\[/]({_UNITS})[)\]]?"
 )
 _MENTIONS_TIME = re.compile(r"time|date|stamp")
 _BIRTH = re.compile(r"birth|born|^dob$|geburt|naissance|nacimiento|expir")
