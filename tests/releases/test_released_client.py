@@ -12,6 +12,7 @@ import pytest
 
 from tests.support import releases
 from tests.support.machine import Machine
+from tests.support.predictions.models import Readings
 
 pytestmark = pytest.mark.slow
 
@@ -54,6 +55,15 @@ def test_old_client_registers_trains_fetches_and_verifies(number, server, new_re
     if number >= 4:
         check_scores(old, new_records)
         check_zones_and_bounds(old, new_records, server.home / "shop.parquet")
+
+
+@pytest.mark.parametrize("number", [number for number in releases.RELEASES if number > 2])
+def test_old_client_refuses_to_predict_from_readings(number, tmp_path):
+    """Three rows of two machines have the shape of one window."""
+    Readings(tmp_path).table(np.random.default_rng(0), rows=3).to_csv(tmp_path / "rows.csv", index=False)
+    old = Machine(tmp_path, **releases.environ(releases.RELEASES[number]))
+    done = old.polyshare("run", "model.onnx", "--input", "rows.csv", expect=None)
+    assert (bool(done.returncode), "polyshare/agreement/4" in done.stderr) == (True, True), done
 
 
 def check_signed_training(old, name):

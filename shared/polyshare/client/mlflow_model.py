@@ -43,7 +43,8 @@ class OnnxModel:
             warnings.warn(respelled(line, _as_params), stacklevel=2)
         outputs = {name: _native(array) for name, array in answers.outputs.items()}
         if isinstance(data, pd.DataFrame):
-            return pd.DataFrame({name: _cells(output) for name, output in outputs.items()}, index=data.index)
+            index = data.index if answers.index is None else answers.index
+            return pd.DataFrame({name: _cells(output) for name, output in outputs.items()}, index=index)
         return outputs
 
 

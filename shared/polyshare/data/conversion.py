@@ -21,6 +21,7 @@ from polyshare.data.object_rows import ObjectRows, Rows
 from polyshare.data.options import Options
 from polyshare.data.report import Line, ReadingReport, Topic, Unreadable, counted, listed
 from polyshare.data.table import Table, check_size, texts
+from polyshare.data.windows import Window
 
 Input = Mapping[str, Any]  # name, dtype, shape and perhaps range, as in signature.json; and the `known` categories
 _EXACT_FLOATS = 2**53  # a float64 holds every whole number below this
@@ -94,6 +95,7 @@ class Conversion:
     texts: Mapping[str, Sequence[text_inputs.Rule]]  # for each column of an input
     options: Options
     labelled: bool  # whether a further last column is the target
+    window: Window | None = None  # if it is set, the results are the readings from which the inputs are cut
 
     def whole(self, rows: Rows, report: ReadingReport) -> Values:
         (values,) = self.batches(rows, report, None)
@@ -137,11 +139,12 @@ class Conversion:
 
     def takes_as_x(self, width: int) -> bool:
         """Whether so many numbers without names are a row of X. Raises Unreadable if they can be raw cells too."""
-        if not self.encoding or width != len(self.encoding):
+        if not self.encoding or width != len(self.encoding) * (self.window.rows if self.window else 1):
             return False
         others = [feature for feature in self.encoding if encoding.kind_of(feature) != "numbers"]
+        has_codes = others and all(_is_number(feature.get("equals")) for feature in others)
         can_be_raw = any(len(names) == width for names in self._orders())
-        if others and can_be_raw and all(_is_number(feature.get("equals")) for feature in others):
+        if can_be_raw and (has_codes or self.window):
             name = self.inputs[0]["name"]
             raise Unreadable(
                 f"{width} numbers without names can be the model's columns or its input {name}: name the columns "
@@ -155,10 +158,8 @@ class Conversion:
 
     def trained_columns(self) -> list[str]:
         """The columns of the training data in their order, with the target."""
-        whole = list(self.columns) or [
-            *encoding.columns_of(self.encoding),
-            *(self.targets or [self.target or "target"]),
-        ]
+        targets = self.targets or [self.target or "target"]
+        whole = list(self.columns or dict.fromkeys([*encoding.columns_of(self.encoding), *targets]))
         if not self.columns and all(map(str.isdecimal, whole)):  # format 2 doesn't list the columns
             return [str(at) for at in range(max(map(int, whole)) + 1)]
         return whole
@@ -178,8 +179,9 @@ class Conversion:
 
     def _orders(self) -> list[list[str]]:
         """The columns that a table without a header can have."""
-        unlabelled = [name for name in self.columns if name != self.target]
-        return [self.trained_columns(), unlabelled, encoding.columns_of(self.encoding)]
+        inputs = encoding.columns_of(self.encoding)
+        unlabelled = [name for name in self.columns if name != self.target or name in inputs]
+        return [self.trained_columns(), unlabelled, inputs]
 
     def _as_x(self, rows: Rows, report: ReadingReport) -> Values | None:
         """Rows without names as X itself, if they have a number for each feature, and not a cell for each column."""
@@ -202,7 +204,8 @@ class Conversion:
         is_one_sample = False
         if self.encoding:
             table = self.named(table, report)
-            self._note_unused(table, [*encoding.columns_of(self.encoding), *self.columns], report)
+            keys = self.window.keys if self.window else []
+            self._note_unused(table, [*encoding.columns_of(self.encoding), *self.columns, *keys], report)
             name = only(self.inputs, table.file)["name"]
             columns, encoders = {name: encoding.names_in(table, self.encoding)}, {name: self._encoder}
         else:

@@ -20,6 +20,7 @@ from polyshare.data.options import LAYOUT, Options
 from polyshare.data.report import ReadingReport, Unreadable, listed
 from polyshare.data.rules import Rules
 from polyshare.data.table import Table
+from polyshare.data.windows import Window
 
 _FREE_SIZE = 224  # pixels, if the model takes images of any size
 _CHANNELS = (1, 3)  # grey and RGB
@@ -48,6 +49,7 @@ class Reader:
     targets: Sequence[str] = ()  # instead of `target`, if the model has several
     needs_values: bool = False  # whether the model refuses a row of only missing values
     image: Sequence[image_steps.Step] = ()
+    window: Window | None = None
 
     @classmethod
     def of(
@@ -67,12 +69,23 @@ class Reader:
         unfilled = [each for each in features if encoding.kind_of(each) == "numbers" and "missing" not in each]
         needs_values = bool(signature.get("refuses_nan") and (unfilled or not features))
         targets = signature.get("targets") or ()
-        return replace(reader, targets=targets, needs_values=needs_values, image=signature.get("image") or ())
+        window = Window.of(signature, options)
+        needs_values |= bool(window and not window.takes_missing)
+        image = signature.get("image") or ()
+        return replace(reader, targets=targets, needs_values=needs_values, image=image, window=window)
 
     @cached_property
     def conversion(self) -> Conversion:
         return Conversion(
-            self.inputs, self.encoding, self.columns, self.target, self.targets, self.texts, self.options, self.labelled
+            self.inputs,
+            self.encoding,
+            self.columns,
+            self.target,
+            self.targets,
+            self.texts,
+            self.options,
+            self.labelled,
+            self.window,
         )
 
     def read(self, source: Source, most: int | None = None) -> Values:

@@ -10,10 +10,12 @@ from polyshare.data.rules import Rules
 
 # Kinds of characters that programs remove from texts, as patterns for Python and JavaScript.
 CHARACTERS = {"capitals": "[A-Z]", "digits": "[0-9]", "punctuation": "[.,!?:;()]"}
-_REMEDY = (
-    "Prepare them as the training program does, or put the preprocessing into the model and train again: use "
-    "make_pipeline(scaler, model), save the fitted transformer beside the model, or add a first layer to a network"
-)
+_OF_TABLES = "make_pipeline(scaler, model): see docs/recipes.md#scikit-learn-and-boosted-trees"
+_RECIPES = {  # by framework
+    **dict.fromkeys(("scikit-learn", "XGBoost", "LightGBM", "CatBoost"), _OF_TABLES),
+    "pytorch": "a module around your network: see docs/recipes.md#pytorch",
+    **dict.fromkeys(("keras", "tensorflow"), "a model around your network: see docs/recipes.md#keras"),
+}
 
 
 def is_prepared(rules: Rules) -> bool:
@@ -32,9 +34,20 @@ def notices(rules: Rules) -> list[str]:
     return lines
 
 
-def refusal(subject: str) -> str:
+def refusal(subject: str, rules: Rules) -> str:
     """`subject` is a clause, such as "new.csv has raw values"."""
-    return f"{subject}, but this model takes prepared values. {_REMEDY}"
+    recipe = _RECIPES.get(rules.get("framework", ""), "its framework's own means: see docs/recipes.md")
+    return (
+        f"{subject}, but this model takes prepared values. Prepare them as the training program does, or put the "
+        f"preprocessing into the model with {recipe}"
+    )
+
+
+def real_values(scalers: Sequence[str]) -> str:
+    return (
+        f"the model contains the numbers of {' and '.join(scalers[:3])}, so its readers can see real values of the "
+        "data, such as a column's minimum, maximum or median"
+    )
 
 
 def pixel_range(steps: Sequence[Mapping[str, Any]]) -> tuple[float, float]:

@@ -1,7 +1,7 @@
 """The rules of a model: how data become its inputs, and what its answers stand for.
 
 `Certificate.rules()` returns them as plain JSON values, because jobs have no reader of certificates. The structs in
-polyshare.translation.certificate explain the fields of `reading`, `series`, `processing` and `preprocessing`.
+polyshare.translation.certificate explain the fields of the nested rules.
 """
 
 from __future__ import annotations
@@ -33,6 +33,16 @@ class SeriesRules(TypedDict, total=False):
     group: str | list[str]
     order: Literal["dmy", "mdy", "ymd"]
     by_file: bool
+
+
+class WindowRules(TypedDict):
+    """How consecutive rows become one input."""
+
+    rows: int
+    by_column: NotRequired[bool]
+    ahead: NotRequired[list[int]]
+    interval: NotRequired[float]
+    takes_missing: NotRequired[bool]
 
 
 class ProcessingRules(TypedDict):
@@ -81,6 +91,7 @@ class Rules(TypedDict, total=False):
     target: str | int | None  # the column of the labels
     targets: list[str]  # instead of `target`, if there are several
     series: SeriesRules | None
+    window: WindowRules | None
     reading: ReadingRules | None
     example: bool  # whether the user chose the translation's data, instead of the model's own dataset
     ranges: dict[str, list[Any] | None]  # by input, the range of its values, or one range for each column
@@ -93,4 +104,5 @@ class Rules(TypedDict, total=False):
     processing: ProcessingRules | None
     preprocessing: PreprocessingRules | None
     image: list[dict[str, Any]]  # the steps of polyshare.data.image_steps
+    framework: str  # of the native model
     reduced: Literal["float16", "int8"] | None

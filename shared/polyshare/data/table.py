@@ -89,6 +89,14 @@ class Table:
         originals = {name: cells[start:stop] for name, cells in self.originals.items()}
         return replace(self, columns=columns, lines=self.lines[start:stop], originals=originals)
 
+    def take(self, rows: np.ndarray) -> Table:
+        """The rows at these positions."""
+        if len(rows) and (np.diff(rows) == 1).all():  # a slice copies nothing
+            return self.rows(rows[0], rows[-1] + 1)
+        columns = {name: cells.take(rows) for name, cells in self.columns.items()}
+        originals = {name: cells.take(rows) for name, cells in self.originals.items()}
+        return replace(self, columns=columns, lines=self.lines[rows], originals=originals)
+
     def original(self, name: str) -> tuple[str, Any]:
         """The name and the unchanged cells of a column. Raises Unreadable if there is none."""
         everything = replace(self, columns={**self.columns, **self.originals})

@@ -106,6 +106,10 @@ class Batch:
     table: Table | None = None
     texts: Sequence[str] = ()  # of a pretrained model: each sample in words
     files: Sequence[str] = ()  # instead of `file`, if the rows are from different files
+    ends: np.ndarray | None = (
+        None  # of windows: the position of each one's last row in its file. `table` has these rows
+    )
+    keys: Sequence[str] = ()  # of windows: the table's columns of the machine and the time
 
 
 def joined(parts: Sequence[dict[str, np.ndarray]]) -> dict[str, np.ndarray]:

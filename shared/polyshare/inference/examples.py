@@ -18,6 +18,7 @@ from polyshare.data.files.sources import Source
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Refused, Unreadable, counted
 from polyshare.data.table import Table, texts
+from polyshare.inference import readings
 from polyshare.inference.answers import Answers, joined
 from polyshare.inference.files import Given
 from polyshare.inference.predictor import Predictor
@@ -58,9 +59,12 @@ def compare(predictor: Predictor, file: Source, folder: Path) -> Comparison:
         answers = predictor.predict(next(iter(arrays.values())) if len(arrays) == 1 else arrays)
         places = [f"{file.name}, row {row + 1}" for row in range(len(expected))]
     else:
-        table = _table(file)
+        table = _table(file, MAX_EXAMPLES + (predictor.window or 1) - 1)
+        if predictor.window:
+            table, answers = _of_windows(predictor, table)
+        else:
+            answers = _answers(predictor, without_answers(table), folder)
         expected = np.column_stack([_cells(table, name) for name in answer_names(table.columns)])
-        answers = _answers(predictor, without_answers(table), folder)
         places = list(map(table.where, range(len(table))))
     if not places or len(answers) != len(places):
         raise Refused(f"{file.name} expects {counted(len(places), 'answer')}, and the model gives {len(answers)}")
@@ -127,8 +131,8 @@ def _shown(row: np.ndarray) -> str:
     return ", ".join(f"{cell:.7g}" if isinstance(cell, float) else repr(cell) for cell in row[:10].tolist())
 
 
-def _table(file: Source) -> Table:
-    return formats.read(file, Options(header=True), ReadingReport(), most=MAX_EXAMPLES)
+def _table(file: Source, rows: int = MAX_EXAMPLES) -> Table:
+    return formats.read(file, Options(header=True), ReadingReport(), most=rows)
 
 
 def _cells(table: Table, name: str) -> np.ndarray:
@@ -148,6 +152,18 @@ def _answers(predictor: Predictor, table: Table, folder: Path) -> Answers:
     else:
         batches = list(predictor.stream_table(table, report, {}))
     return Answers(joined([batch.outputs for batch in batches]))
+
+
+def _of_windows(predictor: Predictor, table: Table) -> tuple[Table, Answers]:
+    """The rows that have an expected answer, and the answers to the windows that end with them."""
+    batches = list(predictor.stream_table(without_answers(table), ReadingReport(), {}))
+    ends = readings.last_rows(batches)
+    assert ends is not None
+    rows = np.flatnonzero(texts(table.columns[answer_names(table.columns)[0]]).to_numpy() != "")
+    for row in np.setdiff1d(rows, ends)[:1]:
+        raise Refused(f"{table.where(row)} ends no window of {predictor.window} rows: leave its answer empty")
+    outputs = joined([batch.outputs for batch in batches])
+    return table.take(rows), Answers({name: output[np.isin(ends, rows)] for name, output in outputs.items()})
 
 
 def _named_files(table: Table, column: str, folder: Path) -> list[Source]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import functools
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -66,14 +66,18 @@ class Network:
         """The conversion of rows, which is prepared only once for the same parameters."""
         return self._conversion(tuple(parameters.items()))
 
-    def of_rows(self, rows: Rows, conversion: Conversion, report: ReadingReport) -> Iterator[Batch]:
-        if isinstance(rows, Table):
-            rows = replace(rows, conventions=rows.conventions or Conventions())
-        batches = conversion.batches(rows, report, BATCH_CELLS if self._can_split else None)
-        for number, values in enumerate(self._received.explaining(batches)):
-            if number:
-                self._note_batches(report)
-            yield self.answer([(rows.file, values)], conversion, report)
+    def of_parts(self, parts: Iterable[Rows], conversion: Conversion, report: ReadingReport) -> Iterator[Batch]:
+        """Answer the parts of one table."""
+        has_answered = False
+        for rows in parts:
+            if isinstance(rows, Table):
+                rows = replace(rows, conventions=rows.conventions or Conventions())
+            batches = conversion.batches(rows, report, BATCH_CELLS if self._can_split else None)
+            for values in self._received.explaining(batches):
+                if has_answered:
+                    self._note_batches(report)
+                yield self.answer([(rows.file, values)], conversion, report)
+                has_answered = True
 
     def of_arrays(
         self, file: str, arrays: dict[str, np.ndarray], conversion: Conversion, report: ReadingReport
@@ -194,10 +198,7 @@ class Network:
             yield self.answer([(source.name, values)], reader.conversion, reader.report)
             return
         tables = reader.tables(source) if self._can_split else [reader.table(source)]
-        for number, table in enumerate(tables):
-            if number:
-                self._note_batches(reader.report)
-            yield from self.of_rows(table, reader.conversion, reader.report)
+        yield from self.of_parts(tables, reader.conversion, reader.report)
 
     def _is_sample(self, values: Values) -> bool:
         """Whether the arrays have one row."""

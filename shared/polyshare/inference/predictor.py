@@ -22,6 +22,7 @@ from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Refused, Totals, listed
 from polyshare.data.rules import Rules
 from polyshare.data.table import Table
+from polyshare.inference import readings
 from polyshare.inference.answers import Answers, Batch, joined
 from polyshare.inference.files import Given
 from polyshare.inference.intake import named
@@ -51,6 +52,7 @@ class Predictor:
     has_preprocessor: bool  # as pretrained models have
     classes: list[Any]
     targets: list[str]  # the names of its answers, if it predicts several targets
+    window: int | None  # the number of consecutive rows that one answer needs, if it takes readings
 
     def __init__(
         self,
@@ -130,9 +132,15 @@ class Predictor:
     ) -> Iterator[Batch]:
         """Answer a table that has been read, batch by batch."""
         if self._pretrained is None:
-            return self._network.of_rows(table, self._conversion(parameters), report)
+            return self.stream_parts([table], report, parameters)
         samples = media.of_table(table, self._pretrained.preprocessor, report, parameters)
         return self._pretrained.answer(samples, report, by_token=by_token)
+
+    def stream_parts(
+        self, parts: Iterable[Table], report: ReadingReport, parameters: Mapping[str, str]
+    ) -> Iterator[Batch]:
+        """Answer the parts of one table, with a model that has no preprocessor. A window can span them."""
+        return self._network.of_parts(parts, self._conversion(parameters), report)
 
     def reader(self, report: ReadingReport, parameters: Mapping[str, str]) -> Reader:
         """The reader of files for this model, with the options of its training."""
@@ -152,7 +160,9 @@ class Predictor:
 
     def _set_up(self, session: Session, rules: Rules) -> None:
         self._rules = rules
-        self._network = Network(session, rules)
+        window = rules.get("window")
+        self.window = window["rows"] if window else None
+        self._network = readings.WindowNetwork(session, rules) if window else Network(session, rules)
         processing = rules.get("processing")
         self._pretrained = Pretrained(session, rules, processing) if processing else None
         self.has_preprocessor = self._pretrained is not None
@@ -173,9 +183,10 @@ class Predictor:
         conversion = self._network.conversion({})
         self.outputs, self.columns = self._network.outputs, _columns(conversion, session.inputs)
         self.takes = "rows" if self.columns else "tensors"
-        if takes_images(conversion.inputs):
+        if takes_images(conversion.inputs) and not window:
             self.takes = "images"
-        self._signature = Signature(self.takes, self.inputs, list(self.columns))
+        keys = conversion.window.keys if conversion.window else []
+        self._signature = Signature(self.takes, self.inputs, list(self.columns), keys=keys)
 
     def _call(self, parameters: Mapping[str, str], report: ReadingReport, most_rows: int | None) -> Call:
         signature = self._signature
@@ -215,7 +226,7 @@ class Predictor:
         value, report = taken.value, call.report
         if isinstance(value, ObjectRows):
             if self._pretrained is None:
-                return self._network.of_rows(value, call.conversion, report)
+                return self._network.of_parts([value], call.conversion, report)
             value = value.whole_table(report)
         if isinstance(value, Tensors):
             file = "the array" if call.file == TABLE else call.file
@@ -249,7 +260,10 @@ class Predictor:
 
     def _collect(self, batches: Iterator[Batch], report: ReadingReport, labels: Sequence[Any] | None = None) -> Answers:
         try:
-            outputs = joined([batch.outputs for batch in batches])
+            if self.window:
+                outputs, labels = readings.with_places(list(batches), labels)
+            else:
+                outputs = joined([batch.outputs for batch in batches])
         except MemoryError as error:
             raise Refused("the input needs more memory than there is: pass fewer rows at a time") from error
         far_values: dict[str, int] = {}

@@ -22,6 +22,7 @@ class Received:
 
     def __init__(self, rules: Rules, inputs: Sequence[Tensor]) -> None:
         checked = rules.get("preprocessing") or {"takes": "unknown", "reason": ""}
+        self._rules = rules
         self._codes = rules.get("codes") or {}
         self._takes_prepared = preprocessing.is_prepared(rules)
         self._steps = rules.get("image") or []
@@ -68,11 +69,11 @@ class Received:
         except Unreadable as error:
             if not self._takes_prepared:
                 raise
-            raise Unreadable(f"{error}. {preprocessing.refusal('These may be raw rows')}") from error
+            raise Unreadable(f"{error}. {preprocessing.refusal('These may be raw rows', self._rules)}") from error
 
     def check_image(self, file: str) -> None:
         if self._refuses_images:
-            raise _refusal(f"{file} has raw pixels")
+            raise self._refusal(f"{file} has raw pixels")
 
     def check_pixels(self, file: str, array: np.ndarray) -> None:
         """Only image files go through the steps. Raises Refused for an array that evidently needs them."""
@@ -93,16 +94,19 @@ class Received:
         texts = [str(text) for array in feed.values() if array.dtype.kind in "OU" for text in array.flat]
         for kind in self._removed:
             if any(map(re.compile(preprocessing.CHARACTERS[kind]).search, texts)):
-                raise _refusal(f"{file} has raw texts, with {kind}")
+                raise self._refusal(f"{file} has raw texts, with {kind}")
 
     def _refuse_raw(self, file: str, rows: np.ndarray) -> None:
         for at in self._filled:
             if np.isnan(rows[:, at]).any():
-                raise _refusal(f"{file} has missing values in {self._name(at)}")
+                raise self._refusal(f"{file} has missing values in {self._name(at)}")
         if self._changed:
             changed = rows if len(self._columns) == 1 else rows[:, self._changed]
             if raw_values.are_raw(changed, self._prepared, self._raw, apart=self._apart):
-                raise _refusal(f"{file} has raw values")
+                raise self._refusal(f"{file} has raw values")
+
+    def _refusal(self, subject: str) -> Refused:
+        return Refused(f"{preprocessing.refusal(subject, self._rules)}. {_OVERRIDE}")
 
     def _name(self, at: int) -> str:
         name = self._columns[at % len(self._columns)].get("name")
@@ -116,10 +120,6 @@ def _note_unknown_codes(place: str, rows: np.ndarray, columns: list[list[float]]
         is_unknown = ~np.isin(values, np.array(known, rows.dtype)) & ~np.isnan(values)
         if len(known) < MOST_CATEGORIES and is_unknown.any():
             report.count(int(is_unknown.sum()), "unknown number", ", in no category", place, place)
-
-
-def _refusal(subject: str) -> Refused:
-    return Refused(f"{preprocessing.refusal(subject)}. {_OVERRIDE}")
 
 
 def _aligned(columns: list[ObservedColumn], inputs: Sequence[Tensor]) -> tuple[list[str], list[ObservedColumn]]:

@@ -73,7 +73,8 @@ class _Summary:
         for batch in batches:
             self._session.profile()  # only of the first batch: a profile grows with each run
             answers = Answers(batch.outputs, classes=self._predictor.classes, targets=self._predictor.targets)
-            own, kept = _origins(batch, answers), self._kept(batch, answers)
+            kept = self._kept(batch, answers)
+            own = _origins(replace(batch, keys=[name for name in batch.keys if name not in kept]), answers)
             origins = list(own) if origins is None else origins
             leading = {unused_name(name, kept): own.get(name, pa.nulls(len(answers))) for name in origins}
             rows = saving.AnswerRows(answers, leading | kept)
@@ -106,12 +107,14 @@ def _has_rows(answers: Answers, count: int) -> bool:
 
 
 def _origins(batch: Batch, answers: Answers) -> dict[str, Any]:
-    """The file and the line of each row, as far as they tell the rows apart."""
+    """The file and the line of each row, as far as they tell the rows apart; of a window, also its machine and time."""
     found = {}
     if files := batch.files or ([batch.file] * len(answers) if batch.file else []):
         found["file"] = pa.array(files, pa.string())
     if batch.table is not None:
         found["line"] = pa.array(batch.table.lines, pa.int64())
+        for name in batch.keys:
+            found[unused_name(name, found)] = batch.table.columns[name]
     return {name: column for name, column in found.items() if _has_rows(answers, len(column))}
 
 

@@ -19,7 +19,7 @@ import math
 import operator
 import pkgutil
 import types
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 import numpy as np
@@ -28,6 +28,15 @@ import torch
 Term = Any
 Terms = dict[str, Term]
 Node = list[Any]
+
+BATCH_SECOND = "<batch second>"
+
+
+def argument(leaf: object, inputs: Iterator[torch.Tensor]) -> object:
+    """Fill a place in the template of a call: ... takes the next input, and BATCH_SECOND also swaps its first axes."""
+    if leaf is ...:
+        return next(inputs)
+    return next(inputs).transpose(0, 1).contiguous() if leaf == BATCH_SECOND else leaf
 
 
 def made_up(shape: Sequence[int], dtype: torch.dtype) -> torch.Tensor:

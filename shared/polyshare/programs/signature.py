@@ -44,6 +44,7 @@ class Conversion(Signature):
     limits: list[str] = field(default_factory=list)  # sentences for the certificate about this model
     stages: bool = False  # whether the native run can return intermediate values
     native: dict[str, Any] = field(default_factory=dict)  # passed on to the native run
+    answer_scale: dict[str, list[float]] | None = None  # as in the description
     features: list[str] = field(default_factory=list)  # the names of the columns that the model was fitted on
     caveats: list[str] = field(default_factory=list)  # likely causes of a failure
     unused: list[str] = field(default_factory=list)  # fitted transformers in the loaded files that are left out

@@ -144,10 +144,24 @@ class Reading(msgspec.Struct, frozen=True):
 class Series(msgspec.Struct, frozen=True, omit_defaults=True):
     """The columns that order the rows in time. An evaluation compares the model with the previous value."""
 
-    time: str
+    time: str = ""  # only a model of windows can do without it
     group: str | list[str] | None = None  # each value, or each combination of values, has a series of its own
     order: Literal["dmy", "mdy", "ymd"] | None = None  # of the dates in the training data
     by_file: bool = False  # each file has a series of its own
+
+
+_Distance = Annotated[int, msgspec.Meta(ge=0, le=100_000)]  # in rows
+
+
+class Window(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
+    """The model's only input has consecutive rows of its columns, the oldest first (polyshare.data.windows)."""
+
+    rows: Annotated[int, msgspec.Meta(ge=2, le=100_000)]
+    by_column: bool = False  # the input has one column after the other, as for PyTorch's Conv1d
+    # From the window's last row to each row whose targets the model predicts; without it, that is the last row itself.
+    ahead: Annotated[list[_Distance], msgspec.Meta(min_length=1, max_length=1024)] | UnsetType = UNSET
+    interval: Annotated[float, msgspec.Meta(gt=0)] | UnsetType = UNSET  # between two rows; in seconds for dates
+    takes_missing: bool = False  # else a missing reading is refused
 
 
 class Processing(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -288,6 +302,7 @@ class Inputs(msgspec.Struct, frozen=True):
     targets: list[str] = []  # instead of `target`, if there are several: in the order of the model's answers
     series: Series | None = None
     image: list[ImageStep] = []  # how an image file becomes the only input; empty: it is only scaled
+    window: Window | UnsetType = UNSET  # the `encoding` is then that of one of its rows
 
 
 class Certificate(msgspec.Struct, frozen=True):
@@ -306,7 +321,8 @@ class Certificate(msgspec.Struct, frozen=True):
     reasons: list[str]
     limits: list[str]
     first_disagreement: Disagreement | None = None  # if it could be located
-    schema: Literal["polyshare/agreement/3"] = "polyshare/agreement/3"
+    # Only a model of windows has schema 4, so that clients which can't cut windows refuse it.
+    schema: Literal["polyshare/agreement/3", "polyshare/agreement/4"] = "polyshare/agreement/3"
     classes: list[str | int | float] = []  # in the order of the model's scores
     processing: Processing | None = None
     reduction: Reduction | None = None
@@ -323,6 +339,7 @@ class Certificate(msgspec.Struct, frozen=True):
             "target": self.inputs.target,
             "targets": list(self.inputs.targets),
             "series": msgspec.to_builtins(self.inputs.series),
+            "window": msgspec.to_builtins(self.inputs.window or None),
             "reading": msgspec.to_builtins(self.inputs.reading),
             "example": self.inputs.example,
             "ranges": {tensor.name: tensor.hints.get("range") for tensor in self.inputs.signature},
@@ -337,6 +354,7 @@ class Certificate(msgspec.Struct, frozen=True):
             "processing": msgspec.to_builtins(self.processing),
             "preprocessing": msgspec.to_builtins(self.preprocessing),
             "image": msgspec.to_builtins(self.inputs.image),
+            "framework": "keras" if self.model.file.endswith((".keras", ".h5")) else self.model.framework,
             "reduced": self.reduction.dtype if self.reduction else None,
         }
 

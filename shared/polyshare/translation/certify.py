@@ -27,14 +27,15 @@ class Converted(Conversion):
 
     def encoding(self, native: translators.NativeModel) -> list[certificate.Feature]:
         """The stated encoding, else one that finds the numbers of the only input by their names."""
-        names = self.features or native.signature.column_names
-        if native.signature.encoding or len(names) != self._width():
-            return native.signature.encoding
+        described = native.signature
+        names = described.column_names if described.window else self.features or described.column_names
+        if described.encoding or len(names) * described.window_rows != self.width():
+            return described.encoding
         observed = native.observed.preprocessing.columns if native.observed else []
         bounds = [column.bounds for column in observed] if len(observed) == len(names) else [None] * len(names)
         return [certificate.Feature(name, bounds=own) for name, own in zip(names, bounds, strict=True)]
 
-    def _width(self) -> int | None:
+    def width(self) -> int | None:
         """The numbers in a row, if the model has one input of numbers with a fixed size."""
         if len(self.inputs) != 1 or self.inputs[0].get("dtype") == "string":
             return None
@@ -106,6 +107,7 @@ def certificate_of(
         reasons=reasons,
         limits=[*_limits(facts, measured), *(one[:1000] for one in converted.limits[:20])],
         first_disagreement=results.first,
+        schema="polyshare/agreement/4" if results.native.signature.window else "polyshare/agreement/3",
         classes=list(converted.classes),
         processing=converted.processing,
         reduction=reduction,
@@ -186,6 +188,7 @@ def _inputs(
         targets=described.targets,
         series=described.series,
         image=described.image,
+        window=described.window or msgspec.UNSET,
     )
 
 
@@ -240,6 +243,8 @@ def metadata_of(document: certificate.Certificate, notes: list[str]) -> dict[str
         fields["notes"] = printable("; ".join(notes))[:2000]
     if document.answers:
         fields["answers"] = printable(document.answers.reason)
+    if window := document.inputs.window:
+        fields["window"] = window.rows
     if document.processing:
         fields["task"] = document.processing.task
     if document.reduction:

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 import msgspec
 
+from polyshare.data.preprocessing import real_values
 from polyshare.domain.selection import few
 from polyshare.programs.signature import Conversion
 from polyshare.translation.answers import Checked
@@ -23,6 +24,10 @@ _UNOBSERVED = {
     "trainer": Preprocessing("raw", "the built-in trainer got its inputs from the reader that predictions use"),
 }
 _LIKE_EXAMPLES = "it takes inputs like those of the examples, which were not compared with the training's"
+_BATCHWISE = (
+    "the model mixes the rows of a batch, so its answers depend on the rest of the input. Let it take a batch of "
+    "windows along its first axis, as with PyTorch's batch_first=True, and train again"
+)
 _MAX_LISTED = 300  # characters
 
 
@@ -32,18 +37,21 @@ class Evidence:
     converted: Conversion
     options: ConversionOptions
     checked: Checked | None = None
+    is_batchwise: bool = False  # whether the answer to a row depends on the other rows of its batch
 
     def preprocessing(self) -> Preprocessing:
         """It carries the warnings about the answers too, because released clients show only these."""
         found = self._inputs()
         if self.checked is None or self.checked.problem:
-            warnings = [*found.warnings, *self._step_on_target(), *self._left_out()]
+            warnings = [*found.warnings, *self._transposed(), *self._step_on_target(), *self._left_out()]
             if self.checked and not self.options.reduced:
                 warnings.insert(0, self.checked.problem)
         else:  # a few labels can agree although a threshold or another model is missing
             warnings = [] if self.checked.is_whole_answer else self._left_out()
             if found.takes == "unknown":
                 found = msgspec.structs.replace(found, reason=_LIKE_EXAMPLES)
+        if self.is_batchwise and (self.native.signature.window or self.native.signature.steps):
+            warnings.append(_BATCHWISE)
         return msgspec.structs.replace(found, warnings=warnings)
 
     def answers(self) -> Answers:
@@ -59,6 +67,10 @@ class Evidence:
 
     def notes(self) -> list[str]:
         """The remarks that are made once, with the translation."""
+        scalers = self.native.observed.extremes if self.native.observed else []
+        return [*self._remarks(), real_values(scalers)] if scalers else self._remarks()
+
+    def _remarks(self) -> list[str]:
         found = self.preprocessing()
         remarks = [
             found.reason,
@@ -67,12 +79,14 @@ class Evidence:
             self.native.choice,
             *self.native.signature.warnings,
         ]
+        if self.native.signature.answer_scale:
+            remarks.append("the translation undoes the scaler of the targets")
         return list(dict.fromkeys(filter(None, remarks)))
 
     def likely_causes(self) -> list[str]:
         """Of answers that differ from the expected ones."""
         found = self.preprocessing()
-        return [note for note in self.notes() if note != found.reason or found.takes == "prepared"]
+        return [note for note in self._remarks() if note != found.reason or found.takes == "prepared"]
 
     def _inputs(self) -> Preprocessing:
         trained_by, observed = self.options.trained_by, self.native.observed
@@ -81,6 +95,17 @@ class Evidence:
         if trained_by == "observed program" and not self.native.signature.describes_inputs:
             return Preprocessing("unknown", _UNSEEN, warnings=[_UNSEEN])
         return _UNOBSERVED["program" if trained_by == "trainer" and self.options.signature else trained_by]
+
+    def _transposed(self) -> list[str]:
+        """Only a warning, because some programs reshape a window where they meant to transpose it."""
+        window = self.native.signature.window
+        if window is None or self._inputs().takes == "raw":
+            return []
+        sizes = [window.rows, len(self.native.signature.column_names)]
+        other_shape = sizes if window.by_column else sizes[::-1]
+        if self.converted.inputs[0]["shape"][1:] != other_shape or sizes[1] in (1, window.rows):
+            return []
+        return [f'the model takes {other_shape}, so its "window" probably needs the other value of "by_column"']
 
     def _target(self) -> Target | None:
         return self.native.observed.target if self.native.observed else None
@@ -102,6 +127,8 @@ class Evidence:
             case Target("computed", column):
                 origin = f"is computed from {column[:100]!r}" if column else "is no registered column"
                 return [f"the target of the training {origin}, so the answers may be in the program's own units"]
+            case Target("unseen"):
+                return ["the targets of the training were not seen, so the answers may be in the program's own units"]
         return []
 
     def _left_out(self) -> list[str]:

@@ -10,7 +10,7 @@ from typing import Annotated, Any
 import msgspec
 
 from polyshare.domain import decoding
-from polyshare.translation.certificate import Feature, ImageStep, Reading, Series
+from polyshare.translation.certificate import Feature, ImageStep, Reading, Series, Window
 
 OF_TABLES = ("key", "columns", "steps", "sparse", "labels")  # the fields that the translators of tables rely on
 # Only some translators read these, so older descriptions can have them in any form.
@@ -62,6 +62,17 @@ class Step(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         _check_distinct(self.columns, "columns")
 
 
+class Scale(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The scaler of a model's targets. The translation answers with output × std + mean."""
+
+    mean: Annotated[list[float], msgspec.Meta(min_length=1)]
+    std: list[Annotated[float, msgspec.Meta(gt=0)]]
+
+    def __post_init__(self) -> None:
+        if len(self.mean) != len(self.std):
+            raise ValueError('"mean" and "std" must have the same length')
+
+
 class Description(msgspec.Struct, frozen=True):
     """How a model is loaded and used. docs/translation.md explains the fields."""
 
@@ -79,6 +90,8 @@ class Description(msgspec.Struct, frozen=True):
     key: list[str | int] | None = None
     columns: list[_Name | Column] | None = None
     steps: list[Step] | None = None
+    window: Window | None = None
+    answer_scale: Scale | None = None
     sparse: bool | None = None
     labels: list[_Label] | None = None
     classes: list[_Label] | None = None
@@ -131,6 +144,28 @@ class Signature(Description, frozen=True):
         return self.target if isinstance(self.target, list) and len(self.target) > 1 else []
 
     @property
+    def window_rows(self) -> int:
+        return self.window.rows if self.window else 1
+
+    def for_translator(self) -> dict[str, Any]:
+        """The document. A translator takes a window for one row, whose values have no names."""
+        stated = {name: value for name, value in self.stated.items() if name != "window"}
+        if self.window:
+            del stated["columns"]
+            stated["window_values"] = self.window.rows * len(self.column_names)
+            steps = self.steps or ()
+            stated["steps"] = [{"mean": self._by_value(one.mean), "std": self._by_value(one.std)} for one in steps]
+        return stated
+
+    def _by_value(self, numbers: list[float]) -> list[float]:
+        """A number for each value of a window, from one for each column."""
+        if self.window is None or len(numbers) != len(self.column_names):
+            return numbers
+        if self.window.by_column:
+            return [number for number in numbers for _ in range(self.window.rows)]
+        return numbers * self.window.rows
+
+    @property
     def describes_inputs(self) -> bool:
         return bool(self.inputs or self.columns or self.steps or self.image or self.encoding)
 
@@ -152,8 +187,28 @@ def parse(stated: Mapping[str, Any], origin: str = "signature.json") -> Signatur
             decoding.convert({field: stated.get(field)}, Description)
         except ValueError as error:
             problems[field] = str(error)[:300]
+    if has_note_on_window(stated):
+        problems["window"] = 'write it as {"rows": 24}'
     valid = {field: value for field, value in stated.items() if field not in problems}
     return decoding.convert({**valid, "stated": stated, "origin": origin, "problems": problems}, Signature)
+
+
+def has_note_on_window(stated: Mapping[str, Any]) -> bool:
+    """Earlier releases ignored a field such as "window": 24, so it is no error."""
+    window = stated.get("window")
+    return window is not None and not (isinstance(window, dict) and "rows" in window)
+
+
+def check_window(signature: Signature) -> None:
+    """Raises ValueError unless the fields of a window fit each other. The observed ones may complete the user's."""
+    if signature.window is None:
+        if signature.series and not signature.series.time:
+            raise ValueError('"series" needs a "time"')
+        return
+    if not signature.columns or signature.encoding:
+        raise ValueError('a "window" needs the names of its "columns", and no "encoding"')
+    if "steps" in signature.problems or any(step.file or step.columns for step in signature.steps or ()):
+        raise ValueError('with a "window", a step has only a "mean" and a "std", with a number for each column')
 
 
 def check_for_tables(signature: Signature) -> None:

@@ -11,19 +11,21 @@ import msgspec
 from polyshare.domain import decoding
 from polyshare.model_files import content
 from polyshare.translation.certificate import Preprocessing
+from polyshare.translation.description import has_note_on_window
 
 FOLDER = "polyshare-observed"
 FILE = f"{FOLDER}/models.json"
 _MAX_BYTES = 64 * 1024 * 1024
 # The fields of a description that lead from raw data to the model's input. They only make sense together.
-_WAY_IN = ("columns", "steps", "image", "image_shape", "encoding", "max_length")
+_WAY_IN = ("columns", "steps", "window", "image", "image_shape", "encoding", "max_length")
+_WAY_OUT = ("labels", "classes", "answer_scale")
 _OTHER_WAY = Preprocessing("unknown", "preprocessing was not checked, because your description states it")
 
 
 class Target(msgspec.Struct, frozen=True):
     """How the targets of the training relate to a registered column."""
 
-    form: Literal["column", "codes", "computed"]
+    form: Literal["column", "codes", "computed", "unseen"]
     column: str = ""
 
 
@@ -41,6 +43,7 @@ class ObservedModel(msgspec.Struct, frozen=True):
     named_best: bool = False
     origin: int = 0  # equal for the checkpoints and copies of one model
     target: Target | None = None
+    extremes: list[str] = []  # the kinds of its scalers whose numbers are values of the data
 
     @property
     def merit(self) -> str:
@@ -58,10 +61,15 @@ class ObservedModel(msgspec.Struct, frozen=True):
         own = dict(self.signature)
         if any(stated[name] != own.get(name) for name in ("key", "class") if stated.get(name)):
             return None
-        has_other_names = any(stated[name] != own.get(name) for name in ("labels", "classes") if name in stated)
-        target = None if has_other_names else self.target
+        has_other_answers = any(stated[name] != own.get(name) for name in _WAY_OUT if name in stated)
+        target = None if has_other_answers else self.target
         if "source" in stated:
             own.pop("skeleton", None)
+        if has_note_on_window(stated):
+            stated = {name: value for name, value in stated.items() if name != "window"}
+        if _cuts_alike(stated.get("window"), own.get("window")):
+            own["window"] = own["window"] | stated["window"]
+            stated = {**stated, "window": own["window"]}
         if all(stated[name] == own.get(name, []) for name in _WAY_IN if name in stated):
             return msgspec.structs.replace(self, signature={**own, **stated}, target=target)
         preprocessing = _OTHER_WAY
@@ -70,6 +78,10 @@ class ObservedModel(msgspec.Struct, frozen=True):
             settles_doubt = bare.takes == "unknown" and bool(stated.get("columns"))
             preprocessing = _OTHER_WAY if bare.takes == "raw" or settles_doubt else bare
         kept = {name: value for name, value in own.items() if name not in _WAY_IN}
+        if "window" in own and not stated.get("window"):
+            kept.pop("series", None)
+        if "steps" in stated and kept.pop("answer_scale", None) and not has_other_answers:
+            target = Target("computed")  # the user states the scalers, as before they were observed
         if names := self._scaled_columns(stated.get("steps")):
             kept["columns"] = names
         return ObservedModel({**kept, **stated}, preprocessing, problem=self.problem, target=target)
@@ -81,6 +93,13 @@ class ObservedModel(msgspec.Struct, frozen=True):
             case [{"mean": [*means]}] if len(means) == len(names) and all(names):
                 return names
         return []
+
+
+def _cuts_alike(stated: Any, own: Any) -> bool:
+    """Whether a stated window only adds to the observed one, for example how far ahead it predicts."""
+    if not isinstance(stated, dict) or not isinstance(own, dict):
+        return False
+    return all(stated[name] == own.get(name, False) for name in ("rows", "by_column") if name in stated)
 
 
 class _Document(msgspec.Struct):

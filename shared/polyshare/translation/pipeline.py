@@ -15,6 +15,7 @@ from typing import TypeVar
 
 import msgspec
 
+from polyshare.data.report import counted
 from polyshare.disk.hashing import hash_file
 from polyshare.errors import Invalid
 from polyshare.model_files import content, formats
@@ -100,7 +101,7 @@ def translate(
         model, native, gated.model, gated.data, gated.inputs, gated.facts, pinned, compared.searched, first
     )
     document = certify.certificate_of(results, gated.converted, gated.reason, measured, verdict, gated.options)
-    evidence = Evidence(native, gated.converted, options)
+    evidence = Evidence(native, gated.converted, options, is_batchwise=bool(measured.stability.regrouped))
     result = work / "result"
     result.mkdir()
     path = result / "certificate.json"
@@ -211,7 +212,7 @@ def _convert(runs: Runs, options: ConversionOptions, dtype: str | None, attempt:
     document = {
         "opset": options.opset or runs.native.translator.opset,
         "dtype": dtype,
-        "stated": runs.native.signature.stated,
+        "stated": runs.native.signature.for_translator(),
         "processor": _processor(runs)[1],
         "unobserved": runs.native.observed and runs.native.observed.problem,
     }
@@ -227,6 +228,13 @@ def _described(converted: certify.Converted, runs: Runs) -> certify.Converted:
         length = min(converted.processing.max_length, described.max_length or converted.processing.max_length)
         processing = msgspec.structs.replace(converted.processing, files=files, max_length=length)
         return replace(converted, processing=processing)
+    if described.window and converted.width() != described.window.rows * len(described.column_names):
+        columns = counted(len(described.column_names), "column")
+        shapes = ", ".join(str(one.get("shape", [])[1:]) for one in converted.inputs)
+        raise TranslationFailed(
+            f"a window has {described.window.rows} rows of {columns}, but the model takes "
+            f'{shapes[:200]}: correct "window" or "columns"'
+        )
     texts = converted.texts
     if [one.get("dtype") for one in converted.inputs] == ["string"] and described.column_names and not texts:
         name = converted.inputs[0]["name"]
@@ -254,8 +262,10 @@ def _pass(
     document["targets"] = described.targets
     document["encoding"] = converted.encoding(runs.native)
     document["image"] = described.image
+    document["window"] = described.window
+    document["series"] = described.series
     document["preprocessing"] = Evidence(runs.native, converted, options).preprocessing()
-    if described.encoding or described.reading:  # our own reader made the training data
+    if described.encoding or described.reading or described.window:  # only our own reader can make its inputs
         document["reads_cells"] = False
     signature = runs.write(f"signature-{attempt}.json", document)
     files = {path.name: path for path in (candidate, candidate.with_name(DATA)) if path.exists()}

@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 from polyshare.data.decisions import TIME_UNITS, Decisions
 from polyshare.data.names import key
+from polyshare.data.report import counted
 from polyshare.domain.selection import few
 from polyshare.translation.certificate import Certificate, Feature, Input, TextRule
 
@@ -36,7 +37,13 @@ def differences(before: Certificate, after: Certificate) -> list[str]:
         found.append(few([f"{new[name]} takes {new[name].values} instead of {old[name].values}" for name in changed]))
     if kept != [name for name in old if name in new]:
         found.append("its order differs, which matters for rows without names")
+    if (rows := _rows(after)) != _rows(before):
+        found.append(f"an answer needs {counted(rows, 'row')} instead of {_rows(before):,}")
     return found
+
+
+def _rows(certificate: Certificate) -> int:
+    return certificate.inputs.window.rows if certificate.inputs.window else 1
 
 
 def _needs(certificate: Certificate) -> list[_Needed]:

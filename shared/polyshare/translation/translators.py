@@ -149,11 +149,12 @@ def _completed(folder: Path, native: NativeModel, seen: list[ObservedModel]) -> 
     own = next(filter(None, (model.below(stated) for model in seen if model.file == PurePosixPath(native.file))), None)
     if own:
         signature = _checked(signature.stated | own.signature, signature.origin)
-    if native.translator.environment in versions.TRANSLATORS:
-        try:
+    try:
+        description.check_window(signature)
+        if native.translator.environment in versions.TRANSLATORS:
             description.check_for_tables(signature)
-        except ValueError as error:
-            raise Invalid(f"{signature.origin} can't be read: {error}") from error
+    except ValueError as error:
+        raise Invalid(f"{signature.origin} can't be read: {error}") from error
     used = [native.file, *(step.file for step in signature.steps or ()), *(own.used if own else ())]
     names = (path.relative_to(folder).as_posix() for path in sorted(folder.rglob("*")))
     beside = [name for name in names if name not in used and not name.startswith(observed.FOLDER)]

@@ -23,6 +23,7 @@ from tests.support.machine import Machine
 from tests.support.measurements import csv, meter, notes
 from tests.support.parcels import from_german_excel, parcels, text
 from tests.support.paths import ROOT
+from tests.support.predictions.models import Readings
 from tests.support.seed import SEED
 
 OWN = re.compile(r"(blob:)?http://(127\.0\.0\.1|[0-9a-f]+\.localhost):")
@@ -391,6 +392,23 @@ def test_drawing_fills_the_fields_but_examples_bypass_it(machine: Machine, page:
     drawn = [float(box.input_value()) for box in page.get_by_role("textbox").all()]
     assert np.argmax(drawn) == 1
     expect(page.locator("#answers")).to_have_text(f"logits: {sum(drawn):.6g}")
+
+
+def test_readings_get_an_answer_for_each_window(machine: Machine, page: Page) -> None:
+    (machine.home / "readings").mkdir()
+    model = Readings(machine.home / "readings", by_column=True)
+    table = model.table(np.random.default_rng(0)).drop(index=20)
+    table.to_csv(machine.home / "readings.csv", index=False, sep=";", decimal=",")
+    machine.polyshare("model", "import", "readings", "--name", "readings")
+    open_asset(page, "local/readings/try")
+    page.get_by_label("File of readings").set_input_files(machine.home / "readings.csv")
+    expect(page.locator("#answers td")).to_have_text([f"logits: {answer:.6g}" for answer in model.answers(table)])
+    expect(page.locator("#answers th").last).to_have_text(f"line 40, {table.pump[39]}, {table['at'][39]}")
+    expect(page.locator("#trial")).to_contain_text("windows span a gap in time")
+    for rows, refusal in ((table[:2], "needs 3 consecutive rows"), (table[::-1], "is not later than")):
+        page.get_by_label("Readings", exact=True).fill(rows.to_csv(index=False))
+        page.get_by_role("button", name="Run").click()
+        expect(page.locator("#trial")).to_contain_text(refusal)
 
 
 def test_colours_become_the_same_grey_as_in_python(machine: Machine, page: Page) -> None:

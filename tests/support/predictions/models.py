@@ -6,6 +6,7 @@ from zoneinfo import ZoneInfo
 
 import msgspec
 import numpy as np
+import pandas as pd
 
 from polyshare.translation import certificate
 from tests.support.echo_model import token_model, weighted_model
@@ -82,6 +83,33 @@ class Window:
 
     def answer(self, row):
         return np.sum(row * self.weights)
+
+
+class Readings:
+    """An input is a window of two columns, and predicts the next heat."""
+
+    def __init__(self, folder, **window):
+        self.folder, self.window = folder, {"rows": 3, "ahead": [1], "interval": 60} | window
+        self.weights = weights(self.window["rows"], 2)
+        weighted_model(folder / "model.onnx", "x", self.weights.T if window.get("by_column") else self.weights)
+        self.inputs = {
+            "encoding": [{"column": "heat"}, {"column": "load"}],
+            "target": "heat",
+            "series": {"time": "at", "group": "pump"},
+            "window": self.window,
+        }
+        certify(folder, self.inputs, schema="polyshare/agreement/4")
+
+    def table(self, random, rows=40, pumps="AB"):
+        table = pd.DataFrame(random.normal(50, 9, (rows, 2)).round(2), columns=["load", "heat"])
+        table["pump"] = random.choice([*pumps], rows)
+        minutes = pd.to_timedelta(table.groupby("pump").cumcount(), "min")
+        return table.assign(at=(pd.Timestamp("2026-01-31 23:50") + minutes).astype(str))
+
+    def answers(self, table):
+        """By the index of each window's last row."""
+        series = table.groupby("pump")[["heat", "load"]]
+        return sum(series.shift(back) @ row for back, row in enumerate(self.weights[::-1])).dropna()
 
 
 class Text:

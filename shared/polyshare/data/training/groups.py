@@ -47,7 +47,7 @@ class GroupCandidates:
 
 def find_named(tables: Sequence[Table], names: Sequence[str], options: Options) -> GroupCandidates:
     confirmed, doubtful = [], []
-    for name in filter(_is_suspicious, names):
+    for name in filter(is_suspicious, names):
         groups = keys.groups_of(tables, name, options)
         numbers = np.concatenate([keys.first_numbers(table, name, options, None) for table in tables])
         if not _repeat(groups, _MIN_GROUPS) or np.any(numbers != np.floor(numbers)):
@@ -56,7 +56,7 @@ def find_named(tables: Sequence[Table], names: Sequence[str], options: Options) 
             is_plausible = True
             least = _MIN_GROUPS if len(numbers) or _are_codes(tables, name, options) else _MIN_OTHER_GROUPS
         elif len(numbers):
-            is_numbering = _are_together(groups) and _are_dense(numbers)
+            is_numbering = are_together(groups) and _are_dense(numbers)
             is_plausible = is_numbering and _rows_jump_between(groups, tables, name, options)
             least = _MIN_PERHAPS_IDENTIFIED
         else:
@@ -77,12 +77,12 @@ def possible(tables: Sequence[Table], name: str, rows: np.ndarray, options: Opti
     groups = keys.groups_of(tables, name, options, rows)
     if not _repeat(groups, _MIN_OTHER_GROUPS):
         return None
-    if ID_NAME.fullmatch(name) or _are_together(groups[np.argsort(rows)]):
+    if ID_NAME.fullmatch(name) or are_together(groups[np.argsort(rows)]):
         return groups
     if len(numbers):
-        return groups if _is_suspicious(name) and _take_turns(keys.groups_of(tables, name, options)) else None
+        return groups if is_suspicious(name) and _take_turns(keys.groups_of(tables, name, options)) else None
     has_many_texts = np.sum(np.bincount(groups) > 1) > inference.MAX_CATEGORIES
-    return groups if has_many_texts or _is_suspicious(name) else None
+    return groups if has_many_texts or is_suspicious(name) else None
 
 
 def is_part_of(inner: RowKey, outer: RowKey) -> bool:
@@ -91,7 +91,7 @@ def is_part_of(inner: RowKey, outer: RowKey) -> bool:
     return len(pairs) == len(np.unique(inner.values))
 
 
-def _is_suspicious(name: str) -> bool:
+def is_suspicious(name: str) -> bool:
     return bool(_IDENTIFIED.fullmatch(key(name)) or _PERHAPS_IDENTIFIED.fullmatch(key(name)))
 
 
@@ -106,7 +106,7 @@ def _repeat(groups: np.ndarray, least: int) -> bool:
     return bool(np.sum(sizes > 1) >= least and 1 - np.count_nonzero(sizes) / len(groups) >= _MIN_SHARED)
 
 
-def _are_together(groups: np.ndarray) -> bool:
+def are_together(groups: np.ndarray) -> bool:
     """Whether the rows of each group follow each other, apart from a few exceptions."""
     return bool(np.count_nonzero(np.diff(groups)) < _MAX_RUNS * len(np.unique(groups)))
 

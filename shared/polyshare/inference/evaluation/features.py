@@ -7,7 +7,9 @@ from dataclasses import dataclass, replace
 
 from polyshare.data.inputs import Reader
 from polyshare.data.options import Options
+from polyshare.data.report import ReadingReport
 from polyshare.data.table import Table
+from polyshare.data.windows import Window
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.inference.evaluation.request import ScoringRequest
 from polyshare.inference.predictor import Predictor
@@ -23,7 +25,9 @@ class FeatureReader:
 
     def check(self, table: Table, labels: Collection[str]) -> None:
         """Refuse a model that takes one of the columns of `labels` by name."""
-        if taken := self._by_name(table).intersection(labels):
+        if self.reader.window:
+            self._check_readings(table, labels, self.reader.window)
+        elif taken := self._by_name(table).intersection(labels):
             raise Failure(
                 "inputs",
                 f"the model takes column {min(taken)!r} as an input, but that column has the labels. If it is a "
@@ -43,6 +47,19 @@ class FeatureReader:
         if not columns:
             raise Failure("inputs", f"{table.file} has only the column of the labels: add the model's inputs")
         return replace(table, columns=columns, originals={}, margin=0)
+
+    def _check_readings(self, table: Table, labels: Collection[str], window: Window) -> None:
+        """A forecast may take earlier labels."""
+        if self.request.blind:
+            raise Failure("inputs", "a model of windows chooses the rows that are scored, so it needs readable data")
+        if 0 not in window.ahead:
+            return
+        named = self.reader.conversion.named(table, ReadingReport())
+        own_names = dict(zip(named.columns, table.columns, strict=False))
+        taken = {own_names.get(named.find(name) or "") for name in (*self.predictor.columns, *window.keys)}
+        for name in sorted(label for label in labels if label in taken):
+            problem = f"the model takes column {name!r} as an input, but that column has the labels"
+            raise Failure("inputs", f'{problem}. For a forecast, state "ahead" in the description\'s "window"')
 
     def _by_name(self, table: Table) -> set[str]:
         """The columns of a table that the model takes by name."""

@@ -62,7 +62,7 @@ class ScoringRequest:
     @property
     def is_task_decided(self) -> bool:
         """Whether the request states the task, or a built-in trainer chose it."""
-        return "task" in self.parameters or bool(self.rules.get("reading"))
+        return "task" in self.parameters or bool(self.rules.get("reading") and not self.rules.get("window"))
 
 
 def check_parameters(parameters: Mapping[str, str]) -> None:

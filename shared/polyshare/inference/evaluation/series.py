@@ -32,7 +32,7 @@ class SeriesColumns:
         time, group = request.parameters.get("time"), request.parameters.get("group")
         stated = tuple(name for name in (time, group) if name)
         group_names = [group] if group else group_columns(recorded)
-        by_file = not group and recorded.get("by_file", False)
+        by_file = bool(request.rules.get("window")) or (not group and recorded.get("by_file", False))
         return cls(time or recorded.get("time"), group_names, recorded.get("order"), by_file, stated)
 
     @property

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -19,7 +19,8 @@ from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Unreadable, as_typed, listed
 from polyshare.data.table import Cells, Table, texts
 from polyshare.data.training import codes, target_column
-from polyshare.inference.evaluation import labels
+from polyshare.data.windows import Window
+from polyshare.inference.evaluation import labels, windows
 from polyshare.inference.evaluation.failure import Failure, reported_as
 from polyshare.inference.evaluation.features import FeatureReader
 from polyshare.inference.evaluation.inheritance import Inheritance
@@ -40,6 +41,7 @@ class _File:
     options: Options
     columns: dict[str, Table]  # the labels, the groups and the time: a table of one column for each wanted name
     parts: list[Table] | None  # if there is room for them
+    ends: np.ndarray | None = None  # the last row of each window, if the `columns` have a row for each window
 
 
 class EvaluationTables:
@@ -52,6 +54,8 @@ class EvaluationTables:
         self._options = self._inheritance.options
         self._features = FeatureReader(predictor, self._model, request)
         self._series = SeriesColumns.of(request)
+        self._stated_keys = {name: value for name in ("time", "group") if (value := request.parameters.get(name))}
+        self._window = Window.of(request.rules, Options.of(self._stated_keys))
         self._targets = [] if self._options.target is None else [self._options.target]
         self._trained: list[str] = []  # the columns of the training data, if they locate the target
         if not request.blind and self._model.encoding:
@@ -75,10 +79,12 @@ class EvaluationTables:
         files = self._first_labelled(splits)
         for table in self._unlabelled:
             self._report.warn(f"{table.file} has no column {self._targets[0]!r}, so its rows are not scored")
-        found = labels.of_common_rows([self._labels(files, target) for target in self._targets])
+        targets = self._targets
+        if self._window:
+            files = self._by_window(files, self._window)
+            targets = list(windows.labels_of(targets, self._window))
+        found = labels.of_common_rows([self._labels(files, target) for target in targets])
         is_scored = found[0].is_present
-        shared = [name for name in self._series.columns if all(name in file.columns for file in files)]
-        series = {name: [file.columns[name].renamed([name]) for file in files] for name in shared}
         return LabelledRows(
             found,
             lambda: self._answer(files, is_scored),
@@ -86,8 +92,28 @@ class EvaluationTables:
             target=", ".join(one.name for one in found),
             groups=self._groups(files, is_scored),
             inherited=self._inheritance.decisive,
-            previous=self._series.previous_rows(series, is_scored, self._model.options, self._report),
+            previous=self._previous(files, is_scored),
         )
+
+    def _by_window(self, files: Sequence[_File], window: Window) -> list[_File]:
+        needed = f"the model needs {window.rows + max(window.ahead):,} consecutive rows for an answer with its label"
+        found = []
+        for file in files:
+            paired = windows.Paired.of(file.columns, self._targets, window)
+            if len(paired.ends):
+                found.append(replace(file, columns=paired.columns, ends=paired.ends))
+            else:
+                self._report.warn(f"{file.source.name} is not scored: {needed}")
+        if not found:
+            raise Failure("rows", f"no series is long enough: {needed}")
+        return found
+
+    def _previous(self, files: Sequence[_File], is_scored: np.ndarray) -> np.ndarray | None:
+        if self._window and max(self._window.ahead) > 1:  # the previous label would lie in the future too
+            return None
+        shared = [name for name in self._series.columns if all(name in file.columns for file in files)]
+        series = {name: [file.columns[name].renamed([name]) for file in files] for name in shared}
+        return self._series.previous_rows(series, is_scored, self._model.options, self._report)
 
     def _labels(self, files: Sequence[_File], target: str) -> Labels:
         (name,) = files[0].columns[target].columns
@@ -253,7 +279,13 @@ class EvaluationTables:
         parameters = inherited | self._request.of_predictor
         start = 0
         for file in files:
-            for part in file.parts or self._parts(file.source, file.options, ReadingReport()):
+            own_parts = file.parts or self._parts(file.source, file.options, ReadingReport())
+            if file.ends is not None:
+                ends = file.ends[is_present[start : start + len(file.ends)]]
+                start += len(file.ends)
+                yield from self._answer_windows(own_parts, ends, parameters)
+                continue
+            for part in own_parts:
                 unlabelled = np.flatnonzero(~is_present[start : start + len(part)])
                 start += len(part)
                 if len(unlabelled) == len(part):
@@ -262,6 +294,13 @@ class EvaluationTables:
                     features = self._inputs(part).without(unlabelled)
                 batches = self._predictor.stream_table(features, self._report, parameters)
                 yield len(features), [batch.outputs for batch in batches]
+
+    def _answer_windows(self, tables: Iterable[Table], ends: np.ndarray, parameters: dict[str, str]) -> Iterator[Piece]:
+        """The tables keep their labels: `FeatureReader.check` has decided whether the model may take them."""
+        if len(ends):
+            named = (self._located(table, ReadingReport())[0] for table in tables)
+            batches = self._predictor.stream_parts(named, self._report, parameters | self._stated_keys)
+            yield from windows.scored(batches, ends)
 
     def _inputs(self, part: Table) -> Table:
         table, label = self._located(part, ReadingReport())

@@ -8,8 +8,10 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from polyshare.data.names import key
+from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, counted, listed
-from polyshare.inference.evaluation import outliers
+from polyshare.data.windows import Window
+from polyshare.inference.evaluation import outliers, windows
 from polyshare.inference.evaluation.comparison import Collector, Comparison
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.inference.evaluation.labels import Labels
@@ -30,7 +32,10 @@ def collectors(
     if known:
         raise Failure("task", f"the model chooses one class for a row, but there are {len(labels)} columns of labels")
     width = math.prod(first.answers.shape[1:])
-    places = _places([one.name for one in labels], request.model_targets, width, output.name, report)
+    predicted = request.model_targets
+    if window := Window.of(request.rules, Options()):
+        predicted = list(windows.labels_of(predicted, window))
+    places = _places([one.name for one in labels], predicted, width, output.name, report)
     if output.name == "label" or first.answers.dtype.kind == "b":
         output = replace(output, is_label=True)
     found: list[Collector] = []

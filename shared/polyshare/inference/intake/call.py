@@ -45,6 +45,7 @@ class Signature:
     columns: Sequence[str]  # the names of the raw columns, or the usual names of texts
     samples: Sequence[str] = ()  # the kinds that its preprocessor takes: "text", "image" or "sound"
     task: str = ""  # of a model with a preprocessor
+    keys: Sequence[str] = ()  # the optional columns of the machine and the time, if it takes windows
 
     @property
     def takes_cells(self) -> bool:
@@ -73,7 +74,7 @@ class Signature:
 
     @functools.cached_property
     def _keys(self) -> frozenset[str]:
-        return frozenset(map(key, self.columns))
+        return frozenset(map(key, [*self.columns, *self.keys]))
 
     @functools.cached_property
     def _parents(self) -> frozenset[str]:

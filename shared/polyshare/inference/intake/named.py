@@ -78,6 +78,8 @@ def _of_series(call: Call, series: Any) -> Taken:
         fields = objects.fields(series)
         row = objects.items(series) if fields is None else fields
         return Taken(_of_items(call, [row]).value, None if series.name is None else [series.name])
+    if call.conversion.window and not has_rows:  # its index can be the time
+        return _of_frame(call, series.to_frame(call.model.columns[0] if series.name is None else series.name))
     if call.model.takes == "rows" and isinstance(series.name, str) and not call.model.is_column(series.name):
         call.report.notice(f"the series {series.name[:80]!r} is taken as the model's column {call.model.columns[0]!r}")
     return Taken(_of_items(call, objects.items(series) or []).value, series.index)

@@ -38,6 +38,8 @@ def of_items(call: Call, items: list[Any]) -> Taken:
     is_media_in_lists = is_nested and bool(model.samples) and "text" not in model.samples
     if is_media_in_lists or not model.takes_cells:
         return of_array(call, arrays.of(items, call.only_input(), call.file))
+    if is_nested and call.conversion.window and arrays.depth(first) > 1:  # whole windows
+        return of_array(call, arrays.of(items, call.only_input(), call.file))
     if is_nested or len(model.columns) == 1 or model.samples:
         call.check_count(len(items))
     return _of_cells(call, objects.plain(items))

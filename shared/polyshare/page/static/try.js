@@ -2,6 +2,7 @@
 import { columnsOf, encodeCategory, encodeNumber, encodeText, encodeTime, kindOf, readNumber } from "./encoding.js";
 import * as ort from "./onnxruntime.mjs";
 import { hasRawText, isEvidentlyRaw, normalised, reshaped } from "./preprocessing.js";
+import { cutWindows } from "./windows.js";
 
 const root = document.getElementById("trial");
 const trial = JSON.parse(root.dataset.trial);
@@ -239,6 +240,26 @@ const fromText = (name, type, count) => {
   return { element: make("label", {}, `${name} `, area), values: type === "string" ? texts : typedNumbers };
 };
 
+// Its values are the windows of a table.
+const fromReadings = () => {
+  const { window: { rows: length }, series, numbered_columns: numbered } = trial;
+  const area = make("textarea", { rows: 10, cols: 60, ariaLabel: "Readings" });
+  const names = new Set([series.group ?? [], series.time ?? [], encoding.map(({ column }) => column)].flat());
+  if (!numbered.length) area.value = `${[...names].join(",")}\n`;
+  const file = make("input", { type: "file", ariaLabel: "File of readings" });
+  file.onchange = async () => {
+    area.value = await file.files[0]?.text() ?? "";
+    run();
+  };
+  const values = () => {
+    const cut = cutWindows(area.value, trial);
+    cut.notices.forEach((notice) => notices.add(notice));
+    return cut.windows;
+  };
+  const hint = make("p", { className: "quiet" }, `Paste at least ${length} consecutive rows, or choose a CSV file.`);
+  return { element: make("div", {}, hint, area, make("br"), file), values };
+};
+
 const USUAL_IMAGE_SIDE = 224, SMALLEST_DRAWING = 8, LARGEST_DRAWING = 64;  // in pixels
 const countOf = (shape) => shape.reduce((product, size) => product * size, 1);
 const isFree = (size) => typeof size !== "number" || size < 1 || size === 2 ** 32 - 1;
@@ -281,6 +302,7 @@ const entryForImage = (type, image) => {
 
 // The way to enter an input, and its shape with a batch of one.
 const choose = ({ name, type, shape = [] }, isOnlyInput) => {
+  if (trial.window) return { ...fromReadings(), shape: fixed(shape) };
   const features = encoding.length;
   const fitsFeatures = shape.length === 2 && (isFree(shape[1]) || shape[1] === features);
   if (isOnlyInput && features && fitsFeatures) return { ...fromRow(type, squareOf(features)), shape: [1, features] };
@@ -328,24 +350,44 @@ const show = (name, output) => {
 };
 
 let session, entries;
+const answer = async (feeds) => {
+  const answers = await session.run(feeds);
+  if (Object.values(answers).some(({ data }) => data.some(Number.isNaN))) throw new Error("The model answers with NaN: a value is missing or too large.");
+  return session.outputNames.map((name) => show(name, answers[name]));
+};
+
+const answerRow = async () => {
+  const feeds = {};
+  for (const { name, type, values, shape } of entries) {
+    const found = await values();
+    const wanted = countOf(shape);
+    if (found.length !== wanted) throw new Error(`${name} takes ${wanted} values, not ${found.length}.`);
+    feeds[name] = tensor(type, found, shape);
+  }
+  const numeric = Object.entries(feeds).filter(([, { type }]) => type !== "string");
+  const entered = numeric.map(([name, { data }]) => [name, Array.from(data, Number)]);
+  const strings = Object.values(feeds).filter(({ type }) => type === "string").flatMap(({ data }) => data);
+  if (isEvidentlyRaw(entered, preprocessing.columns) || hasRawText(strings, preprocessing.raw_text)) throw new Error(preprocessing.refusal);
+  return answer(feeds);
+};
+
+const answerWindows = async () => {
+  const [{ name, type, values: windows, shape }] = entries;
+  const lines = [];
+  for (const { values, place } of windows()) {
+    const shown = await answer({ [name]: tensor(type, values, shape) });
+    lines.push(make("tr", {}, make("th", { scope: "row", textContent: place }), make("td", {}, ...shown)));
+  }
+  return [make("table", {}, make("caption", {}, "The answer to each window, by its last row"), make("tbody", {}, ...lines))];
+};
+
 const run = async () => {
   try {
-    const feeds = {};
     notices.clear();
-    for (const { name, type, values, shape } of entries) {
-      const found = await values();
-      const wanted = countOf(shape);
-      if (found.length !== wanted) throw new Error(`${name} takes ${wanted} values, not ${found.length}.`);
-      feeds[name] = tensor(type, found, shape);
-    }
-    const numeric = Object.entries(feeds).filter(([, { type }]) => type !== "string");
-    const entered = numeric.map(([name, { data }]) => [name, Array.from(data, Number)]);
-    const strings = Object.values(feeds).filter(({ type }) => type === "string").flatMap(({ data }) => data);
-    if (isEvidentlyRaw(entered, preprocessing.columns) || hasRawText(strings, preprocessing.raw_text)) throw new Error(preprocessing.refusal);
-    const started = performance.now(), answers = await session.run(feeds);
-    if (Object.values(answers).some(({ data }) => data.some(Number.isNaN))) throw new Error("The model answers with NaN: a value is missing or too large.");
+    const started = performance.now();
+    const shown = await (trial.window ? answerWindows() : answerRow());
     say([`answered in ${(performance.now() - started).toFixed(1)} ms`, ...notices].join("; "));
-    document.getElementById("answers").replaceChildren(...session.outputNames.map((name) => show(name, answers[name])));
+    document.getElementById("answers").replaceChildren(...shown);
   } catch (error) {
     say(error.message, "bad");
     document.getElementById("answers").replaceChildren();

@@ -16,7 +16,7 @@ from polyshare.data.cells.spelling import BY_MARK
 from polyshare.data.decisions import TIME_UNITS, Decisions
 from polyshare.data.options import Options
 from polyshare.data.report import Unreadable
-from polyshare.data.rules import ObservedColumn, Rules
+from polyshare.data.rules import ObservedColumn, Rules, SeriesRules, WindowRules
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
 from polyshare.domain.sizes import show_bytes
@@ -40,7 +40,7 @@ class BrowserPreprocessing:
     columns: Sequence[ObservedColumn] = ()  # of a model that takes prepared values
     refuses_images: bool = False
     raw_text: str = ""  # a pattern that only raw texts match
-    refusal: str = preprocessing.refusal("These values are raw")
+    refusal: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +56,9 @@ class BrowserTrial:
     limits: Sequence[tuple[float, float] | None]  # by feature; a value beyond them is far outside its bounds
     time_units: Sequence[str | None]  # by feature, such as "duration in seconds"
     preprocessing: BrowserPreprocessing
+    window: WindowRules | None
+    series: SeriesRules
+    numbered_columns: Sequence[str]  # of the training's table, if it had no header
 
 
 class _Stated(msgspec.Struct):
@@ -81,16 +84,30 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial
         with suppress(msgspec.MsgspecError, UnicodeError, RecursionError):  # it can be any file with this name
             certificate = decode(read_file(ports, caller, document.id, "certificate.json", limit=_CERTIFICATE))
             rules, encoding = certificate.rules(), certificate.inputs.encoding
-    examples = tables.Excerpt("") if preprocessing.is_prepared(rules) else _examples(ports, caller, document, rules)
+    window = rules.get("window")
+    takes_rows = not (window or preprocessing.is_prepared(rules))
+    examples = _examples(ports, caller, document, rules) if takes_rows else tables.Excerpt("")
     classes = rules.get("classes") or _stated_classes(ports, caller, document)
-    refuses_nan = rules.get("refuses_nan", False)
+    refuses_nan = not window.get("takes_missing") if window else rules.get("refuses_nan", False)
     encoding = encoding or examples.encoding
     limits = [_limits(feature) for feature in encoding]
     missing = _missing(rules, encoding)
-    decisions = Decisions.of(rules.get("reading") or {})
+    reading = rules.get("reading") or {}
+    decisions = Decisions.of(reading)
     time_units = [_time_unit(decisions, feature.column) for feature in encoding]
     return BrowserTrial(
-        encoding, examples.x, classes, refuses_nan, BY_MARK, missing, limits, time_units, _preprocessing(rules)
+        encoding,
+        examples.x,
+        classes,
+        refuses_nan,
+        BY_MARK,
+        missing,
+        limits,
+        time_units,
+        _preprocessing(rules),
+        window,
+        series=rules.get("series") or {},
+        numbered_columns=[] if reading.get("header", True) else reading["columns"],
     )
 
 
@@ -100,7 +117,8 @@ def _preprocessing(rules: Rules) -> BrowserPreprocessing:
     if checked and preprocessing.is_prepared(rules):
         raw_text = "|".join(preprocessing.CHARACTERS[kind] for kind in checked.get("removed", ()))
         refuses_images = checked.get("refuses_images", False)
-        return BrowserPreprocessing(notices, [], checked.get("columns", ()), refuses_images, raw_text)
+        refusal = preprocessing.refusal("These values are raw", rules)
+        return BrowserPreprocessing(notices, [], checked.get("columns", ()), refuses_images, raw_text, refusal)
     return BrowserPreprocessing(notices, rules.get("image", []))
 
 

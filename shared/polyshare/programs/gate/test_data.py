@@ -10,7 +10,7 @@ from pathlib import Path
 
 import numpy as np
 
-from polyshare.data import layout
+from polyshare.data import layout, windows
 from polyshare.data.conversion import Input, Values
 from polyshare.data.files import formats, sources
 from polyshare.data.inputs import Reader, RulesWithInputs, takes_images
@@ -22,6 +22,7 @@ from polyshare.programs.gate.task import Task
 
 MAX_ROWS = 200_000
 MAX_IMAGES = 256  # drawn evenly
+MAX_WINDOWS, MAX_WINDOW_VALUES = 4096, 20_000_000  # likewise
 MAX_BYTES = 512 * 1024 * 1024  # of a file of arrays, which is read whole
 MAX_VALUES = 200_000_000  # of a table
 MAX_WHOLE = 64 * 1024 * 1024  # bytes of a table that is read whole, exactly as `run` reads it
@@ -90,7 +91,7 @@ def _read_files(
     ignored: list[str] = []
     count = 0
     for source in files:
-        if count >= MAX_ROWS:
+        if count >= (_most_windows(reader) if reader.window else MAX_ROWS):
             break
         try:
             piece = _read(source, reader, with_cells=with_cells)
@@ -132,9 +133,22 @@ def _values(source: sources.Source, reader: Reader, *, with_cells: bool) -> Valu
     can_be_sample = source.folders and source.suffix == ".csv" and len(reader.inputs) == 1 and not reader.encoding
     if can_be_sample and (sample := formats.sample(source)) is not None and sample.size == width:
         return Values({reader.inputs[0]["name"]: sample.reshape(1, -1)})
+    if reader.window:
+        return _cut(reader.read(source, MAX_ROWS), reader.window, _most_windows(reader))
     if with_cells and source.suffix in (".csv", ".tsv") and size <= MAX_WHOLE:
         return reader.read(source)
     return reader.read(source, min(MAX_ROWS, MAX_VALUES // max(1, width)))
+
+
+def _most_windows(reader: Reader) -> int:
+    return min(MAX_WINDOWS, MAX_WINDOW_VALUES // math.prod(_inner(reader.inputs[0], 1)) + 1)
+
+
+def _cut(values: Values, window: windows.Window, most: int) -> Values:
+    """Some windows of a table. A file of arrays has whole windows."""
+    if not isinstance(values.table, Table):
+        return values
+    return Values({name: windows.sample(values.table, x, window, most) for name, x in values.arrays.items()})
 
 
 def _read(source: sources.Source, reader: Reader, *, with_cells: bool) -> _Piece:

@@ -18,7 +18,7 @@ _ANSWER = {
         "model": _TEXT | {"description": "The version that answered."},
         "contract": _TEXT | {"description": "Its contract on the ledger."},
         "translation": _TEXT | {"description": "The contract of its ONNX translation."},
-        "predictions": {"type": "array", "items": _OBJECT, "description": "One for each row."},
+        "predictions": {"type": "array", "items": _OBJECT, "description": "One for each row or full window."},
         "index": {"type": "array", "description": "The labels of the rows, if the body has some."},
         "notices": {"type": "array", "items": _TEXT, "description": "How the rows were read."},
     },

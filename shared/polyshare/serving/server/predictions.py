@@ -44,7 +44,8 @@ _COMPRESSED = (b"\x1f\x8b", b"PK\x03\x04", b"PAR1\x15")  # the first bytes of gz
 def describe(call: ModelCall) -> Response:
     model = call.model
     signature = {"takes": model.predictor.takes, "columns": model.columns, "classes": model.classes}
-    return as_json(_identity(model) | signature)
+    window = {"window": model.predictor.window} if model.predictor.window else {}
+    return as_json(_identity(model) | signature | window)
 
 
 def predict(call: ModelCall) -> Response:

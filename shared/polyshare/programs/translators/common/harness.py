@@ -13,6 +13,7 @@ import json
 import sys
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +21,7 @@ import numpy as np
 
 from polyshare.programs import paths
 from polyshare.programs.signature import Conversion
+from polyshare.programs.translators.common import answer_scale
 
 Arrays = dict[str, np.ndarray]
 Answer = Callable[[Arrays], dict[str, Any]]  # inputs of a batch → outputs
@@ -61,6 +63,11 @@ def translate(convert: Convert) -> None:
         processor = options.get("processor")
         options |= {"out": out, "processor": processor and args.model / paths.real(processor)}
         onnx, signature = convert(Path(args.model), args.file, options)
+        if scale := options["stated"].get("answer_scale"):
+            try:
+                onnx = answer_scale.appended(onnx, signature, scale)
+            except ValueError as error:
+                raise Unsupported(str(error)) from error
         (out / "candidate.onnx").write_bytes(onnx)
         signature.caveats = caveats
         (out / "signature.json").write_text(json.dumps(vars(signature)), "utf-8")
@@ -88,6 +95,8 @@ def predict(load: Load, stages: Load | None = None) -> None:
             time.sleep(_PAUSE)
         signature = Conversion.of(json.loads((inputs / "signature.json").read_text("utf-8")))
         answer = ready(signature)
+        if signature.answer_scale and not args.stages:
+            answer = partial(answer_scale.answered, answer, signature)
         number = 0
         while True:
             ended = (inputs / "end").exists()  # checked first: it is written after all inputs

@@ -2,6 +2,7 @@
 
 - "steps": [{"mean": […], "std": […]}] is a scaler.
 - "image_shape": [1, 28, 28] lets a network of flattened pixels take images.
+- "window_values": 72 fixes the length of a network that takes series of any length.
 """
 
 from __future__ import annotations
@@ -25,13 +26,16 @@ def converter(convert: harness.Convert) -> harness.Convert:
     def with_step(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Conversion]:
         data, signature = convert(folder, file, options)
         steps, image_shape = (options["stated"].get(name) for name in ("steps", "image_shape"))
-        if not (steps or image_shape):
+        window_values = options["stated"].get("window_values")
+        if not (steps or image_shape or window_values):
             return data, signature
         model = onnx.load_model_from_string(data)
+        if window_values:
+            _fix_length(model, signature.inputs[0], window_values)
         if steps:
             signature.native["steps"] = steps
             _prepend_scaler(model, *_scale(signature))
-        else:
+        elif image_shape:
             signature.native["row_shape"] = _prepend_reshape(model, signature.inputs, image_shape)
         return model.SerializeToString(deterministic=True), signature
 
@@ -74,6 +78,20 @@ def _scale(signature: Conversion) -> tuple[str, np.ndarray, np.ndarray]:
     return one["name"], mean, std
 
 
+def _fix_length(model: onnx.ModelProto, described: dict[str, Any], values: int) -> None:
+    """Give an input's only free size the length of a window, also in its description."""
+    shape = described["shape"]
+    free = [axis for axis, size in enumerate(shape) if axis and not isinstance(size, int)]
+    if len(free) == 1:
+        length = values // math.prod(size for size in shape[1:] if isinstance(size, int))
+        described["shape"] = [length if axis in free else size for axis, size in enumerate(shape)]
+        _dimensions(model, described["name"])[free[0]].dim_value = length
+
+
+def _dimensions(model: onnx.ModelProto, name: str) -> Any:
+    return next(one for one in model.graph.input if one.name == name).type.tensor_type.shape.dim
+
+
 def _prepend_scaler(model: onnx.ModelProto, name: str, mean: np.ndarray, std: np.ndarray) -> None:
     _replace_uses(model, name, f"{name}/scaled")
     model.graph.initializer.append(numpy_helper.from_array(mean, f"{name}/mean"))
@@ -90,7 +108,7 @@ def _prepend_reshape(model: onnx.ModelProto, inputs: list[dict[str, Any]], image
         raise harness.Unsupported('"image_shape" needs a network with one input, and a value in it for each pixel')
     name = inputs[0]["name"]
     inputs[0] = {"name": name, "dtype": inputs[0]["dtype"], "shape": [rows, *image_shape]}
-    dimensions = next(one for one in model.graph.input if one.name == name).type.tensor_type.shape.dim
+    dimensions = _dimensions(model, name)
     del dimensions[1:]
     for size in image_shape:
         dimensions.add(dim_value=size)

@@ -45,6 +45,8 @@ def parts_of(model: Any) -> Iterable[Any]:
 
 def inner_estimators(step: Any) -> list[Any]:
     """The fitted estimators that get the same columns as this one."""
+    if type(step).__name__ == "FrozenEstimator":
+        return [step.estimator]
     found = [one.estimator for one in getattr(step, "calibrated_classifiers_", [])]
     for name in ("regressor_", "estimator_"):
         if hasattr(step, name) and not hasattr(step, "estimators_"):  # beside those, it is not fitted

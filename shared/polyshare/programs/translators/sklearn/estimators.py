@@ -48,6 +48,8 @@ def answers(build: Builder, model: Any, table: Table, *, raw: bool = False) -> A
     """The answers of a fitted model; `raw` ones include decision_function. Raises Unsupported."""
     if isinstance(model, Chain):
         return answers(build, model.model, _prepared(build, model, table), raw=raw)
+    if type(model).__name__ == "FrozenEstimator":
+        return answers(build, model.estimator, table, raw=raw)
     *before, last = estimator_parts.steps(model)
     for step in before:
         table = transform(build, step, table)

@@ -25,18 +25,20 @@ _TOLERANCE = 5e-3  # a GPU may have given the recorded answers
 
 
 class Called(torch.nn.Module):
-    """Calls a module as its training did. `template` has its arguments, with ... for each tensor."""
+    """Calls a module as its training did. `template` has its arguments, as for `blueprint.argument`."""
 
     def __init__(self, module: torch.nn.Module, template: Any) -> None:
         super().__init__()
         self.module = module
         self.template = template
+        self.swapped: list[int] = []  # the outputs whose batch is their second axis
 
     def forward(self, *values: torch.Tensor) -> list[torch.Tensor]:
         waiting = iter(values)
-        args, kwargs = pytree.tree_map(lambda leaf: next(waiting) if leaf is ... else leaf, self.template)
+        args, kwargs = pytree.tree_map(lambda leaf: blueprint.argument(leaf, waiting), self.template)
         leaves = pytree.tree_leaves(self.module(*args, **kwargs))
-        return [leaf for leaf in leaves if isinstance(leaf, torch.Tensor) and leaf.ndim]
+        outputs = [leaf for leaf in leaves if isinstance(leaf, torch.Tensor) and leaf.ndim]
+        return [output.transpose(0, 1) if at in self.swapped else output for at, output in enumerate(outputs)]
 
 
 def build(path: Path, state: State) -> Called:
@@ -46,6 +48,8 @@ def build(path: Path, state: State) -> Called:
         called = Called(content["module"], content["template"])
         if content["marks"] == sorted(marks_of(state.values())):  # the answers are recorded for one checkpoint
             _check(called, content)
+        if blueprint.BATCH_SECOND in pytree.tree_leaves(called.template):
+            called.swapped = _with_batch_second(called, content["inputs"])
     except Exception as error:  # the user's code can raise anything
         raise Unsupported(f"the observed module can't be built: {type(error).__name__}: {error}. {_WAY_OUT}") from error
     return called
@@ -63,6 +67,14 @@ def _of_pickle(path: Path, state: State) -> dict[str, Any]:
     with path.open("rb") as file:
         _check_python(pickle.load(file))
         return _Unpickler(file, state).load()
+
+
+def _with_batch_second(called: Called, inputs: list[tuple[list[int], torch.dtype]]) -> list[int]:
+    def answers(rows: int) -> Any:
+        return called(*(blueprint.made_up([rows, *shape[1:]], dtype) for shape, dtype in inputs))
+
+    pairs = enumerate(zip(answers(2), answers(3), strict=True))
+    return [at for at, (two, three) in pairs if (two.shape[1:2], three.shape[1:2]) == ((2,), (3,))]
 
 
 def _check_python(version: tuple[int, ...]) -> None:

@@ -1,0 +1,95 @@
+"""Answers tables of readings with a network that takes windows of their rows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from typing import Any
+
+import numpy as np
+
+from polyshare.data.conventions import Conventions
+from polyshare.data.conversion import Conversion, Values
+from polyshare.data.inputs import first_nan
+from polyshare.data.object_rows import Rows
+from polyshare.data.report import ReadingReport, Refused, counted
+from polyshare.data.table import Table, texts
+from polyshare.data.windows import Cutter, Window
+from polyshare.inference.answers import Batch, joined, unused_name
+from polyshare.inference.network import BATCH_CELLS, Network
+
+
+class WindowNetwork(Network):
+    """A table gets an answer for each full window. An array in the shape of the model's input has whole windows."""
+
+    def of_parts(self, parts: Iterable[Rows], conversion: Conversion, report: ReadingReport) -> Iterator[Batch]:
+        window = conversion.window
+        assert window is not None
+        (wanted,) = self.inputs.values()
+        cutter = Cutter(window, conversion.options, report)
+        size = max(1, BATCH_CELLS // (wanted.width or 1))
+        rows_before = 0
+        for part in parts:
+            table, x = _readings(part, conversion, window, report)
+            keys = list(filter(None, map(table.find, window.keys)))
+            if wanted.dtype == "float32":  # before the windows multiply the values
+                x = x.astype(np.float32)
+            for windows, ends in cutter.cut(table, x, size):
+                batch = self.answer([(table.file, Values({wanted.name: windows}))], conversion, report)
+                if any(output.shape[:1] != ends.shape for output in batch.outputs.values()):
+                    raise Refused(f"the model doesn't give one answer for each of {counted(len(ends), 'window')}")
+                yield replace(batch, table=table.take(ends), ends=rows_before + ends, keys=keys)
+            rows_before += len(table)
+        cutter.finish()
+
+    def _checked(self, file: str, values: Values, conversion: Conversion, report: ReadingReport) -> Values:
+        """Whole windows get the notices about their readings too."""
+        window = conversion.window
+        (wanted,) = self.inputs.values()
+        windows = self._fitted(values, wanted.name)
+        if window and len(windows) and windows.shape[1:] == wanted.shape[1:]:
+            conversion.completed(window.readings_of(windows), file, report)
+            if not window.takes_missing and (row := first_nan([windows])) is not None:
+                raise Refused(f"{file}, window {row + 1} has a missing value, and this model needs all")
+        return values
+
+
+def with_places(batches: Sequence[Batch], labels: Any) -> tuple[dict[str, np.ndarray], Any]:
+    """The outputs, followed by the file, number, machine and time of each window's last row; and that row's label."""
+    parts = list(map(_placed, batches))
+    shared = [name for name in parts[0] if all(name in part for part in parts)]  # files can have different columns
+    ends = last_rows(batches)
+    if labels is not None and ends is not None:
+        labels = labels.take(ends) if hasattr(labels, "take") else [labels[row] for row in ends]
+    return joined([{name: part[name] for name in shared} for part in parts]), labels
+
+
+def _placed(batch: Batch) -> dict[str, np.ndarray]:
+    if batch.ends is None or batch.table is None:
+        return batch.outputs
+    places = [("file", np.full(len(batch.ends), batch.file))] if batch.file else []
+    places.append(("row", batch.ends + 1))
+    places += [(name, np.array(texts(batch.table.columns[name]).to_pylist())) for name in batch.keys]
+    outputs = dict(batch.outputs)
+    for name, cells in places:
+        outputs[unused_name(name, outputs)] = cells
+    return outputs
+
+
+def last_rows(batches: Sequence[Batch]) -> np.ndarray | None:
+    """The position of each window's last row in its table; None for other answers."""
+    ends = [batch.ends for batch in batches if batch.ends is not None]
+    return np.concatenate(ends) if ends else None
+
+
+def _readings(rows: Rows, conversion: Conversion, window: Window, report: ReadingReport) -> tuple[Table, np.ndarray]:
+    """The rows under the model's names, and their numbers."""
+    table = rows if isinstance(rows, Table) else rows.whole_table(report)
+    values = conversion.whole(replace(table, conventions=table.conventions or Conventions()), report)
+    (x,) = values.arrays.values()
+    if not window.takes_missing and (row := first_nan([x])) is not None:
+        raise Refused(
+            f"{values.gap(row, table.file)} has no value, and this model needs one: fill it, or remove the row"
+        )
+    assert isinstance(values.table, Table)
+    return values.table, x
