@@ -9,8 +9,9 @@ import pytest
 from polyshare.inference import Refused
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.translation.answers import OtherAnswers
+from polyshare.translation.runs import TranslationFailed
 from tests.support.predictions.doors import Doors, Refusal
-from tests.translation.programs import final_answers
+from tests.translation.programs import final_answers, series
 from tests.translation.programs import generated as ways
 from tests.translation.programs.generated import cases
 from tests.translation.programs.trainings import Trainings
@@ -277,3 +278,42 @@ def test_unknown_category_gets_a_notice(trainings, tmp_path):
     row = {"minutes": 40, "heat": 900, "clay": "red", "id": 7}
     assert predictor.predict([row]).notices == []
     assert "in no category" in predictor.predict([row | {"clay": "Red"}]).notices[0]
+
+
+@pytest.mark.parametrize(("environment", "program", "warning"), series.cases())
+def test_readings_get_the_programs_final_answers(trainings, tmp_path, environment, program, warning):
+    trained = trainings.train(environment, program, tmp_path, write=series.write_readings)
+    predictor, made = trainings.translate(trained)
+    assert (made.metadata["preprocessing"], made.metadata["test_data"]) == ("raw", "registered")
+    answers = predictor.predict(trained.data)
+    warnings = " ".join(line for line in answers.notices if line.startswith("warning"))
+    if warning:
+        assert warning in warnings
+        return
+    assert not warnings
+    final = trained.own["final"]
+    np.testing.assert_allclose(next(iter(answers.outputs.values()))[: len(final)].flat, final.flat, rtol=1e-4)
+
+
+def test_description_replaces_the_observed_window(trainings, tmp_path):
+    trained = trainings.train("sklearn", series.program("several steps"), tmp_path, write=series.write_readings)
+    bare, _ = trainings.translate(trained, signature={"window": None, "steps": []})
+    assert (bare.window, bare.preprocessing) == (None, "prepared")
+    assert abs(bare.predict(trained.own["x"]).outputs["prediction"]).max() < 9
+    with pytest.raises(TranslationFailed, match=r"a window has 5 rows of 1 column, but the model takes \[12\]"):
+        trainings.translate(trained, signature={"window": {"rows": 5}, "columns": ["heat"]})
+
+
+@pytest.mark.parametrize("batch_first", [False, pytest.param(True, marks=pytest.mark.exhaustive)])
+def test_recurrent_state_has_its_batch_first(trainings, tmp_path, batch_first):
+    trained = trainings.train("torch", series.WITH_STATE.format(batch_first), tmp_path, write=series.write_readings)
+    own = trained.own
+    answers = trainings.translate(trained)[0].predict({name: own[name] for name in ("x", "state_0", "state_1")})
+    for found, name in zip(answers.outputs.values(), ("out", "h", "c"), strict=True):
+        np.testing.assert_allclose(found, own[name], atol=1e-5)
+
+
+@pytest.mark.parametrize("form", ["", ".toarray()"])
+def test_xgboost_after_a_sparse_step(trainings, tmp_path, form):
+    trained = trainings.train("boosting", series.SPARSE.format(form), tmp_path)
+    check_own_answers(trainings.translate(trained)[0].predict(trained.data), trained.own)

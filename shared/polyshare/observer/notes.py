@@ -38,6 +38,7 @@ class Received:
     origin: int = field(default_factory=time.monotonic_ns)  # equal for the checkpoints and copies of one model
     tokens: list[tuple[int, ...]] = field(default_factory=list)  # some rows of input_ids, without padding
     categories: dict[int, Counter[str]] = field(default_factory=dict)  # with their rows, by column; only for CatBoost
+    is_sparse: bool | None = None  # only for XGBoost, which takes the zeros of a sparse matrix for missing values
 
 
 @dataclass

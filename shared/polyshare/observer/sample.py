@@ -13,6 +13,7 @@ import numpy as np
 
 MAX_WIDTH = 1024  # of rows that are kept whole
 _PICKED = 256  # values that are kept of a wider row
+_NEIGHBOURS = 64  # further ones, so that each column of a window has some
 _MAX_VALUES, _MAX_ROWS = 2_000_000, 50_000
 _GOLDEN_RATIO = (1 + math.sqrt(5)) / 2  # unlike a fixed step, its multiples never line up with an image's columns
 
@@ -64,6 +65,11 @@ class Sample:
         other.columns = self.columns
         return other
 
+    def take(self, rows: np.ndarray) -> Sample:
+        other = Sample(rows, self.shape)
+        other.columns = [column[rows] for column in self.columns]
+        return other
+
     def __len__(self) -> int:
         return len(self.values)
 
@@ -86,6 +92,11 @@ def step_for(data: Any) -> int:
     return math.ceil(int(rows) / most_rows(math.prod(inner)))
 
 
+def spread(rows: np.ndarray, most: int) -> np.ndarray:
+    """Some rows from all over an array."""
+    return rows[:: len(rows) // most + 1]
+
+
 def most_rows(width: int) -> int:
     return min(_MAX_ROWS, _MAX_VALUES // max(1, len(positions(width))))
 
@@ -95,7 +106,8 @@ def positions(width: int) -> np.ndarray:
     """The values that a sample keeps of each flattened row."""
     if width <= MAX_WIDTH:
         return np.arange(width)
-    return np.unique((np.arange(_PICKED) * _GOLDEN_RATIO % 1 * width).astype(np.int64))
+    scattered = (np.arange(_PICKED) * _GOLDEN_RATIO % 1 * width).astype(np.int64)
+    return np.union1d(scattered, width // 2 + np.arange(_NEIGHBOURS))
 
 
 def column_of(table: Any, at: int) -> np.ndarray:

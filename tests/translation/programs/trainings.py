@@ -21,7 +21,7 @@ from tests.translation.tables.residents import Residents
 PRELOADED = {
     "sklearn": ("pandas", "sklearn.ensemble", "sklearn.compose", "skops.io"),
     "boosting": ("pandas", "xgboost", "lightgbm", "catboost"),
-    "torch": ("torchvision", "torchvision.transforms.v2", "torch.onnx"),
+    "torch": ("torchvision", "torchvision.transforms.v2", "torch.onnx", "pandas", "sklearn.preprocessing"),
     "tensorflow": (),
 }
 

@@ -13,6 +13,7 @@ from polyshare.observer.check.registered import Registered
 from polyshare.observer.notes import Model, Notes
 from polyshare.observer.sample import Sample
 
+_WITH_REAL_VALUES = {"MinMaxScaler", "MaxAbsScaler", "RobustScaler"}
 _MAX_CODE = 10_000  # a smaller integer can be an index into a table of the model
 
 
@@ -41,7 +42,7 @@ class Describer:
         if model.received.categories:
             categories.add(outcome, model)
         if self._data.charset and "columns" in outcome.signature:
-            outcome.signature["reading"] = {"parameters": {"charset": self._data.charset}}
+            outcome.signature.setdefault("reading", {})["parameters"] = {"charset": self._data.charset}
         used = [one.place for one in outcome.used]
         places = [one.place for one in self._notes.transformers if one.place and one.place not in used]
         return {
@@ -50,6 +51,7 @@ class Describer:
             "target": outcome.target,
             "without_steps": outcome.without_steps,
             "ranges": [] if outcome.signature.keys() & {"steps", "image_shape"} else list(map(_range, samples)),
+            "extremes": sorted({one.kind for one in outcome.used} & _WITH_REAL_VALUES),
             "used": sorted({place.path.as_posix() for place in used if place}),
             "unused": sorted({"".join([one.path.as_posix(), *(f"[{key}]" for key in one.key)]) for one in places}),
         }

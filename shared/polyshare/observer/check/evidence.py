@@ -174,8 +174,11 @@ def lacks_mixed_rows(sample: Sample, first: Match) -> bool:
     """Whether the table lacks rows that are put together from the cells of different sampled rows."""
     random = np.random.default_rng(0)
     columns = [first.columns[at] for at in positions(sample.width)]
-    mixed = _match(columns, list(map(random.permutation, sample.columns)))
-    return len(np.setdiff1d(mixed.sampled, mixed.own)) >= min(_MIN_MISFITS, len(sample) / 2)
+    return has_misfits(_match(columns, list(map(random.permutation, sample.columns))))
+
+
+def has_misfits(mixed: Match) -> bool:
+    return len(np.setdiff1d(mixed.sampled, mixed.own)) >= min(_MIN_MISFITS, len(mixed.sampled) / 2)
 
 
 def _match(columns: list[Column], sampled: list[np.ndarray]) -> Match:

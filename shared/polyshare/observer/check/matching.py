@@ -33,6 +33,7 @@ class Column:
     read_texts: Callable[[], np.ndarray] | None = None  # the cells of a file, also if they are numbers
     is_computed: bool = False
     recodes: Column | None = None  # the column whose values this one has under other codes
+    slack: float = 0.0  # by which equal numbers may differ, besides their rounding
 
     @cached_property
     def values(self) -> np.ndarray:
@@ -70,7 +71,7 @@ class Column:
         values = np.unique(self.values[np.isfinite(self.values)]).astype(np.float64)
         if not len(values):
             return np.array([np.inf]), np.array([np.inf])
-        margin = _RELATIVE * np.abs(values) + _COMPUTED * self.is_computed * values.std()
+        margin = _RELATIVE * np.abs(values) + _COMPUTED * self.is_computed * values.std() + self.slack
         has_gap = (values - margin)[1:] > (values + margin)[:-1]
         return (values - margin)[np.r_[True, has_gap]], (values + margin)[np.r_[has_gap, True]]
 
@@ -103,6 +104,12 @@ class Match:
     def has_rows(self) -> bool:
         """Whether all sampled rows are registered ones."""
         return bool(np.isin(self.sampled, self.own).all())
+
+    def places(self) -> np.ndarray:
+        """The position of each sampled row among the registered ones; -1 if it occurs several times, or never."""
+        hashes, first, counts = np.unique(self.own, return_index=True, return_counts=True)
+        at = np.searchsorted(hashes, self.sampled).clip(max=len(hashes) - 1)
+        return np.where((hashes[at] == self.sampled) & (counts[at] == 1), first[at], -1)
 
     def has_some_rows(self) -> bool:
         """Whether enough of them are, for data that were read only in part."""

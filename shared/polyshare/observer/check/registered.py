@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property, partial
@@ -35,6 +35,7 @@ class RawTable:
     columns: list[Column]
     has_header: bool = False
     is_array: bool = False  # such files have no columns that a description could name
+    parts: Sequence[Table] = ()  # as they were read
 
 
 class Registered:
@@ -84,7 +85,7 @@ class Registered:
             self.is_complete = False
         for names, own in by_header.items():
             columns = [Column(name, partial(_values, own, name), partial(_texts, own, name)) for name in names]
-            yield RawTable(columns, own[0].has_header)
+            yield RawTable(columns, own[0].has_header, parts=own)
 
     def _parts(self, file: Source) -> Iterator[Table]:
         if self._has_room(file, _MAX_FILE_BYTES):

@@ -28,6 +28,19 @@ class Applied:
     inputs: list[Column]
     outputs: list[Column]
     doubt: evidence.Doubt | None  # about the inputs
+    fitted: Transformer  # as the program has it; `transformer` can be a part of it
+
+    def narrowed(self, columns: list[Column]) -> Applied:
+        """A scaler's part for these columns. Many programs scale their whole table, with its target."""
+        wanted = set(columns)
+        kept = [at for at, output in enumerate(self.outputs) if output in wanted]
+        scale = self.transformer.scale
+        if not scale or len(kept) == len(self.outputs) or len(self.outputs) > MAX_WIDTH:
+            return self
+        received = Sample.of(np.column_stack([self.transformer.received.columns[at] for at in kept]), 1)
+        part = Transformer(self.fitted.kind, received, {name: [scale[name][at] for at in kept] for name in scale})
+        inputs, outputs = ([own[at] for at in kept] for own in (self.inputs, self.outputs))
+        return Applied(part, inputs, outputs, self.doubt, self.fitted)
 
 
 @dataclass(frozen=True)
@@ -67,15 +80,16 @@ class Derived:
             width = table.shape[1]
             names = [column.name for column in match.columns] if width == len(match.columns) else [""] * width
             outputs = [Column(name, partial(column_of, table, at), is_computed=True) for at, name in enumerate(names)]
-            self._applied.insert(0, Applied(transformer, match.columns, outputs, found.doubt))
+            self._applied.insert(0, Applied(transformer, match.columns, outputs, found.doubt, transformer))
 
     def plan(self, columns: list[Column]) -> Plan:
         """Undo the transformers one by one, until only raw columns are left. Raises Inexpressible."""
         steps: list[dict[str, Any]] = []
         used: list[Applied] = []
-        for applied in self._applied:
-            if set(applied.outputs).isdisjoint(columns):
+        for whole in self._applied:
+            if set(whole.outputs).isdisjoint(columns):
                 continue
+            applied = whole.narrowed(columns)
             step = _step(applied.transformer)
             if columns != applied.outputs or any("columns" in later for later in steps):
                 step["columns"] = [column.name for column in applied.inputs]

@@ -10,7 +10,7 @@ import numpy as np
 
 from polyshare.data.names import key
 from polyshare.data.report import counted
-from polyshare.observer.check import prepared, steps, target
+from polyshare.observer.check import prepared, quantities, steps, target, windows
 from polyshare.observer.check.evidence import Doubt, Finding, lacks_mixed_rows
 from polyshare.observer.check.matching import Column
 from polyshare.observer.check.outcome import Outcome, bounds_of
@@ -27,11 +27,14 @@ def check(model: Model, samples: list[Sample], transformers: list[Transformer], 
             outcome = _of_table(model, sample, table, transformers, data) if sample else None
             if outcome and (len(samples) == 1 or _are_named_inputs(samples, outcome)):
                 return outcome
+    for table in data.tables if len(samples) == 1 else ():
+        if outcome := windows.check(model, samples[0], table, transformers, data):
+            return outcome
     if model.is_network:  # other models have the names of their columns in their own files
         _withhold_computed_names(samples, data)
     nearest = prepared.nearest(samples, data.tables)
     outcome = prepared.describe(samples, nearest, is_complete=data.is_complete and not data.has_unread_table)
-    unsaved = sorted({one.kind for one in transformers if one.place is None and one.classes is None})
+    unsaved = sorted({one.kind for one in transformers if not (one.place or one.classes or one.scale)})
     if unsaved and "removed" not in outcome.preprocessing:  # a model of texts contains its vectoriser
         outcome.preprocessing["reason"] += f"; the program fits {', '.join(unsaved)} without saving it"
     inputs = {name for one in samples for name in one.names or ()}
@@ -69,9 +72,8 @@ def _are_named_inputs(samples: list[Sample], outcome: Outcome) -> bool:
 
 
 def _can_be_step(transformer: Transformer, model: Model) -> bool:
-    """Of the transformers that the program didn't save, only means and deviations may be published."""
-    is_public = transformer.place is not None or transformer.kind == "StandardScaler"
-    return is_public and (transformer.scale is not None or not model.is_network)
+    """Of the transformers that the program didn't save, only the numbers of scalers may be published."""
+    return transformer.scale is not None or (transformer.place is not None and not model.is_network)
 
 
 def _of_table(
@@ -103,14 +105,27 @@ def _of_table(
         outcome.signature["columns"] = [
             {"name": column.name, "dtype": "string" if column in texts else "float64"} for column in plan.columns
         ]
+    if not (table.has_header or table.is_array) and len(table.columns) > len(plan.columns) + 1:
+        own_names = None if "columns" in outcome.signature else sample.names
+        outcome.signature["reading"] = _places(table, dict(zip(plan.columns, own_names or (), strict=False)))
     if plan.steps:
         outcome.signature["steps"] = [steps.as_one_scale(plan)] if model.is_network else plan.steps
+        if model.received.is_sparse is not None:
+            outcome.signature["sparse"] = model.received.is_sparse
         outcome.without_steps = prepared.describe([sample], RawTable(plan.columns), is_complete=True).preprocessing
     if not table.is_array:
         inputs = set(plan.columns)
         others = [column for column in table.columns if column not in inputs]
         target.add(outcome, model, others, data.columns, transformers, match if data.is_complete else None)
+        if outcome.target and outcome.target["form"] == "computed":
+            located = quantities.Located(np.arange(len(match.own)), match.places())
+            quantities.add(outcome, model, others, transformers, located)
     return outcome
+
+
+def _places(table: RawTable, own_names: dict[Column, str]) -> dict[str, Any]:
+    """The `reading` that finds a model's columns in a wider table without a header."""
+    return {"columns": [own_names.get(column, column.name) for column in table.columns], "header": bool(own_names)}
 
 
 def _matched(plan: steps.Plan, received: dict[Column, np.ndarray], found: Finding, *, is_complete: bool) -> Outcome:
@@ -132,7 +147,7 @@ def _matched(plan: steps.Plan, received: dict[Column, np.ndarray], found: Findin
     else:
         reason = f"some rows that the model received equal registered rows{after}, but the data are too large to check"
         outcome = Outcome.of("unknown", reason, columns=columns)
-    outcome.used = [applied.transformer for applied in plan.used]
+    outcome.used = [applied.fitted for applied in plan.used]
     return outcome
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import math
+import sys
 import time
 from collections import Counter, deque
 from collections.abc import Callable
@@ -107,9 +108,9 @@ def _watch_class(kind: type) -> None:
         hooks.method(kind, "partial_fit", _fitting_part, scope)
 
 
-def _making_dataset(dataset: object, data: Any, label: Any = None, *_: object, **__: object) -> Callable[[], None]:
+def _making_dataset(dataset: object, data: Any, label: Any = None, *_: object, **__: object) -> hooks.After:
     received = _received[dataset] = _sampled(data, label)
-    return functools.partial(_note_categories, dataset, data, received)
+    return lambda _: _note_categories(dataset, data, received)
 
 
 def _note_categories(owner: Any, data: Any, received: Received) -> None:
@@ -123,18 +124,18 @@ def _trained(booster: object, /, *args: object, **kwargs: object) -> None:
     _received[booster] = next(filter(None, map(_received.get, (*args, *kwargs.values()))))
 
 
-def _fitting(estimator: Any, X: Any = None, y: Any = None, *_: object, **__: object) -> Callable[[], None]:
+def _fitting(estimator: Any, X: Any = None, y: Any = None, *_: object, **__: object) -> hooks.After:
     """The rows are copied before the fit, which may change them."""
     _received[estimator] = Received()  # an earlier fit no longer counts
     received = _received.get(X) or _sampled(X, y)
-    return functools.partial(_fitted, estimator, X, received)
+    return lambda _: _fitted(estimator, X, received)
 
 
-def _searching(estimator: Any, _: object, /, *args: Any, **kwargs: Any) -> Callable[[], None]:
+def _searching(estimator: Any, _: object, /, *args: Any, **kwargs: Any) -> hooks.After:
     return _fitting(estimator, *args, **kwargs)
 
 
-def _fitting_part(estimator: Any, /, *args: Any, **kwargs: Any) -> Callable[[], None] | None:
+def _fitting_part(estimator: Any, /, *args: Any, **kwargs: Any) -> hooks.After | None:
     return None if _received_by(estimator).training else _fitting(estimator, *args, **kwargs)
 
 
@@ -142,7 +143,8 @@ def _sampled(x: Any, y: Any) -> Received:
     if isinstance(x, str):  # a file, which the library reads itself
         return Received()
     step = step_for(x)
-    return Received([Sample.of(x, step)], target=None if y is None else Sample.of(y, step))
+    is_sparse = hasattr(x, "tocsr") if "xgboost" in sys.modules else None
+    return Received([Sample.of(x, step)], target=None if y is None else Sample.of(y, step), is_sparse=is_sparse)
 
 
 def _fitted(estimator: Any, data: Any, received: Received) -> None:
@@ -178,6 +180,9 @@ def _scale(scaler: Any) -> dict[str, list[float]] | None:
         case "MinMaxScaler" if not scaler.clip:
             mean = -scaler.min_ / scaler.scale_
             std = 1 / scaler.scale_
+        case "MaxAbsScaler" if not getattr(scaler, "clip", False):
+            mean = 0
+            std = scaler.scale_
         case _:
             return None
     zeros = np.zeros(scaler.n_features_in_)

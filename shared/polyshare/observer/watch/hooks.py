@@ -14,8 +14,8 @@ from typing import Any
 
 from polyshare.observer import failures
 
-# Gets the object and the arguments of a call. It can return a function to run after the call.
-Before = Callable[..., Callable[[], object] | None]
+After = Callable[[Any], object]  # gets the result of a call
+Before = Callable[..., After | None]  # gets its object and its arguments
 
 _hooked: list[tuple[type, str, object]] = []  # each hooked method's class, name and own original, if it had one
 
@@ -108,8 +108,8 @@ def _call(before: Before, scope: Scope, instance: object, bound: Any, /, *args: 
             finish = None
         result = bound(*args, **kwargs)
         if finish:
-            with failures.noted(f"noting the fit of {type(instance).__name__}"):
-                finish()
+            with failures.noted(f"noting a call of {type(instance).__name__}"):
+                finish(result)
         return result
     finally:
         scope.is_busy = was_busy

@@ -137,24 +137,32 @@ def _complete() -> None:
         while datasets := _datasets.get(model.received):
             purpose, dataset = datasets.popitem()
             with failures.noted("reading a dataset"):
-                setattr(model.received, purpose, _read(dataset))
+                inputs, target = _read(dataset)
+                setattr(model.received, purpose, inputs)
+                if purpose == "training":
+                    model.received.target = target
                 _note_generator(dataset)
         session.notes.models.append(model)
 
 
-def _read(dataset: Any) -> list[Sample]:
-    """The first rows of a tf.data.Dataset or a PyDataset."""
+def _read(dataset: Any) -> tuple[list[Sample], Sample | None]:
+    """The first rows of a tf.data.Dataset or a PyDataset, and their targets."""
     source: Iterable[Any]
     if hasattr(dataset, "element_spec"):
         source = dataset.as_numpy_iterator()
     else:
         source = (dataset[at] for at in range(len(dataset)))
     batches: list[list[Sample]] = []
+    targets = []
     for batch in itertools.islice(source, _MAX_BATCHES):
         batches.append(_samples(batch[0] if isinstance(batch, tuple) else batch, 1))
+        if isinstance(batch, tuple) and len(batch) > 1 and hasattr(batch[1], "shape"):
+            targets.append(Sample.of(batch[1], 1))
         if sum(len(samples[0]) for samples in batches) >= _MAX_ROWS:
             break
-    return [Sample.joined(samples) for samples in zip(*batches, strict=True)]
+    inputs = [Sample.joined(samples) for samples in zip(*batches, strict=True)]
+    target = Sample.joined(targets) if targets else None
+    return inputs, target if target and len(target) == len(inputs[0]) else None
 
 
 def _note_generator(dataset: Any) -> None:

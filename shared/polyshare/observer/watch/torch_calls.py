@@ -19,14 +19,24 @@ import torch
 
 from polyshare.observer.notes import Received
 from polyshare.observer.sample import MAX_WIDTH, Sample, most_rows, positions
-from polyshare.observer.watch import hooks, saving, torch_constructions
-from polyshare.observer.watch.torch_internals import is_fake, is_wrapped_by_compiler, map_leaves_with_path, unwrapped
+from polyshare.observer.watch import hooks, saving, torch_constructions, torch_states
+from polyshare.observer.watch.torch_internals import (
+    is_fake,
+    is_wrapped_by_compiler,
+    leaves,
+    map_leaves_with_path,
+    operands_of_distance,
+    unwrapped,
+)
+from polyshare.pickles.blueprint import BATCH_SECOND
 from polyshare.pickles.torch_weights import marks_of
 
 _MAX_BATCHES = 500  # for the training, and again for the evaluation
 _MAX_TOKEN_ROWS = 512
 _MAX_KEPT_BYTES, _MAX_KEPT = 256 * 1024 * 1024, 64  # of modules that the program may have dropped, besides the newest
+_MAX_OUTPUT = 2**22  # values of a batch that are compared with those of its loss
 _MARKED_TENSORS = 4  # at each end of a module
+_DISTANCES = (torch.nn.MSELoss, torch.nn.L1Loss, torch.nn.SmoothL1Loss, torch.nn.HuberLoss)
 _LABELS = ("labels", "label", "targets", "target", "y")  # optional arguments that make a module return its loss
 
 
@@ -34,13 +44,15 @@ _LABELS = ("labels", "label", "targets", "target", "y")  # optional arguments th
 class Calls:
     """The calls of a module for one purpose, with the same arguments apart from their tensors."""
 
-    template: Any  # (args, kwargs), with ... for each tensor
+    template: Any  # (args, kwargs), as for polyshare.pickles.blueprint.argument
     names: list[str]
     dtypes: list[torch.dtype]
     devices: list[torch.device]
     shapes: list[list[tuple[int, ...]]] = field(default_factory=list)  # of each call's tensors
     batches: list[list[Sample]] = field(default_factory=list)
-    targets: list[Sample] = field(default_factory=list)  # of each batch, if a module computes the loss
+    targets: dict[int, Sample] = field(default_factory=dict)  # by batch, if its loss was seen
+    output: torch.Tensor | None = None  # of the newest batch, until its loss
+    is_target_of_outputs: bool = True  # whether each loss got the module's only output unchanged
     rows: int = 0
 
     def other_shapes(self) -> list[tuple[int, ...]]:
@@ -52,14 +64,20 @@ class Calls:
 
         return max(self.shapes, key=differences)
 
+    def answered(self, output: object) -> None:
+        if isinstance(output, torch.Tensor) and output.numel() <= _MAX_OUTPUT:
+            self.output = output.detach().flatten().clone()
+
     def samples(self) -> list[Sample]:
-        return [Sample.joined(samples) for samples in zip(*self.batches[self._first_batch() :], strict=True)]
+        """If some batches had a loss, the others don't count: programs also predict in the mode for training."""
+        batches = [self.batches[at] for at in self.targets] or self.batches[self._first_batch() :]
+        return [Sample.joined(samples) for samples in zip(*batches, strict=True)]
 
     def target(self) -> Sample | None:
         """The targets of the sampled rows, if each has one."""
-        if len(self.targets) != len(self.batches) - self._first_batch():
+        if not self.targets:
             return None
-        joined = Sample.joined(self.targets)
+        joined = Sample.joined(list(self.targets.values()))
         return joined if len(joined) == len(self.samples()[0]) else None
 
     def _first_batch(self) -> int:
@@ -81,9 +99,8 @@ class Seen:
     def received(self) -> Received:
         samples = {trains: calls.samples() for trains, calls in self.calls.items()}
         target = self.calls[True].target() if True in self.calls else None
-        return Received(
-            samples.get(True, []), samples.get(False, []), target, is_target_of_outputs=False, tokens=self.tokens
-        )
+        is_of_outputs = target is not None and self.calls[True].is_target_of_outputs
+        return Received(samples.get(True, []), samples.get(False, []), target, is_of_outputs, tokens=self.tokens)
 
 
 class _Eager(hooks.Scope):
@@ -110,6 +127,7 @@ _direct = _Direct()
 
 def watch() -> None:
     hooks.method(torch.nn.Module, "__call__", _calling, _calls)
+    hooks.method(torch.Tensor, "backward", _note_gradient, _Eager())
     hooks.method(torch.nn.Module, "state_dict", note_state, _Eager())
     hooks.method(torch.nn.Module, "__init__", torch_constructions.note, _Eager())
 
@@ -128,34 +146,43 @@ def note_state(module: torch.nn.Module, /, *_: object, keep_vars: bool = False, 
         _keep(module)
 
 
-def _calling(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> None:
+def _calling(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> hooks.After | None:
     if type(module).__module__ == torch.nn.MSELoss.__module__:
-        _note_loss(*args)
-    elif not _direct.is_busy:
-        _note_call(module, *args, **kwargs)
+        _note_loss(*args, is_distance=isinstance(module, _DISTANCES))
+        return None
+    return None if _direct.is_busy else _note_call(module, *args, **kwargs)
 
 
-def _note_loss(*tensors: torch.Tensor) -> None:
+def _note_gradient(loss: torch.Tensor, /, *_: object, **__: object) -> None:
+    """The targets are in the result of a function such as mse_loss. TorchScript can't compile a wrapper."""
+    if _awaiting_targets and (operands := operands_of_distance(loss)):
+        _note_loss(*operands, is_distance=True)
+
+
+def _note_loss(*tensors: torch.Tensor, is_distance: bool) -> None:
     """The first loss after a sampled batch has that batch's targets."""
     if not _awaiting_targets:
         return
     calls = _awaiting_targets.pop()
     targets = [one for one in tensors if one.shape[:1] == calls.shapes[-1][0][:1] and not one.requires_grad]
     if len(targets) == 1:
-        calls.targets.append(_sample(targets[0][: len(calls.batches[-1][0])]))
+        calls.targets[len(calls.batches) - 1] = _sample(targets[0][: len(calls.batches[-1][0])])
+    output, calls.output = calls.output, None
+    answers = (one.detach().flatten() for one in tensors if one.requires_grad)
+    calls.is_target_of_outputs &= is_distance and output is not None and any(map(output.equal, answers))
 
 
-def _note_call(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> None:
+def _note_call(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> hooks.After | None:
     module = unwrapped(module)
     notes = seen.get(module) or _new(module)
     trains = module.training and torch.is_grad_enabled()
     if not notes.has_weights or notes.counts[trains] == _MAX_BATCHES:
-        return
+        return None
     notes.counts[trains] += 1
     template, named = _arguments(module, args, kwargs)
     tensors = list(named.values())
     if not tensors or any(map(is_fake, tensors)):
-        return
+        return None
     first = Calls(template, list(named), [one.dtype for one in tensors], [one.device for one in tensors])
     calls = notes.calls.setdefault(trains, first)
     if calls.names == first.names:
@@ -163,6 +190,7 @@ def _note_call(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> None:
             is_sampled = _add(calls, tensors)
             _awaiting_targets[:] = [calls] if is_sampled and trains else []
             _add_tokens(notes, named)
+    return calls.answered if trains and _awaiting_targets else None
 
 
 def _new(module: torch.nn.Module) -> Seen:
@@ -198,10 +226,15 @@ def _arguments(module: torch.nn.Module, args: Any, kwargs: Any) -> tuple[Any, di
     names = [one.name for one in parameters if one.kind is one.POSITIONAL_OR_KEYWORD]
     names += [f"input_{at}" for at in range(len(names), len(args))]
     tensors: dict[str, torch.Tensor] = {}
+    swapped = torch_states.with_batch_second(module, leaves((args, kwargs)))
 
     def slot(name: str, path: Any, leaf: object) -> object:
         if isinstance(leaf, torch.Tensor) and leaf.ndim:
-            tensors["_".join([name, *(str(key).strip(".[]'") for key in path)])] = leaf
+            own_name = "_".join([name, *(str(key).strip(".[]'") for key in path)])
+            if id(leaf) in swapped:
+                tensors[own_name] = leaf.detach().transpose(0, 1)
+                return BATCH_SECOND
+            tensors[own_name] = leaf
             return ...
         is_option = not path and isinstance(leaf, int | float | str)
         return leaf if is_option else None  # other values can be the dataset's

@@ -11,7 +11,7 @@ import torch
 from polyshare.observer.watch import torch_calls
 from polyshare.observer.watch.torch_calls import Calls, Seen
 from polyshare.observer.watch.torch_internals import leaves, map_leaves
-from polyshare.pickles.blueprint import made_up
+from polyshare.pickles.blueprint import argument, made_up
 from polyshare.pickles.torch_weights import State, marks_of
 
 
@@ -72,9 +72,9 @@ class Called:
 
 
 def run(module: torch.nn.Module, template: Any, inputs: list[torch.Tensor]) -> list[torch.Tensor]:
-    """Call a module. `template` has its arguments, with ... for each input."""
+    """Call a module. `template` has its arguments, as for polyshare.pickles.blueprint.argument."""
     waiting = (one.clone() for one in inputs)
-    args, kwargs = map_leaves(lambda leaf: next(waiting) if leaf is ... else leaf, template)
+    args, kwargs = map_leaves(lambda leaf: argument(leaf, waiting), template)
     return tensors_in(module(*args, **kwargs))
 
 

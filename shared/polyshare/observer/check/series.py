@@ -1,0 +1,124 @@
+"""The orders in which a program may go through a table of readings, and the columns of the machine and the time."""
+
+from __future__ import annotations
+
+import itertools
+import re
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+
+from polyshare.data import windows
+from polyshare.data.names import key
+from polyshare.data.options import Options
+from polyshare.data.report import Unreadable
+from polyshare.data.training import groups, inference, keys, time_column
+from polyshare.observer.check.matching import Column, is_missing
+from polyshare.observer.check.registered import RawTable
+
+_MAX_GROUPS, _MAX_TIMES = 8, 3  # columns that are tried
+_MIN_LENGTH = 3  # the mean number of rows in a series
+_MIN_RISING = 0.9  # the share of a time's steps; a program may ignore where a new machine begins
+_LIKE_TIME = re.compile("time|stamp|cycle")
+
+
+@dataclass(frozen=True)
+class Order:
+    rows: np.ndarray
+    group: Column | None = None  # whose rows it brings together
+
+
+@dataclass(frozen=True)
+class RawSeries:
+    table: RawTable
+
+    def orders(self) -> Iterator[Order]:
+        """That of the files, then by machine and by time; then the same without the rows that have missing values."""
+        gaps = [is_missing(column.values) for column in self.table.columns]
+        is_whole = ~np.any([one & ~one.all() for one in gaps], axis=0)
+        seen = set()
+        for rows in (np.arange(len(is_whole)), np.flatnonzero(is_whole)):
+            for time, group in itertools.product([None, *self._times.values()], [None, *self._groups]):
+                by = [one[rows] for one in (time, self._groups[group] if group else None) if one is not None]
+                ordered = rows[np.lexsort([rows, *by])]
+                if (digest := hash(ordered.tobytes())) not in seen:
+                    seen.add(digest)
+                    yield Order(ordered, group)
+
+    def described(self, order: Order, rows: np.ndarray, used: Collection[str]) -> tuple[dict[str, Any], float | None]:
+        """The field `series`, and the interval. `rows` has the rows of some windows, and `used` the model's columns."""
+        found: dict[str, Any] = {}
+        if group := self._machines(order, rows, used):
+            found["group"] = group[0] if len(group) == 1 else group
+        for name, times in self._times.items():
+            steps = np.diff(times[rows])
+            if np.mean(steps > 0) >= _MIN_RISING:
+                found["time"] = name
+                if date_order := self._date_order(name):
+                    found["order"] = date_order
+                return found, float(f"{np.nanmedian(steps):.6g}")
+        return found, None
+
+    def _machines(self, order: Order, rows: np.ndarray, used: Collection[str]) -> list[str]:
+        """The columns at whose changes the program starts anew, or that are named like a machine's identifier."""
+        found = [order.group] if order.group and not self._is_filter(order.group, rows) else []
+        for column, numbered in self._groups.items():
+            in_windows = numbered[rows]
+            is_respected = not np.diff(in_windows).any() and len(np.unique(in_windows)) > 1
+            is_named = groups.is_suspicious(column.name)
+            is_together = groups.are_together(numbered[order.rows])
+            is_plausible = (is_respected and is_named) or (is_together and (is_respected or is_named))
+            is_long = np.bincount(numbered).max() >= rows.shape[1]
+            is_free = column.name not in used or (is_respected and is_named)
+            if is_plausible and is_long and is_free and self._count([*found, column]) > self._count(found):
+                found.append(column)
+        return [column.name for column in found]
+
+    def _is_filter(self, column: Column, rows: np.ndarray) -> bool:
+        """Whether the program has chosen its rows by a flag, as when it learns only from those without a fault."""
+        numbered = self._groups[column]
+        return bool(numbered.max() == 1 and np.ptp(numbered[rows]) == 0 and not groups.is_suspicious(column.name))
+
+    def _count(self, columns: list[Column]) -> int:
+        return int(keys.combined([self._groups[column] for column in columns]).max()) + 1 if columns else 0
+
+    @cached_property
+    def _groups(self) -> dict[Column, np.ndarray]:
+        """The columns that can identify a machine, with a number for each row. Those with such a name come first."""
+        found: dict[Column, np.ndarray] = {}
+        for column in sorted(self.table.columns, key=lambda one: not groups.is_suspicious(one.name)):
+            values = column.values
+            if is_missing(values).any() or (values.dtype != object and np.any(values % 1)):
+                continue
+            different, numbered = np.unique(values, return_inverse=True)
+            if _MIN_LENGTH * len(different) <= len(values):
+                found[column] = numbered
+            if len(found) == _MAX_GROUPS:
+                break
+        return found
+
+    @cached_property
+    def _times(self) -> dict[str, np.ndarray]:
+        """The columns that can be the time, with their values."""
+        found = {}
+        for column in itertools.islice(filter(self._is_like_time, self.table.columns), _MAX_TIMES):
+            with suppress(Unreadable):
+                order = self._date_order(column.name)
+                times = [windows.times_of(part, column.name, Options(), order) for part in self.table.parts]
+                found[column.name] = np.concatenate(times)
+        return found
+
+    def _is_like_time(self, column: Column) -> bool:
+        if time_column.has_time_name(column.name) or _LIKE_TIME.search(key(column.name)):
+            return True
+        if column.values.dtype == object:
+            return keys.has_dates(self.table.parts, column.name, Options())
+        return not self.table.has_header and bool(np.mean(np.diff(column.values) == 1) >= _MIN_RISING)
+
+    def _date_order(self, name: str) -> str | None:
+        has_dates = keys.has_dates(self.table.parts, name, Options())
+        return inference.date_order(self.table.parts, [name], Options()) if has_dates else None

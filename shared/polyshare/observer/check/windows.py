@@ -1,0 +1,129 @@
+"""The check of a model that was trained on windows of consecutive rows."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+import numpy as np
+
+from polyshare.data.report import counted
+from polyshare.observer.check import prepared, quantities, scales, target
+from polyshare.observer.check.matching import EMPTY, Column
+from polyshare.observer.check.outcome import Outcome, bounds_of
+from polyshare.observer.check.registered import RawTable, Registered
+from polyshare.observer.check.series import RawSeries
+from polyshare.observer.check.window_search import Found, WindowSearch
+from polyshare.observer.notes import Model, Transformer
+from polyshare.observer.sample import MAX_WIDTH, Sample, spread
+
+_FARTHEST = 2000  # rows from a window to its target
+_MAX_ROWS = 2_000_000  # of the windows that show the machine and the time
+
+
+def check(
+    model: Model, sample: Sample, table: RawTable, transformers: list[Transformer], data: Registered
+) -> Outcome | None:
+    """The outcome, if the model's inputs are windows of this table. A model with named inputs keeps taking those."""
+    has_texts = any(values.dtype == object for values in sample.columns)
+    if table.is_array or len(table.columns) > MAX_WIDTH or sample.names or has_texts:
+        return None
+    series = RawSeries(table)
+    found = WindowSearch(sample, series, transformers, is_complete=data.is_complete).find()
+    if found is None:
+        return None
+    if found.doubt:
+        return Outcome.in_doubt(f'{found.doubt.value}; state them in "columns", with "window" and any "steps"')
+    outcome = _matched(found, table, is_complete=data.is_complete)
+    if outcome.used:
+        outcome.signature["steps"] = [_step(found)]
+    outcome.without_steps = prepared.describe([sample], table, is_complete=True).preprocessing
+    ahead = _add_target(outcome, model, found, table, transformers)
+
+    starts = spread(found.starts[found.starts >= 0], _MAX_ROWS // found.rows)
+    rows = found.order.rows[starts[:, np.newaxis] + np.arange(found.rows)]
+    keys, interval = series.described(found.order, rows, [*outcome.signature["columns"], *_labels(outcome)])
+    if keys:
+        outcome.signature["series"] = keys
+    takes_missing = any(np.isnan(values).any() for values in sample.columns)
+    fields = {"by_column": found.by_column, "ahead": ahead, "interval": interval, "takes_missing": takes_missing}
+    outcome.signature["window"] = {"rows": found.rows, **{name: value for name, value in fields.items() if value}}
+    return outcome
+
+
+def _matched(found: Found, table: RawTable, *, is_complete: bool) -> Outcome:
+    used = scales.scalers_of(found.columns)
+    reason = f"{counted(found.count, 'different window')} that the model received equal {found.rows} consecutive rows"
+    if used:
+        reason += f" after {', '.join(dict.fromkeys(scaler.kind for scaler in used))}"
+    if not is_complete:
+        reason += ", but the data are too large to check all"
+    columns = [{"name": one.column.name, "bounds": bounds_of(one.column.values)} for one in found.columns]
+    outcome = Outcome.of("raw" if is_complete else "unknown", reason, columns=columns)
+    outcome.used = used
+    outcome.signature["columns"] = [one.column.name for one in found.columns]
+    outcome.signature["reading"] = {"columns": [one.name for one in table.columns], "header": table.has_header}
+    return outcome
+
+
+def _step(found: Found) -> dict[str, Any]:
+    """A number for each column; or for each value, if the program has scaled whole windows."""
+    rows = found.rows if any(np.ndim(one.mean) for one in found.columns) else 1
+    step = {}
+    for name in ("mean", "std"):
+        by_column = np.array([np.broadcast_to(getattr(one, name), rows) for one in found.columns])
+        step[name] = (by_column if found.by_column else by_column.T).ravel().tolist()
+    return step
+
+
+def _add_target(
+    outcome: Outcome, model: Model, found: Found, table: RawTable, transformers: list[Transformer]
+) -> list[int]:
+    """Describe the answers. Returns the distances from a window's last row to its targets, if they are known."""
+    if model.received.target is None:
+        if model.is_network and model.received.training and any(one.scale for one in transformers):
+            outcome.target = {"form": "unseen"}
+        return []
+    ends = np.where(found.starts >= 0, found.starts + found.rows - 1, -1)
+    located = quantities.Located(found.order.rows, ends, _FARTHEST)
+    ahead = quantities.add(outcome, model, table.columns, transformers, located)
+    if ahead is not None or outcome.target:
+        return ahead or []
+
+    others = [column for column in table.columns if column.name not in outcome.signature["columns"]]
+    is_known = (ends >= 0) & (ends + 1 < len(found.order.rows))
+    for steps, is_compared in ((0, is_known), (1, is_known), (0, is_known & _are_calm(found, others))):
+        windows = np.flatnonzero(is_compared)
+        rows = found.order.rows[ends[windows] + steps]
+        cells = [_in_rows(column, rows) for column in (table.columns if steps else others)]
+        own = replace(model, received=replace(model.received, target=model.received.target.take(windows)))
+        in_order = EMPTY.tied(windows, windows)
+        if not (len(windows) and cells):
+            continue
+        outcome.target = None
+        target.add(outcome, own, cells, [], transformers, in_order)
+        if _labels(outcome):
+            return [steps]
+    return []
+
+
+def _labels(outcome: Outcome) -> list[str]:
+    """The columns from which the targets are known to come."""
+    found = outcome.signature.get("target") or (outcome.target or {}).get("column") or []
+    return [found] if isinstance(found, str) else found
+
+
+def _are_calm(found: Found, columns: list[Column]) -> np.ndarray:
+    """The windows in which no column of labels changes. For the others, many programs take the most frequent label."""
+    is_calm = np.ones(len(found.starts), bool)
+    for column in columns:
+        values = column.values[found.order.rows]
+        changes = np.cumsum(np.r_[False, values[1:] != values[:-1]])
+        if changes[-1] * found.rows <= len(values):
+            is_calm &= changes[found.starts] == changes[found.starts + found.rows - 1]
+    return is_calm
+
+
+def _in_rows(column: Column, rows: np.ndarray) -> Column:
+    return Column(column.name, partial(column.values.take, rows), lambda: column.texts[rows])
