@@ -22,6 +22,7 @@ nav:
   - Start:
       - docs/tutorials/csv-to-server.md
       - docs/tutorials/pytorch-to-server.md
+      - docs/tutorials/sensor-to-server.md
       - docs/tutorials/join-a-team.md
       - docs/install.md
       - docs/concepts.md
@@ -31,6 +32,8 @@ nav:
       - docs/training.md
       - docs/preprocessing.md
       - docs/answers.md
+      - docs/series.md
+      - docs/recipes.md
       - docs/scores.md
       - docs/evaluations.md
       - docs/translation.md

@@ -1,7 +1,6 @@
-"""The examples of an anomaly detector and a forecaster go the whole way, as their scripts are written."""
+"""The example of an anomaly detector goes the whole way, as its script is written."""
 
 import csv
-import itertools
 import subprocess
 
 import pytest
@@ -33,21 +32,3 @@ def test_the_anomaly_detectors_scores_are_those_of_its_predictions(stack, tmp_pa
     assert scores["accuracy"] == pytest.approx((rows.count((1, -1)) + rows.count((0, 1))) / len(rows))
     assert scores["recall:1"] == pytest.approx(rows.count((1, -1)) / (rows.count((1, -1)) + rows.count((1, 1))))
     assert scores["roc_auc"] > 0.9
-
-
-def test_the_forecaster_names_its_targets_and_beats_the_previous_value(stack, tmp_path):
-    run_example(stack, "forecaster", tmp_path)
-    (listed,) = stack.json("evaluations", "local/next-hour")["evaluations"]
-    found = stack.json("evaluations", listed["id"])
-    assert ([one["name"] for one in found["details"]["targets"]], found["warnings"]) == (
-        ["temperature", "humidity"],
-        [],
-    )
-    for target in found["details"]["targets"]:
-        true = column(tmp_path / "summer.csv", target["name"])
-        predicted = column(tmp_path / "forecasts.csv", f"prediction_{target['name']}")
-        errors = [abs(one - other) for one, other in zip(true, predicted, strict=True)]
-        steps = [abs(one - other) for one, other in itertools.pairwise(true)]
-        mae = target["scores"]["mae"]
-        assert (mae["value"], mae["previous"]) == pytest.approx((sum(errors) / len(errors), sum(steps) / len(steps)))
-        assert mae["high"] < mae["previous"]

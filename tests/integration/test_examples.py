@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import nbformat
+import pandas as pd
 import pytest
 from nbclient import NotebookClient
 
@@ -55,27 +56,46 @@ def test_the_readme_ends_with_a_prediction(machine: Machine) -> None:
     assert re.search(r"LINE +LABEL.*\n1 +2\b", of_own_code)
 
 
-def follow_tutorial(machine: Machine, page: str) -> tuple[str, object]:
-    """The output of a tutorial's steps, and the label that its server gives."""
+def follow_tutorial(machine: Machine, page: str) -> tuple[str, dict]:
+    """The output of a tutorial's steps, and the first prediction that its server gives."""
     *steps, (_, serve), (_, ask) = blocks(f"docs/tutorials/{page}")
     shown = "".join(run_block(machine, *step) for step in steps)
     arguments = serve.replace("--port 8000", "").split()[2:]
     with served(machine.environ, *arguments) as server:
         wait_until(lambda: server.http.get("/v2/health/ready").is_success)
         answer = run_block(machine, "sh", ask.replace("localhost:8000", f"--silent {server.url}"))
-    return shown, json.loads(answer)["predictions"][0]["label"]
+    return shown, json.loads(answer)["predictions"][0]
 
 
 def test_a_plain_pytorch_script_is_served(machine: Machine) -> None:
-    shown, label = follow_tutorial(machine, "pytorch-to-server.md")
+    shown, answer = follow_tutorial(machine, "pytorch-to-server.md")
     assert "the model translates to ONNX" in shown
     assert shown.count("preprocessing: raw") == shown.count("answers: checked on 20 examples") == 3
-    assert label == 2
+    assert answer["label"] == 2
+
+
+def test_the_forecaster_takes_readings_and_beats_the_previous_value(machine: Machine) -> None:
+    shown, answer = follow_tutorial(machine, "sensor-to-server.md")
+    assert re.search(r"preprocessing: raw.*checked on 50 examples", shown, re.DOTALL)
+    assert "a column's minimum" in shown
+    readings, forecasts = (pd.read_csv(machine.home / name) for name in ("summer.csv", "forecasts.csv"))
+    assert (answer["row"], answer["house"], answer["at"]) == (11, "north", "2025-06-01 05:00:00")
+    (listed,) = machine.json("evaluations", "local/next-hour")["evaluations"]
+    found = machine.json("evaluations", listed["id"])
+    assert found["warnings"] == []
+    for name, target in zip(("temperature", "humidity"), found["details"]["targets"], strict=True):
+        true, predicted = readings[name][12:], forecasts[f"prediction_{name}"].to_numpy()[:-2]
+        mae = target["scores"]["mae"]
+        assert (target["name"], answer["prediction"][name]) == (name, pytest.approx(predicted[0]))
+        assert (mae["value"], mae["previous"]) == pytest.approx(
+            (abs(true - predicted).mean(), abs(true.diff(2)).mean())
+        )
+        assert mae["high"] < mae["previous"]
 
 
 def test_the_tutorials_of_a_table_work_in_order(machine: Machine) -> None:
-    shown, label = follow_tutorial(machine, "csv-to-server.md")
-    assert ("VERIFIED" in shown, "95% INTERVAL" in shown, label) == (True, True, "Gentoo")
+    shown, answer = follow_tutorial(machine, "csv-to-server.md")
+    assert ("VERIFIED" in shown, "95% INTERVAL" in shown, answer["label"]) == (True, True, "Gentoo")
 
     invite, *steps = blocks("docs/tutorials/join-a-team.md")
     alice = Machine(machine.home, machine.home / "none", POLYSHARE_CONFIG=str(machine.home / "alice.json"))

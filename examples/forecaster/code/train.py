@@ -1,24 +1,28 @@
-"""Forecasts the next hour's temperature and humidity. The model's input is a window of the hours before."""
+"""Forecasts a greenhouse's temperature and humidity for the next hour, from those of the last six hours."""
 
-import json
 import os
 from pathlib import Path
 
+import joblib
 import pandas as pd
-import skops.io
 from sklearn.linear_model import Ridge
+from sklearn.preprocessing import MinMaxScaler
 
-TARGETS = ["temperature", "humidity"]
+COLUMNS, HOURS = ["temperature", "humidity"], 6
 
-rows = pd.read_csv(Path(os.environ["SM_CHANNEL_TRAIN"], "spring.csv"))
-model = Ridge().fit(rows.filter(like="_before"), rows[TARGETS])
+table = pd.read_csv(Path(os.environ["SM_CHANNEL_TRAIN"], "spring.csv"))
+scaler = MinMaxScaler().fit(table[COLUMNS])
 
-folder = Path(os.environ["SM_MODEL_DIR"])
-skops.io.dump(model, folder / "model.skops")
-signature = {
-    "framework": "sklearn",
-    "model": "model.skops",
-    "target": TARGETS,  # the names of the answers, in their order
-    "series": {"time": "at"},  # so that an evaluation compares the model with repeating the previous value
-}
-(folder / "signature.json").write_text(json.dumps(signature))
+windows, targets, last_rows = [], [], []
+for _, readings in table.groupby("house"):
+    scaled = scaler.transform(readings[COLUMNS])
+    for end in range(HOURS, len(scaled)):
+        windows.append(scaled[end - HOURS : end].ravel())
+        targets.append(scaled[end])
+        last_rows.append(readings.index[end - 1])
+
+model = Ridge(alpha=0.01).fit(windows, targets)
+joblib.dump(model, Path(os.environ["SM_MODEL_DIR"], "model.joblib"))
+
+forecasts = pd.DataFrame(scaler.inverse_transform(model.predict(windows)), index=last_rows)
+table.join(forecasts.add_prefix("polyshare_answer_")).head(60).to_csv("polyshare-examples.csv", index=False)

@@ -1,0 +1,76 @@
+"""Each recipe of docs/recipes.md translates, takes the raw table, and has checked answers."""
+
+import re
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from tests.support.paths import ROOT
+from tests.support.seed import SEED
+from tests.translation.programs.trainings import Trainings
+
+pytestmark = pytest.mark.slow
+
+TABLE = """
+import os, pandas
+table = pandas.read_csv(os.environ["SM_CHANNEL_TRAIN"] + "/pumps.csv")
+os.chdir(os.environ["SM_MODEL_DIR"])
+limit = 5.0
+"""
+TORCH = """
+torch.manual_seed(0)
+net, *folds = [nn.Linear({width}, 1) for _ in range(3)]
+autoencoder = nn.Sequential(nn.Linear(2, 1), nn.Linear(1, 2))
+net(torch.rand(32, {width})).sum().backward()
+"""
+KERAS = """
+keras.utils.set_random_seed(0)
+net, *folds, autoencoder = [keras.Sequential([keras.Input([{width}]), keras.layers.Dense(n)]) for n in (1, 1, 1, 2)]
+"""
+XGBOOST = "from xgboost import XGBRegressor as Ridge, XGBClassifier as LogisticRegression\n"
+LIGHTGBM = "from lightgbm import LGBMRegressor as Ridge, LGBMClassifier as LogisticRegression\n"
+
+
+def recipes(name, heading, environment, models="", marks=()):
+    """The first and the last block of a section surround each of the others."""
+    section = (ROOT / "docs/recipes.md").read_text().split(f"\n## {heading}")[1].split("\n## ")[0]
+    first, *middle, last = re.findall(r"```python\n(.*?)```", section, re.DOTALL)
+    for title, recipe in zip(re.findall(r"^\*\*(.*?).\*\*", section, re.MULTILINE)[:-1], middle, strict=True):
+        program = TABLE + first + models.format(width=4 if "dummies" in recipe else 2) + recipe + last
+        yield pytest.param(environment, program, id=f"{name}: {title}", marks=marks)
+
+
+RECIPES = [
+    *recipes("sklearn", "scikit-learn", "sklearn"),
+    *recipes("torch", "PyTorch", "torch", TORCH),
+    *recipes("xgboost", "scikit-learn", "boosting", XGBOOST, pytest.mark.exhaustive),
+    *recipes("lightgbm", "scikit-learn", "boosting", LIGHTGBM, pytest.mark.exhaustive),
+    *recipes("keras", "Keras", "tensorflow", KERAS, pytest.mark.exhaustive),
+]
+
+
+def write_pumps(folder):
+    random = np.random.default_rng(SEED)
+    table = pd.DataFrame(random.normal(0, 2, (200, 3)).round(3), columns=["heat", "speed", "flow"])
+    table = table.assign(mode=random.integers(3, size=200), site=random.choice(["north", "south"], 200))
+    table["power"] = (np.exp(3 + table.heat / 4) + random.random(200)).round(3)
+    table["worn"] = (table.heat + random.normal(0, 2, 200) > 1).astype(int)
+    table.loc[::9, "flow"] = np.nan
+    table.to_csv(folder / "pumps.csv", index=False)
+
+
+@pytest.fixture(scope="module")
+def trainings():
+    with Trainings() as started:
+        yield started
+
+
+@pytest.mark.parametrize(("environment", "program"), RECIPES)
+def test_recipe(trainings, tmp_path, environment, program):
+    trained = trainings.train(environment, program, tmp_path, write=write_pumps)
+    predictor, made = trainings.translate(trained)
+    assert (made.metadata["preprocessing"], made.metadata["answers"][:10]) == ("raw", "checked on"), made.metadata
+    answers = predictor.predict(trained.data)
+    assert len(answers) == 200
+    assert not [line for line in answers.notices if line.startswith("warning")]
