@@ -34,6 +34,7 @@ BENCHES = (
     "translation",
     "pretrained",
     "predict",
+    "windows",
     "evaluate",
     "tables",
     "jobs",

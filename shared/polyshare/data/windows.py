@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
 import numpy as np
+import pyarrow as pa
 from numpy.lib.stride_tricks import sliding_window_view
 
 from polyshare.data import converters
@@ -13,11 +15,12 @@ from polyshare.data.cells import moments, words
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Unreadable, as_typed, counted
 from polyshare.data.rules import Rules
-from polyshare.data.table import Table
+from polyshare.data.table import Table, texts
 from polyshare.data.training import keys
 from polyshare.data.training.series import group_columns
 
 _SECONDS = 24 * 3600  # in a day
+_ISO_TIMES = pa.timestamp("us"), pa.timestamp("us", "UTC")  # without an offset, and with one
 _IRREGULAR = 1.5  # the factor by which a step in time may differ from the usual one
 
 
@@ -172,14 +175,14 @@ def series_of(table: Table, group: Sequence[str], known: dict[tuple[str, ...], i
     columns = {name: words.read(table.columns[name]) for name in filter(None, map(table.find, group))}
     if not columns:
         return np.full(len(table), known.setdefault((), len(known)))
-    for name, (texts, codes) in columns.items():
-        if "" in texts:
-            row = int(np.argmax(codes == texts.index("")))
+    for name, (values, codes) in columns.items():
+        if "" in values:
+            row = int(np.argmax(codes == values.index("")))
             raise Unreadable(f"{table.where(row, name)} is empty, so the row belongs to no series: fill it in")
     combined = keys.combined([codes for _, codes in columns.values()])
     numbers = []
     for row in np.unique(combined, return_index=True)[1]:
-        cells = tuple(texts[codes[row]] for texts, codes in columns.values())
+        cells = tuple(" ".join(values[codes[row]].split()) for values, codes in columns.values())
         numbers.append(known.setdefault(cells, len(known)))
     return np.asarray(np.array(numbers)[combined])
 
@@ -187,6 +190,11 @@ def series_of(table: Table, group: Sequence[str], known: dict[tuple[str, ...], i
 def times_of(table: Table, name: str, options: Options, order: str | None) -> np.ndarray:
     """A column of dates in seconds, or of numbers as they are. Raises Unreadable."""
     if keys.has_dates([table], name, options):
+        for kind in _ISO_TIMES:
+            with suppress(pa.ArrowInvalid):  # Arrow reads only ISO 8601, but far faster
+                cells = texts(table.columns[name])
+                cells[:1].cast(kind)  # so that another form fails at once
+                return np.asarray(cells.cast(kind).cast(pa.int64()).to_numpy() / 1e6)
         return moments.moments_of(table, name, {"order": order, "offsets": ["+00:00"]}, options) * _SECONDS
     return converters.numbers_of(table, name, "", options, ReadingReport())
 

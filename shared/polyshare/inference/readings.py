@@ -13,14 +13,21 @@ from polyshare.data.conversion import Conversion, Values
 from polyshare.data.inputs import first_nan
 from polyshare.data.object_rows import Rows
 from polyshare.data.report import ReadingReport, Refused, counted
+from polyshare.data.rules import Rules
 from polyshare.data.table import Table, texts
 from polyshare.data.windows import Cutter, Window
 from polyshare.inference.answers import Batch, joined, unused_name
 from polyshare.inference.network import BATCH_CELLS, Network
+from polyshare.inference.session import Session
 
 
 class WindowNetwork(Network):
     """A table gets an answer for each full window. An array in the shape of the model's input has whole windows."""
+
+    def __init__(self, session: Session, rules: Rules) -> None:
+        """Missing values are refused among the readings, which are far fewer than the values of their windows."""
+        window = rules.get("window")
+        super().__init__(session, rules if window and window.get("takes_missing") else {**rules, "refuses_nan": False})
 
     def of_parts(self, parts: Iterable[Rows], conversion: Conversion, report: ReadingReport) -> Iterator[Batch]:
         window = conversion.window
@@ -69,7 +76,7 @@ def _placed(batch: Batch) -> dict[str, np.ndarray]:
         return batch.outputs
     places = [("file", np.full(len(batch.ends), batch.file))] if batch.file else []
     places.append(("row", batch.ends + 1))
-    places += [(name, np.array(texts(batch.table.columns[name]).to_pylist())) for name in batch.keys]
+    places += [(name, texts(batch.table.columns[name]).to_numpy()) for name in batch.keys]
     outputs = dict(batch.outputs)
     for name, cells in places:
         outputs[unused_name(name, outputs)] = cells

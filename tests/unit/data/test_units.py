@@ -149,3 +149,21 @@ def test_loggers_other_unit_gets_a_warning(tmp_path):
     rules = rules_of(tmp_path, np.arange(30) % 7, top="kW,m\nAvg,Smp\n")
     assert first_values(rules, "a,y\nW,m\nAvg,Smp\n3,\n", report := ReadingReport()) == [3]
     assert "states 'W' for column 'a', but the training data had 'kW'" in " ".join(report.text())
+
+
+def test_month_and_minute_have_their_own_units(tmp_path):
+    content = "MM,mm,y\nmo,mn,m\n" + "".join(f"{at % 3 + 1},{at % 6 * 10},{at * 7 % 31}.5\n" for at in range(30))
+    first_values(read(tmp_path, content)[0].rules, content, report := ReadingReport())
+    assert "but the training data had" not in " ".join(report.text())
+
+
+@pytest.mark.parametrize("formats", ["12s,12s", "3n,14n", "I4,F8.2", "%d,%6.1f"])
+def test_row_of_formats_is_no_reading(tmp_path, formats):
+    rules = rules_of(tmp_path, np.arange(30) % 7, top=f"{formats}\n")
+    assert first_values(rules, f"a,y\n{formats}\n3,1\n") == [3]
+
+
+@pytest.mark.parametrize("name", ["time/s", "Time / µs", "t [ms]", "Test Time (h)", "time in seconds"])
+def test_time_is_found_under_its_unit(tmp_path, name):
+    rows = "".join(f"{at * 0.7:.2f},{at * 7 % 31},{at * 11 % 53}.5\n" for at in range(200))
+    assert read(tmp_path, f"{name},a,y\n{rows}")[0].rules["series"]["time"] == name

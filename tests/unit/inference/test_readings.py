@@ -117,6 +117,10 @@ def test_notices(table, predictor, change, notice):
     assert notice in found
 
 
+def test_machine_is_the_same_with_another_kind_of_space(table, predictor):
+    assert len(predictor.predict(table[table.pump == "A"][:3].assign(pump=["P 1", "P\xa01", " P 1"]))) == 1
+
+
 def test_end_of_summer_time_is_no_step_back(table, predictor):
     at = pd.date_range("2026-10-25 00:40Z", periods=40, freq="min").tz_convert("Europe/Vienna")
     assert predictor.predict(table.assign(pump="A", at=at)).notices == []

@@ -25,9 +25,9 @@ def folder(tmp_path, monkeypatch):
     return tmp_path / "data/train"
 
 
-def described(x, y=None, **notes):
+def described(x, y=None, class_count=2, **notes):
     received = Received([Sample.of(x)], target=None if y is None else Sample.of(y))
-    return Describer(Notes(**notes)).describe(Model(Place(Path("model"), b""), 0, received, class_count=2))
+    return Describer(Notes(**notes)).describe(Model(Place(Path("model"), b""), 0, received, class_count=class_count))
 
 
 def columns_of(found):

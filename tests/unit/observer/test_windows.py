@@ -1,5 +1,7 @@
 """A description of windows must give the program's own inputs and targets, and no other step may get one."""
 
+from functools import partial
+
 import numpy as np
 import pandas as pd
 import pytest
@@ -7,11 +9,14 @@ import pytest
 from polyshare.observer.notes import Transformer
 from polyshare.observer.sample import Sample
 from tests.support.seed import SEED
-from tests.unit.observer.test_checks import described, folder  # noqa: F401
+from tests.unit.observer import test_checks
+
+folder = test_checks.folder
+described = partial(test_checks.described, class_count=None)
 
 
 @pytest.fixture
-def table(folder, tmp_path):  # noqa: F811
+def table(folder, tmp_path):
     """Three machines that report in turns."""
     (tmp_path / "train.py").write_text("scaler.inverse_transform(answers)")
     random = np.random.default_rng(SEED)
@@ -136,3 +141,9 @@ def test_flag_that_chose_the_rows_is_no_machine(table):
 def test_named_model_finds_its_columns_in_a_file_without_a_header(table, tmp_path):
     table[["a", "b", "on", "c"]].to_csv(tmp_path / "data/train/train.csv", index=False, header=False)
     assert described(table[["b", "c"]])["signature"]["reading"]["columns"] == ["0", "b", "2", "c"]
+
+
+def test_copy_of_the_table_hides_no_target(table, tmp_path):
+    table.to_csv(tmp_path / "data/train/whole.csv", index=False)
+    prepared, scaler = scaled(table, ["a"])
+    assert described(*cut(prepared, ["a"], 8), transformers=[scaler])["signature"]["answer_scale"] == scaler.scale

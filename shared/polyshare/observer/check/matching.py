@@ -106,10 +106,12 @@ class Match:
         return bool(np.isin(self.sampled, self.own).all())
 
     def places(self) -> np.ndarray:
-        """The position of each sampled row among the registered ones; -1 if it occurs several times, or never."""
+        """The position of each sampled row in the data; -1 if it is absent, or more frequent than others."""
         hashes, first, counts = np.unique(self.own, return_index=True, return_counts=True)
         at = np.searchsorted(hashes, self.sampled).clip(max=len(hashes) - 1)
-        return np.where((hashes[at] == self.sampled) & (counts[at] == 1), first[at], -1)
+        is_found = hashes[at] == self.sampled
+        copies = counts[at][is_found].min()  # a dataset can have a table, and its splits too
+        return np.where(is_found & (counts[at] == copies), first[at], -1)
 
     def has_some_rows(self) -> bool:
         """Whether enough of them are, for data that were read only in part."""

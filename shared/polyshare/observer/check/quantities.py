@@ -38,6 +38,8 @@ def add(
     sample = model.received.target
     if sample is None or sample.width > MAX_WIDTH or len(sample) != len(located.ends):
         return None
+    if sample.width == 1 and (model.class_count or 1) > 1:  # the numbers of classes
+        return None
     if any(y.dtype == object or len(np.unique(y)) < _MIN_VALUES for y in sample.columns):
         return None
     choices = scales.of_columns(columns, transformers)
@@ -74,7 +76,8 @@ def _cell(y: np.ndarray, choices: list[Scaled], located: Located) -> tuple[Scale
             for steps in distances[choice.equals(y[probes], located.rows[ends[probes] + distances]).all(0)]:
                 if choice.equals(y, located.rows[ends + steps]).all():
                     found.setdefault(choice.column, (choice, int(steps)))
-    return found.popitem()[1] if len(found) == 1 else None
+    fitting = [cell for cell in found.values() if cell[0].has_name_of_column] or list(found.values())
+    return fitting[0] if len(fitting) == 1 else None
 
 
 def _add_computed(outcome: Outcome, model: Model, transformers: Sequence[Transformer]) -> None:

@@ -9,6 +9,7 @@ from typing import Any
 
 import numpy as np
 
+from polyshare.data.names import key
 from polyshare.observer.check.matching import Column
 from polyshare.observer.notes import Transformer
 from polyshare.observer.sample import MAX_WIDTH, spread
@@ -27,6 +28,11 @@ class Scaled:
     std: Any = 1.0
     scaler: Transformer | None = None
     name: str = ""  # under which the scaler knows the column
+
+    @property
+    def has_name_of_column(self) -> bool:
+        """This decides between columns with equal values."""
+        return key(self.name) == key(self.column.name)
 
     def unscaled(self, values: np.ndarray, offsets: np.ndarray | None = None) -> np.ndarray:
         """`offsets` says from which rows of a window the values are."""

@@ -117,7 +117,7 @@ def _of_table(
         inputs = set(plan.columns)
         others = [column for column in table.columns if column not in inputs]
         target.add(outcome, model, others, data.columns, transformers, match if data.is_complete else None)
-        if outcome.target and outcome.target["form"] == "computed":
+        if outcome.target and outcome.target["form"] != "column":
             located = quantities.Located(np.arange(len(match.own)), match.places())
             quantities.add(outcome, model, others, transformers, located)
     return outcome

@@ -12,7 +12,6 @@ from functools import cached_property
 
 import numpy as np
 
-from polyshare.data.names import key
 from polyshare.observer.check import matching, scales
 from polyshare.observer.check.evidence import Doubt, has_misfits
 from polyshare.observer.check.matching import Match
@@ -33,6 +32,10 @@ class Found:
     starts: np.ndarray  # of each sampled window, as a position in the order; -1 if several or none fit
     count: int  # of different windows
     doubt: Doubt | None
+
+    @property
+    def ends(self) -> np.ndarray:
+        return np.where(self.starts >= 0, self.starts + self.rows - 1, -1)
 
 
 @dataclass(frozen=True, eq=False)
@@ -120,7 +123,7 @@ class WindowSearch:
             fitting = [one for one in free if holds(channel.tied(match, one, order, rows))]
             if not fitting:
                 return None
-            fitting = [one for one in fitting if key(one.name) == key(one.column.name)] or fitting
+            fitting = [one for one in fitting if one.has_name_of_column] or fitting
             if channel.variety == 1:  # columns that never change can't be confused with any effect
                 scalers = [id(one.scaler) for one in chosen.values()]
                 fitting.sort(key=lambda one: id(one.scaler) not in scalers)

@@ -29,6 +29,8 @@ def check(
     has_texts = any(values.dtype == object for values in sample.columns)
     if table.is_array or len(table.columns) > MAX_WIDTH or sample.names or has_texts:
         return None
+    if any("sizes" in one for one in model.signature.get("inputs", ())):  # its inputs had several lengths
+        return None
     series = RawSeries(table)
     found = WindowSearch(sample, series, transformers, is_complete=data.is_complete).find()
     if found is None:
@@ -85,12 +87,23 @@ def _add_target(
         if model.is_network and model.received.training and any(one.scale for one in transformers):
             outcome.target = {"form": "unseen"}
         return []
-    ends = np.where(found.starts >= 0, found.starts + found.rows - 1, -1)
-    located = quantities.Located(found.order.rows, ends, _FARTHEST)
+    located = quantities.Located(found.order.rows, found.ends, _FARTHEST)
     ahead = quantities.add(outcome, model, table.columns, transformers, located)
     if ahead is not None or outcome.target:
         return ahead or []
+    ahead = _add_labels(outcome, model, found, table, transformers)
+    has_fractions = any(y.dtype.kind == "f" and np.any(y % 1) for y in model.received.target.columns)
+    if has_fractions and not ahead:
+        outcome.target = {"form": "computed"}
+    return ahead
 
+
+def _add_labels(
+    outcome: Outcome, model: Model, found: Found, table: RawTable, transformers: list[Transformer]
+) -> list[int]:
+    """Try the label of each window's last row, then that of the next row, and then that of all its rows."""
+    assert model.received.target
+    ends = found.ends
     others = [column for column in table.columns if column.name not in outcome.signature["columns"]]
     is_known = (ends >= 0) & (ends + 1 < len(found.order.rows))
     for steps, is_compared in ((0, is_known), (1, is_known), (0, is_known & _are_calm(found, others))):

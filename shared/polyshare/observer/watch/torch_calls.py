@@ -25,7 +25,7 @@ from polyshare.observer.watch.torch_internals import (
     is_wrapped_by_compiler,
     leaves,
     map_leaves_with_path,
-    operands_of_distance,
+    operands_of,
     unwrapped,
 )
 from polyshare.pickles.blueprint import BATCH_SECOND
@@ -36,7 +36,7 @@ _MAX_TOKEN_ROWS = 512
 _MAX_KEPT_BYTES, _MAX_KEPT = 256 * 1024 * 1024, 64  # of modules that the program may have dropped, besides the newest
 _MAX_OUTPUT = 2**22  # values of a batch that are compared with those of its loss
 _MARKED_TENSORS = 4  # at each end of a module
-_DISTANCES = (torch.nn.MSELoss, torch.nn.L1Loss, torch.nn.SmoothL1Loss, torch.nn.HuberLoss)
+_DISTANCES = ("mse", "l1", "smoothl1", "huber")  # the losses that give a model the units of its targets
 _LABELS = ("labels", "label", "targets", "target", "y")  # optional arguments that make a module return its loss
 
 
@@ -148,18 +148,18 @@ def note_state(module: torch.nn.Module, /, *_: object, keep_vars: bool = False, 
 
 def _calling(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> hooks.After | None:
     if type(module).__module__ == torch.nn.MSELoss.__module__:
-        _note_loss(*args, is_distance=isinstance(module, _DISTANCES))
+        _note_loss(module, *args)
         return None
     return None if _direct.is_busy else _note_call(module, *args, **kwargs)
 
 
 def _note_gradient(loss: torch.Tensor, /, *_: object, **__: object) -> None:
     """The targets are in the result of a function such as mse_loss. TorchScript can't compile a wrapper."""
-    if _awaiting_targets and (operands := operands_of_distance(loss)):
-        _note_loss(*operands, is_distance=True)
+    if _awaiting_targets and (operands := operands_of(loss)):
+        _note_loss(loss.grad_fn, *operands)
 
 
-def _note_loss(*tensors: torch.Tensor, is_distance: bool) -> None:
+def _note_loss(loss: object, *tensors: torch.Tensor) -> None:
     """The first loss after a sampled batch has that batch's targets."""
     if not _awaiting_targets:
         return
@@ -168,6 +168,7 @@ def _note_loss(*tensors: torch.Tensor, is_distance: bool) -> None:
     if len(targets) == 1:
         calls.targets[len(calls.batches) - 1] = _sample(targets[0][: len(calls.batches[-1][0])])
     output, calls.output = calls.output, None
+    is_distance = type(loss).__name__.lower().startswith(_DISTANCES)
     answers = (one.detach().flatten() for one in tensors if one.requires_grad)
     calls.is_target_of_outputs &= is_distance and output is not None and any(map(output.equal, answers))
 

@@ -55,9 +55,7 @@ def _pytree() -> Any:
     return _pytree
 
 
-def operands_of_distance(loss: torch.Tensor) -> list[torch.Tensor]:
+def operands_of(loss: torch.Tensor) -> list[torch.Tensor]:
     """The answers and the targets of a loss such as mse_loss, by the names in PyTorch's notes on autograd."""
     node: Any = loss.grad_fn
-    if node is None or not node.name().startswith(("MseLoss", "SmoothL1Loss", "HuberLoss")):
-        return []
-    return [node._saved_self, node._saved_target]
+    return [node._saved_self, node._saved_target] if hasattr(node, "_saved_target") else []
