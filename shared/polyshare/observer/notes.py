@@ -49,6 +49,8 @@ class Model:
     order: int  # time.monotonic_ns() of its saving, which all processes share
     received: Received
     is_network: bool = False
+    is_xgboost: bool = False
+    has_own_steps: bool = False  # as a pipeline has
     is_best: bool = False  # according to the program's own record
     class_count: int | None = None  # of a classifier; of a network, the width of its only output
     signature: dict[str, Any] = field(default_factory=dict)  # the fields that need no check

@@ -81,6 +81,11 @@ class Sample:
     def width(self) -> int:
         return math.prod(self.shape)
 
+    @property
+    def is_float32(self) -> bool:
+        """Whether scikit-learn computes with these rows in float32."""
+        return bool(np.result_type(*{column.dtype for column in self.columns}) == np.float32)
+
     @functools.cached_property
     def columns(self) -> list[np.ndarray]:
         return [column_of(self.values, at) for at in range(self.values.shape[1])]

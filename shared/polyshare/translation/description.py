@@ -5,7 +5,7 @@ from __future__ import annotations
 import difflib
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import Annotated, Any
+from typing import Annotated, Any, Literal
 
 import msgspec
 
@@ -55,6 +55,7 @@ class Step(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     mean: list[float] = []
     std: list[Annotated[float, msgspec.Meta(gt=0)]] = []
     columns: Annotated[list[str], msgspec.Meta(min_length=1)] | None = None
+    float32: Literal["StandardScaler", "MinMaxScaler", "MaxAbsScaler", "RobustScaler"] | None = None  # round as it does
 
     def __post_init__(self) -> None:
         if bool(self.file) == bool(self.mean) or len(self.mean) != len(self.std):
@@ -153,8 +154,10 @@ class Signature(Description, frozen=True):
         if self.window:
             del stated["columns"]
             stated["window_values"] = self.window.rows * len(self.column_names)
-            steps = self.steps or ()
-            stated["steps"] = [{"mean": self._by_value(one.mean), "std": self._by_value(one.std)} for one in steps]
+            stated["steps"] = [
+                {**step, "mean": self._by_value(step["mean"]), "std": self._by_value(step["std"])}
+                for step in stated.get("steps") or ()
+            ]
         return stated
 
     def _by_value(self, numbers: list[float]) -> list[float]:

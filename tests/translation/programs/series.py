@@ -12,7 +12,7 @@ from sklearn.preprocessing import *
 out = os.environ["SM_MODEL_DIR"] + "/"
 df = pd.read_csv(os.environ["SM_CHANNEL_TRAIN"] + "/readings.csv")
 scaler = {scaler}()
-rows = scaler.fit_transform(df[["load", "heat"]].to_numpy())
+rows = scaler.fit_transform(df[["load", "heat"]].to_numpy({dtype!r}))
 x, y = np.array([rows[at : at + 6] for at in range(150)]), rows[6:156]
 def fit(model, x, y):
     joblib.dump(model.fit(x.reshape(len(x), -1), y), out + "model.pkl")
@@ -23,6 +23,7 @@ def back(answers):
 np.savez("own.npz", final=final, x=x.reshape(len(x), -1))
 """
 _RIDGE = "from sklearn.linear_model import Ridge\n"
+_XGBOOST = "import xgboost, sklearn.pipeline; trees = xgboost.XGBRegressor(n_estimators=5)\n"
 _TORCH = """
 import torch
 from torch import nn
@@ -45,18 +46,23 @@ final = back(net.predict(x))
 _MSE = "nn.functional.mse_loss(net(x[batch]), y[batch])"
 _OF_CHANGE = "nn.L1Loss()(net(x[batch]) + x[batch, :, -1], y[batch])"
 _HEAT = "final = back(fit({}, x, y[:, 1]).repeat(2).reshape(-1, 2))[:, 1]"
+_SINGLE = "x, y = rows[:, :1], rows\n" + _HEAT
 # The environment, the scaler, the model, and the words of its warning. Those without a warning must be right.
 IN_CI = {
     "several steps": ("sklearn", "RobustScaler", _RIDGE + "final = back(fit(Ridge(), x, np.c_[y, rows[7:157]]))", ""),
     "scaled windows": ("sklearn", "FunctionTransformer",
                        _RIDGE + "final = fit(Ridge(), StandardScaler().fit_transform(x.reshape(150, -1)), y)", ""),
-    "single rows": ("sklearn", "MaxAbsScaler", _RIDGE + "x, y = rows[:, :1], rows\n" + _HEAT.format("Ridge()"), ""),
-    "xgboost": ("boosting", "MinMaxScaler",
-                "import xgboost; final = back(fit(xgboost.XGBRegressor(n_estimators=3), x, y))", ""),
+    "single rows": ("sklearn", "MaxAbsScaler", _RIDGE + _SINGLE.format("Ridge()"), ""),
+    "xgboost, float32": ("boosting", "MinMaxScaler", _XGBOOST + "final = back(fit(trees, x, y))", ""),
     "torch": ("torch", "MinMaxScaler", _TORCH.format("nn.Tanh()", _MSE), ""),
     "step before the loss": ("torch", "MinMaxScaler", _TORCH.format("nn.Tanh()", _OF_CHANGE), "own units"),
 }  # fmt: skip
 OTHERS = {
+    **{f"xgboost, {kind}, {dtype}": ("boosting", f"{kind}Scaler", _XGBOOST + _SINGLE.format("trees"), "")
+       for kind in ("Standard", "MinMax", "MaxAbs", "Robust") for dtype in ("float32", "float64")},
+    "pipeline, float32": ("boosting", "FunctionTransformer",
+                          _XGBOOST + "final = fit(sklearn.pipeline.make_pipeline(MinMaxScaler(), trees), x, y[:, 0])",
+                          "compute in float32"),
     "lightgbm": ("boosting", "StandardScaler", "import lightgbm\n" + _HEAT.format("lightgbm.LGBMRegressor()"), ""),
     "catboost": ("boosting", "MinMaxScaler", "import catboost\n" + _HEAT.format("catboost.CatBoostRegressor(9)"), ""),
     "own loss": ("torch", "MinMaxScaler", _TORCH.format("nn.Tanh()", "(net(x) - y).abs().sum()"), "were not seen"),
@@ -95,7 +101,7 @@ np.savez("own.npz", values=model.predict(x)[:, None])
 
 def program(name):
     _, scaler, model, _ = (IN_CI | OTHERS)[name]
-    return START.format(scaler=scaler, model=model)
+    return START.format(scaler=scaler, model=model, dtype="float32" if "float32" in name else "float64")
 
 
 def cases():

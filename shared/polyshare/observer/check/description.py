@@ -14,6 +14,10 @@ from polyshare.observer.notes import Model, Notes
 from polyshare.observer.sample import Sample
 
 _WITH_REAL_VALUES = {"MinMaxScaler", "MaxAbsScaler", "RobustScaler"}
+_ROUNDING = (
+    "the program's steps compute in float32, and those of the translation in float64, so XGBoost can answer "
+    "differently: fit the steps on float64, and train again"
+)
 _MAX_CODE = 10_000  # a smaller integer can be an index into a table of the model
 
 
@@ -39,6 +43,8 @@ class Describer:
             outcome = Outcome.in_doubt(f"the comparison with the training failed with {type(error).__name__}")
         if model.is_network and (classes := self._classes_of_datasets(model)):
             outcome.signature.setdefault("classes", classes)
+        if model.is_xgboost and samples and _rounds_differently(model, samples[0], outcome):
+            outcome.preprocessing.setdefault("warnings", []).append(_ROUNDING)
         if model.received.categories:
             categories.add(outcome, model)
         if self._data.charset and "columns" in outcome.signature:
@@ -79,6 +85,14 @@ class Describer:
         """The classes, if the datasets agree on them and the model has a score for each."""
         fitting = {tuple(names) for names in self._notes.classes if len(names) == model.class_count}
         return list(fitting.pop()) if len(fitting) == 1 else []
+
+
+def _rounds_differently(model: Model, sample: Sample, outcome: Outcome) -> bool:
+    """Whether a step that has computed in float32 will use float64."""
+    if model.has_own_steps:
+        return sample.is_float32
+    has_exact_steps = all("float32" in step for step in outcome.signature.get("steps", ()))
+    return not has_exact_steps and any(one.received.is_float32 for one in outcome.used)
 
 
 def _range(sample: Sample) -> list[Any] | None:

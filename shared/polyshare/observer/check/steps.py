@@ -115,6 +115,8 @@ def as_one_scale(plan: Plan) -> dict[str, list[float]]:
 
 
 def _step(transformer: Transformer) -> dict[str, Any]:
+    if transformer.scale and transformer.received.is_float32:
+        return {**transformer.scale, "float32": transformer.kind}
     if transformer.place is None:
         return dict(transformer.scale or {})
     step: dict[str, Any] = {"file": transformer.place.path.as_posix()}

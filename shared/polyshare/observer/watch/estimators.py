@@ -178,8 +178,8 @@ def _scale(scaler: Any) -> dict[str, list[float]] | None:
             mean = scaler.center_ if scaler.with_centering else 0
             std = scaler.scale_ if scaler.with_scaling else 1
         case "MinMaxScaler" if not scaler.clip:
-            mean = -scaler.min_ / scaler.scale_
-            std = 1 / scaler.scale_
+            std = 1 / scaler.scale_.astype(np.float64)
+            mean = -scaler.min_ * std
         case "MaxAbsScaler" if not getattr(scaler, "clip", False):
             mean = 0
             std = scaler.scale_
@@ -195,7 +195,11 @@ def _saved(part: Any, place_of: Callable[[], Place]) -> None:
         fit[1].scale = _scale(part)  # the saved numbers, which the check applies
         _saved_fits[place.path, place.key] = fit
     elif hasattr(part, "predict") and (_received.get(part) or type(part).__module__.startswith(_MODEL_LIBRARIES)):
-        _models.add(Model(place_of(), time.monotonic_ns(), _received_by(part), class_count=_class_count(part)))
+        model = Model(place_of(), time.monotonic_ns(), _received_by(part), class_count=_class_count(part))
+        *before, last = [step for _, step in part.steps] if type(part).__name__ == "Pipeline" else [part]
+        model.has_own_steps = bool(before)
+        model.is_xgboost = type(last).__module__.startswith("xgboost")
+        _models.add(model)
 
 
 def _received_by(estimator: Any) -> Received:

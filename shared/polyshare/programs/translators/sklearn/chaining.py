@@ -16,6 +16,7 @@ from polyshare.programs.translators.common.harness import Unsupported
 from polyshare.programs.translators.sklearn import boosted_trees, column_facts, estimator_parts
 from polyshare.programs.translators.sklearn.chain import Chain, Step, as_frame
 from polyshare.programs.translators.sklearn.description import Description, StatedColumn, StatedStep
+from polyshare.programs.translators.sklearn.float32_scaler import Float32Scaler
 from polyshare.programs.translators.sklearn.saved_objects import SavedObjects, with_parameters
 
 
@@ -63,7 +64,9 @@ def check_columns(title: str, estimator: Any, names: Sequence[str]) -> None:
             )
 
 
-def _scaler(stated: StatedStep) -> StandardScaler:
+def _scaler(stated: StatedStep) -> Any:
+    if stated.float32:
+        return Float32Scaler(stated)
     scaler = StandardScaler()
     scaler.mean_ = np.array(stated.mean)
     scaler.scale_ = np.array(stated.std)

@@ -30,6 +30,7 @@ class StatedStep:
     key: Key = ()
     mean: tuple[float, ...] = ()
     std: tuple[float, ...] = ()
+    float32: str | None = None
 
 
 @dataclass(frozen=True)
@@ -63,7 +64,7 @@ def _step(entry: dict[str, Any], number: int) -> StatedStep:
     if file := entry.get("file"):
         return StatedStep(f"step {number} ({file})", columns, file, _items(entry, "key"))
     mean, std = (tuple(map(float, entry[name])) for name in ("mean", "std"))
-    return StatedStep(f"step {number}", columns, mean=mean, std=std)
+    return StatedStep(f"step {number}", columns, mean=mean, std=std, float32=entry.get("float32"))
 
 
 def _items(entry: dict[str, Any], field: str) -> tuple[Any, ...]:

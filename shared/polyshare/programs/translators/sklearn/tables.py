@@ -17,7 +17,7 @@ from scipy.sparse import csr_matrix, issparse
 
 from polyshare.programs import sklearn_internals
 from polyshare.programs.translators.common.harness import Unsupported
-from polyshare.programs.translators.sklearn import estimator_parts, leaves, texts
+from polyshare.programs.translators.sklearn import estimator_parts, float32_scaler, leaves, texts
 from polyshare.programs.translators.sklearn.builder import Block, Builder, Table
 from polyshare.programs.translators.sklearn.categories import Categories, is_missing, missing_name
 from polyshare.programs.translators.sklearn.chain import Step, as_frame
@@ -302,6 +302,7 @@ _CONVERTERS: dict[str, Callable[[Builder, Any, Table], Table]] = {
     "TargetEncoder": _encoded,
     "LabelEncoder": _label_encoded,
     "LabelBinarizer": _label_encoded,
+    "Float32Scaler": float32_scaler.converted,
     "FunctionTransformer": _computed,
     "KBinsDiscretizer": _binned,
     "Normalizer": lambda build, step, table: [texts.scaled(build, step, build.joined(table))],
