@@ -11,7 +11,7 @@ import pyarrow as pa
 from numpy.lib.stride_tricks import sliding_window_view
 
 from polyshare.data import converters
-from polyshare.data.cells import moments, words
+from polyshare.data.cells import moments, numbers, words
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Unreadable, as_typed, counted
 from polyshare.data.rules import Rules
@@ -22,6 +22,10 @@ from polyshare.data.training.series import group_columns
 _SECONDS = 24 * 3600  # in a day
 _ISO_TIMES = pa.timestamp("us"), pa.timestamp("us", "UTC")  # without an offset, and with one
 _IRREGULAR = 1.5  # the factor by which a step in time may differ from the usual one
+
+
+class TooFewRows(Unreadable):
+    """A file has no full window."""
 
 
 @dataclass(frozen=True)
@@ -125,7 +129,7 @@ class Cutter:
         short = np.flatnonzero(sizes < self._window.rows)
         if len(short) == len(sizes):
             subject = self._file if len(sizes) == 1 else f"the longest series of {self._file}"
-            raise Unreadable(f"{subject} has {counted(sizes.max(), 'row')}, but the model needs {needed}")
+            raise TooFewRows(f"{subject} has {counted(sizes.max(), 'row')}, but the model needs {needed}")
         if len(short):
             self._report.notice(
                 f"{len(short):,} of the {len(sizes):,} series in {self._file} got no answer: the model needs {needed}"
@@ -162,9 +166,10 @@ class Cutter:
                 "and remove repeated ones. If they are from several machines, add --param group=COLUMN"
             )
         self._interval = self._interval or float(np.median(steps))
+        usual = f"the usual interval of {self._interval:g}"
         for noun, detail, is_irregular in (
-            ("gap", " in time, which windows span", steps > self._interval * _IRREGULAR),
-            ("reading", " after less than the usual interval", steps < self._interval / _IRREGULAR),
+            ("gap", f" in time beyond {usual}, which windows span", steps > self._interval * _IRREGULAR),
+            ("reading", f" after less than {usual}", steps < self._interval / _IRREGULAR),
         ):
             if len(irregular := rows[is_irregular]):
                 self._report.count(len(irregular), noun, detail, table.where(irregular[0], name), table.file)
@@ -180,11 +185,11 @@ def series_of(table: Table, group: Sequence[str], known: dict[tuple[str, ...], i
             row = int(np.argmax(codes == values.index("")))
             raise Unreadable(f"{table.where(row, name)} is empty, so the row belongs to no series: fill it in")
     combined = keys.combined([codes for _, codes in columns.values()])
-    numbers = []
+    numbered = []
     for row in np.unique(combined, return_index=True)[1]:
         cells = tuple(" ".join(values[codes[row]].split()) for values, codes in columns.values())
-        numbers.append(known.setdefault(cells, len(known)))
-    return np.asarray(np.array(numbers)[combined])
+        numbered.append(known.setdefault(cells, len(known)))
+    return np.asarray(np.array(numbered)[combined])
 
 
 def times_of(table: Table, name: str, options: Options, order: str | None) -> np.ndarray:
@@ -196,6 +201,9 @@ def times_of(table: Table, name: str, options: Options, order: str | None) -> np
                 cells[:1].cast(kind)  # so that another form fails at once
                 return np.asarray(cells.cast(kind).cast(pa.int64()).to_numpy() / 1e6)
         return moments.moments_of(table, name, {"order": order, "offsets": ["+00:00"]}, options) * _SECONDS
+    column = numbers.read(table, name, options)
+    for row in column.others[:1]:
+        raise Unreadable(f"{table.where(row, name)} is no date or number: write it as 2024-01-31 17:30")
     return converters.numbers_of(table, name, "", options, ReadingReport())
 
 

@@ -10,12 +10,13 @@ import numpy as np
 
 from polyshare.data.conventions import Conventions
 from polyshare.data.conversion import Conversion, Values
-from polyshare.data.inputs import first_nan
+from polyshare.data.files.sources import Source
+from polyshare.data.inputs import Reader, first_nan
 from polyshare.data.object_rows import Rows
 from polyshare.data.report import ReadingReport, Refused, counted
 from polyshare.data.rules import Rules
 from polyshare.data.table import Table, texts
-from polyshare.data.windows import Cutter, Window
+from polyshare.data.windows import Cutter, TooFewRows, Window
 from polyshare.inference.answers import Batch, joined, unused_name
 from polyshare.inference.network import BATCH_CELLS, Network
 from polyshare.inference.session import Session
@@ -49,12 +50,31 @@ class WindowNetwork(Network):
             rows_before += len(table)
         cutter.finish()
 
+    def _in_turn(self, files: Sequence[Source], reader: Reader) -> Iterator[Batch]:
+        """A file that is too short gets only a notice, if others get answers."""
+        refusals = []
+        for source in files:
+            try:
+                for batch in super()._in_turn([source], reader):
+                    yield replace(batch, file=source.name) if len(files) > 1 else batch
+            except TooFewRows as refusal:
+                reader.report.notice(f"{refusal}, so it got no answer")
+                refusals.append(refusal)
+        if len(refusals) == len(files):
+            raise refusals[0]
+
     def _checked(self, file: str, values: Values, conversion: Conversion, report: ReadingReport) -> Values:
         """Whole windows get the notices about their readings too."""
         window = conversion.window
+        assert window is not None
         (wanted,) = self.inputs.values()
+        sizes = window.rows, len(conversion.encoding)
+        shape = sizes[::-1] if window.by_column else sizes
+        given = values.arrays[wanted.name].shape[-2:]
+        if given == shape[::-1] and given not in (shape, wanted.shape[1:]) and 1 not in shape:
+            raise Refused(f"{file} has windows of {list(given)}, but the model takes {list(shape)}: transpose them")
         windows = self._fitted(values, wanted.name)
-        if window and len(windows) and windows.shape[1:] == wanted.shape[1:]:
+        if len(windows) and windows.shape[1:] == wanted.shape[1:]:
             conversion.completed(window.readings_of(windows), file, report)
             if not window.takes_missing and (row := first_nan([windows])) is not None:
                 raise Refused(f"{file}, window {row + 1} has a missing value, and this model needs all")
@@ -94,7 +114,8 @@ def _readings(rows: Rows, conversion: Conversion, window: Window, report: Readin
     table = rows if isinstance(rows, Table) else rows.whole_table(report)
     values = conversion.whole(replace(table, conventions=table.conventions or Conventions()), report)
     (x,) = values.arrays.values()
-    if not window.takes_missing and (row := first_nan([x])) is not None:
+    if not window.takes_missing and not np.isfinite(x).all():
+        row = int(np.isfinite(x).all(1).argmin())
         raise Refused(
             f"{values.gap(row, table.file)} has no value, and this model needs one: fill it, or remove the row"
         )

@@ -61,5 +61,6 @@ def of_program(runs: Runs, work_files: Path | None) -> Path | None:
 
 
 def may_differ(options: ConversionOptions, *, are_of_user: bool) -> bool:
-    """A smaller model, and a checkpoint that the user chose, are not meant to answer as the program did."""
-    return bool(options.reduced or (options.file and not are_of_user))
+    """A smaller model, a chosen checkpoint and a model without its windows need not answer as the program did."""
+    is_bare = ("window", None) in (options.signature or {}).items()
+    return bool(options.reduced or ((options.file or is_bare) and not are_of_user))

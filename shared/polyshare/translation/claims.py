@@ -10,7 +10,7 @@ from polyshare.data.preprocessing import real_values
 from polyshare.domain.selection import few
 from polyshare.programs.signature import Conversion
 from polyshare.translation.answers import Checked
-from polyshare.translation.certificate import Answers, Preprocessing
+from polyshare.translation.certificate import Answers, Preprocessing, Series
 from polyshare.translation.observed import Target
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.translators import NativeModel
@@ -76,6 +76,7 @@ class Evidence:
             found.reason,
             *found.warnings,
             *self._left_out(),
+            self._series(),
             self.native.choice,
             *self.native.signature.warnings,
         ]
@@ -95,6 +96,14 @@ class Evidence:
         if trained_by == "observed program" and not self.native.signature.describes_inputs:
             return Preprocessing("unknown", _UNSEEN, warnings=[_UNSEEN])
         return _UNOBSERVED["program" if trained_by == "trainer" and self.options.signature else trained_by]
+
+    def _series(self) -> str:
+        if self.native.signature.window is None:
+            return ""
+        series = self.native.signature.series or Series()
+        time = f"the time is in {series.time!r}" if series.time else "the order of the rows is not checked by a time"
+        group = f"each value of {series.group!r}" if series.group else "each file"
+        return f"{time}, and {group} has its own series"[:_MAX_LISTED]
 
     def _transposed(self) -> list[str]:
         """Only a warning, because some programs reshape a window where they meant to transpose it."""

@@ -92,6 +92,10 @@ def test_arrays_are_readings_or_whole_windows(model, table, predictor):
         (lambda table: table[table.pump == "A"][:2], "has 2 rows, but the model needs 3 consecutive rows"),
         (lambda table: table.groupby("pump").head(2), "the longest series of the table has 2 rows"),
         (lambda table: table[::-1], "column 'at' is not later than"),
+        (lambda table: table.set_index(pd.to_datetime(table.pop("at").tolist()))[::-1], "is not later than"),
+        (lambda table: table.assign(at="noon"), "column 'at' is no date or number"),
+        (lambda table: table.assign(load=np.inf), "column 'load' has no value"),
+        (lambda table: np.ones((5, 2, 3)), "transpose them"),
         (lambda table: table.drop(columns="pump"), "is not later than.*group=COLUMN"),
         (lambda table: table.assign(heat=table.heat.drop(7)), "row 8, column 'heat' has no value"),
         (lambda table: table.assign(pump=table.pump.drop(7)), "row 8, column 'pump' is empty"),
@@ -119,6 +123,11 @@ def test_notices(table, predictor, change, notice):
 
 def test_machine_is_the_same_with_another_kind_of_space(table, predictor):
     assert len(predictor.predict(table[table.pump == "A"][:3].assign(pump=["P 1", "P\xa01", " P 1"]))) == 1
+
+
+def test_short_file_among_others_gets_a_notice(model, table, predictor):
+    answers = predictor.predict(write(model.folder / "data", {"a.csv": csv(table[:1]), "b.csv": csv(table)}))
+    assert (len(answers), "a.csv has 1 row" in answers.notices[0]) == (36, True)
 
 
 def test_end_of_summer_time_is_no_step_back(table, predictor):

@@ -147,3 +147,8 @@ def test_copy_of_the_table_hides_no_target(table, tmp_path):
     table.to_csv(tmp_path / "data/train/whole.csv", index=False)
     prepared, scaler = scaled(table, ["a"])
     assert described(*cut(prepared, ["a"], 8), transformers=[scaler])["signature"]["answer_scale"] == scaler.scale
+
+
+def test_few_recordings_of_equal_length_are_no_windows(table):
+    found = described(cut(table, ["a", "b"], 140, stride=140)[0])
+    assert (found["preprocessing"]["takes"], found["signature"]) == ("unknown", {})

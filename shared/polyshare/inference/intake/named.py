@@ -53,13 +53,16 @@ def _of_frame(call: Call, frame: Any) -> Taken:
     call.check_count(len(frame))
     if any(wanted.name in frame.columns and (wanted.width or 1) > 1 for wanted in call.model.inputs):
         return _of_fields(call, dict(frame.items()))
+    labels = frame.index
+    if (window := call.conversion.window) and window.time and labels.name is None and labels.dtype.kind == "M":
+        frame = frame.rename_axis(window.time)
     levels = [name for name in frame.index.names if isinstance(name, str) and name not in frame.columns]
     in_index = list(filter(call.model.is_column, levels))
     cells = frame.reset_index(in_index) if in_index else frame
     with naming(call.file):
         table = records.of_frame(call.file, cells, call.report)
     has_header = list(cells.columns) != list(range(cells.shape[1]))
-    return Taken(replace(table, has_header=has_header), frame.index)
+    return Taken(replace(table, has_header=has_header), labels)
 
 
 def _of_arrow(call: Call, data: object) -> Taken:
@@ -74,12 +77,12 @@ def _of_series(call: Call, series: Any) -> Taken:
     has_names = any(isinstance(label, str) and call.model.is_column(label) for label in series.index)
     takes_several = call.model.takes == "rows" and len(call.model.columns) > 1
     has_rows = len(series) > 0 and isinstance(objects.plain(series.iloc[0]), list | dict)
+    if call.conversion.window and not (has_rows or has_names):  # its index can be the time
+        return _of_frame(call, series.to_frame(call.model.columns[0] if series.name is None else series.name))
     if has_names or (takes_several and not has_rows):
         fields = objects.fields(series)
         row = objects.items(series) if fields is None else fields
         return Taken(_of_items(call, [row]).value, None if series.name is None else [series.name])
-    if call.conversion.window and not has_rows:  # its index can be the time
-        return _of_frame(call, series.to_frame(call.model.columns[0] if series.name is None else series.name))
     if call.model.takes == "rows" and isinstance(series.name, str) and not call.model.is_column(series.name):
         call.report.notice(f"the series {series.name[:80]!r} is taken as the model's column {call.model.columns[0]!r}")
     return Taken(_of_items(call, objects.items(series) or []).value, series.index)

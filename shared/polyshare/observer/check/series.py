@@ -23,7 +23,7 @@ from polyshare.observer.check.registered import RawTable
 _MAX_GROUPS, _MAX_TIMES = 8, 3  # columns that are tried
 _MIN_LENGTH = 3  # the mean number of rows in a series
 _MIN_RISING = 0.9  # the share of a time's steps; a program may ignore where a new machine begins
-_LIKE_TIME = re.compile("time|stamp|cycle")
+_LIKE_TIME = re.compile("time|stamp|cycle|^(t|sec|seconds|ms|millis|tick|sample)$")
 
 
 @dataclass(frozen=True)

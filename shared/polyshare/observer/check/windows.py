@@ -18,6 +18,8 @@ from polyshare.observer.check.window_search import Found, WindowSearch
 from polyshare.observer.notes import Model, Transformer
 from polyshare.observer.sample import MAX_WIDTH, Sample, spread
 
+_ARRAYS = "the model takes arrays of consecutive rows, which polyshare doesn't cut for it"
+_MIN_WINDOWS = 16  # fewer can be whole recordings that happen to have the same length
 _FARTHEST = 2000  # rows from a window to its target
 _MAX_ROWS = 2_000_000  # of the windows that show the machine and the time
 
@@ -29,8 +31,6 @@ def check(
     has_texts = any(values.dtype == object for values in sample.columns)
     if table.is_array or len(table.columns) > MAX_WIDTH or sample.names or has_texts:
         return None
-    if any("sizes" in one for one in model.signature.get("inputs", ())):  # its inputs had several lengths
-        return None
     series = RawSeries(table)
     found = WindowSearch(sample, series, transformers, is_complete=data.is_complete).find()
     if found is None:
@@ -38,9 +38,14 @@ def check(
     if found.doubt:
         return Outcome.in_doubt(f'{found.doubt.value}; state them in "columns", with "window" and any "steps"')
     outcome = _matched(found, table, is_complete=data.is_complete)
+    bare = prepared.describe([sample], table, is_complete=True) if outcome.used else Outcome.of("unknown", _ARRAYS)
+    has_several_lengths = any("sizes" in one for one in model.signature.get("inputs", ()))
+    if has_several_lengths or found.count < _MIN_WINDOWS:
+        target.add(bare, model, table.columns, data.columns, transformers)
+        return bare
     if outcome.used:
-        outcome.signature["steps"] = [_step(found)]
-    outcome.without_steps = prepared.describe([sample], table, is_complete=True).preprocessing
+        outcome.signature["steps"] = [_step(found) if model.is_network else _step(found) | _rounding(outcome.used)]
+    outcome.without_steps = bare.preprocessing
     ahead = _add_target(outcome, model, found, table, transformers)
 
     starts = spread(found.starts[found.starts >= 0], _MAX_ROWS // found.rows)
@@ -77,6 +82,11 @@ def _step(found: Found) -> dict[str, Any]:
         by_column = np.array([np.broadcast_to(getattr(one, name), rows) for one in found.columns])
         step[name] = (by_column if found.by_column else by_column.T).ravel().tolist()
     return step
+
+
+def _rounding(scalers: list[Transformer]) -> dict[str, str]:
+    kind = scalers[0].kind
+    return {"float32": kind} if all(one.kind == kind and one.received.is_float32 for one in scalers) else {}
 
 
 def _add_target(

@@ -240,6 +240,8 @@ const fromText = (name, type, count) => {
   return { element: make("label", {}, `${name} `, area), values: type === "string" ? texts : typedNumbers };
 };
 
+const LARGEST_READINGS = 2 ** 20;  // bytes
+
 // Its values are the windows of a table.
 const fromReadings = () => {
   const { window: { rows: length }, series, numbered_columns: numbered } = trial;
@@ -248,8 +250,9 @@ const fromReadings = () => {
   if (!numbered.length) area.value = `${[...names].join(",")}\n`;
   const file = make("input", { type: "file", ariaLabel: "File of readings" });
   file.onchange = async () => {
+    if (file.files[0]?.size > LARGEST_READINGS) return say("This page takes files of up to 1 MiB. For more, use polyshare run.", "bad");
     area.value = await file.files[0]?.text() ?? "";
-    run();
+    return run();
   };
   const values = () => {
     const cut = cutWindows(area.value, trial);
