@@ -17,6 +17,7 @@ import pyarrow as pa
 from polyshare.data.report import Refused
 from polyshare.inference.answers import Answers, joined, unused_name
 
+_CAST_TO_TEXT = pa.types.is_floating, pa.types.is_integer, pa.types.is_string
 _FORMULA = re.compile(r"\s*[-+=@]")
 _SIGNED_NUMBER = re.compile(r"[-+]([\d.,]*|[\d.]+[eE][-+]?\d+)")
 _JSON_TYPES = {frozenset([int]): pa.int64(), frozenset([bool]): pa.bool_()} | dict.fromkeys(
@@ -54,8 +55,8 @@ def as_texts(column: Any) -> list[str]:
     """The cells of a column as texts. A missing value is empty."""
     if isinstance(column, np.ndarray) and column.dtype != object:
         return list(map(str, column.tolist() if column.dtype == np.float64 else column))
-    if not isinstance(column, np.ndarray) and pa.types.is_floating(column.type):
-        return [text or "" for text in column.cast(pa.string()).to_pylist()]  # float32 stays short
+    if not isinstance(column, np.ndarray) and any(has_type(column.type) for has_type in _CAST_TO_TEXT):
+        return list(column.cast(pa.string()).fill_null("").to_pylist())  # float32 stays short
     return list(map(_as_text, _values(column)))
 
 
@@ -124,7 +125,8 @@ def _as_text(value: Any) -> str:
 
 def _csv_cells(column: Any) -> Iterable[str]:
     is_number = isinstance(column, np.ndarray) and column.dtype.kind in "fiub"
-    return as_texts(column) if is_number else map(_escaped, as_texts(column))
+    texts = as_texts(column)
+    return map(_escaped, texts) if not is_number and any(map(_FORMULA.match, texts)) else texts
 
 
 def _escaped(text: str) -> str:
