@@ -8,6 +8,7 @@ docs/development.md has the steps for adding one.
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
@@ -34,6 +35,7 @@ GATE = "uv:gate"  # the environment of the gate
 DEFAULT = "onnx/model.onnx"  # among several models, as in repositories of the Hugging Face Hub
 
 _MAX_SIGNATURE = 16 * 1024 * 1024  # it describes each column of a table
+_PATHS = ("model", "source", "parameters", "file")  # fields of a description
 _FOLD = re.compile("fold(?!er)|member", re.IGNORECASE)  # a program can train one object again for each
 
 
@@ -103,9 +105,9 @@ def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | N
 
     `file` chooses among several models. `described` replaces the folder's signature.json.
     """
-    signature = _signature(folder) if described is None else _checked(described, "the signature")
+    signature = _signature(folder) if described is None else _checked(_rooted(folder, described), "the signature")
     if file:
-        signature = _choosing(folder, file, signature)
+        signature = _choosing(folder, _whole_path(folder, file), signature)
     stated = _stated_translators(signature)
     place = _named_file(folder, signature.model, signature.origin) if signature.model else folder
     files = sorted(path for path in (place, *place.rglob("*")) if content.is_file(path))
@@ -131,6 +133,23 @@ def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | N
         return native
     choice = f"{default.file} was taken, because {default.merit}. Choose another with --file: {_names(folder, others)}"
     return replace(native, choice=choice, rivals=_rivals(default, seen))
+
+
+def _rooted(folder: Path, stated: Any) -> Any:
+    """A description, or one of its steps, with whole paths."""
+    if not isinstance(stated, Mapping):
+        return stated
+    rooted = {name: _whole_path(folder, value) if name in _PATHS else value for name, value in stated.items()}
+    if isinstance(rooted.get("steps"), list):
+        rooted["steps"] = [_rooted(folder, step) for step in rooted["steps"]]
+    return rooted
+
+
+def _whole_path(folder: Path, path: Any) -> Any:
+    """Up to release 0.6.0, paths started inside a model's folder named `model`."""
+    if not isinstance(path, str) or os.path.lexists(folder / path):
+        return path
+    return f"model/{path}" if os.path.lexists(folder / "model" / path) else path
 
 
 def _rivals(default: ObservedModel, seen: list[ObservedModel]) -> list[str]:
