@@ -228,6 +228,8 @@ def _described(converted: certify.Converted, runs: Runs) -> certify.Converted:
         length = min(converted.processing.max_length, described.max_length or converted.processing.max_length)
         processing = msgspec.structs.replace(converted.processing, files=files, max_length=length)
         return replace(converted, processing=processing)
+    if described.answer_scale and not converted.answer_scale:
+        raise TranslationFailed("this translator is too old to undo the scaler of the targets: upgrade polyshare")
     if described.window and converted.width() != described.window.rows * len(described.column_names):
         columns = counted(len(described.column_names), "column")
         shapes = ", ".join(str(one.get("shape", [])[1:]) for one in converted.inputs)

@@ -66,6 +66,11 @@ OTHERS = {
     "lightgbm": ("boosting", "StandardScaler", "import lightgbm\n" + _HEAT.format("lightgbm.LGBMRegressor()"), ""),
     "catboost": ("boosting", "MinMaxScaler", "import catboost\n" + _HEAT.format("catboost.CatBoostRegressor(9)"), ""),
     "own loss": ("torch", "MinMaxScaler", _TORCH.format("nn.Tanh()", "(net(x) - y).abs().sum()"), "were not seen"),
+    "own loss, single rows": ("torch", "MinMaxScaler", """
+import torch
+net, x, final = torch.nn.Linear(1, 1), torch.tensor(rows[:, :1]).float(), 0
+(net(x) - torch.tensor(rows[:, 1:])).abs().sum().backward()
+torch.save(net.state_dict(), out + "net.pt")""", "were not seen"),
     "mixed batch": ("torch", "MinMaxScaler", _TORCH.format("nn.Softmax(0)", _MSE), "mixes the rows of a batch"),
     "keras": ("tensorflow", "MinMaxScaler", _KERAS.format(6, "x, y"), ""),
     "keras dataset of any length": ("tensorflow", "StandardScaler",

@@ -57,8 +57,8 @@ class FeatureReader:
         named = self.reader.conversion.named(table, ReadingReport())
         own_names = dict(zip(named.columns, table.columns, strict=False))
         taken = {own_names.get(named.find(name) or "") for name in (*self.predictor.columns, *window.keys)}
-        for name in sorted(label for label in labels if label in taken):
-            problem = f"the model takes column {name!r} as an input, but that column has the labels"
+        if seen := [label for label in labels if label in taken]:
+            problem = f"the model takes column {seen[0]!r} as an input, but that column has the labels"
             raise Failure("inputs", f'{problem}. For a forecast, state "ahead" in the description\'s "window"')
 
     def _by_name(self, table: Table) -> set[str]:

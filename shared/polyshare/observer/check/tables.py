@@ -120,6 +120,7 @@ def _of_table(
         if outcome.target and outcome.target["form"] != "column":
             located = quantities.Located(np.arange(len(match.own)), match.places())
             quantities.add(outcome, model, others, transformers, located)
+        target.add_unseen(outcome, model, [one for one in transformers if one.received.width != len(plan.columns)])
     return outcome
 
 

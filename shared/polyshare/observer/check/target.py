@@ -47,6 +47,13 @@ def add(
         outcome.target = _step_on_target(model, others, everything, unused, rows)
 
 
+def add_unseen(outcome: Outcome, model: Model, transformers: list[Transformer]) -> None:
+    """If a network's targets were not seen, one of these transformers may have scaled them."""
+    is_unseen = model.is_network and model.received.training and model.received.target is None
+    if is_unseen and any(one.scale for one in transformers) and "classes" not in outcome.signature:
+        outcome.target = outcome.target or {"form": "unseen"}
+
+
 def of(model: Model) -> np.ndarray | None:
     """The target of each sampled row, if it is one value."""
     sample = model.received.target

@@ -94,8 +94,7 @@ def _add_target(
 ) -> list[int]:
     """Describe the answers. Returns the distances from a window's last row to its targets, if they are known."""
     if model.received.target is None:
-        if model.is_network and model.received.training and any(one.scale for one in transformers):
-            outcome.target = {"form": "unseen"}
+        target.add_unseen(outcome, model, transformers)
         return []
     located = quantities.Located(found.order.rows, found.ends, _FARTHEST)
     ahead = quantities.add(outcome, model, table.columns, transformers, located)
@@ -121,11 +120,10 @@ def _add_labels(
         rows = found.order.rows[ends[windows] + steps]
         cells = [_in_rows(column, rows) for column in (table.columns if steps else others)]
         own = replace(model, received=replace(model.received, target=model.received.target.take(windows)))
-        in_order = EMPTY.tied(windows, windows)
         if not (len(windows) and cells):
             continue
         outcome.target = None
-        target.add(outcome, own, cells, [], transformers, in_order)
+        target.add(outcome, own, cells, [], transformers, EMPTY.tied(windows, windows))
         if _labels(outcome):
             return [steps]
     return []

@@ -7,7 +7,10 @@ const ISO_TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(Z|[-+
 
 /** The `windows`, each with its `values` and its `place`, and the `notices`. `trial` is a BrowserTrial. Throws an Error. */
 export function cutWindows(text, trial) {
-  const { window: { rows: length, by_column: byColumn }, series } = trial;
+  const {
+    window: { rows: length, by_column: byColumn },
+    series,
+  } = trial;
   const { names, rows } = readTable(text, trial);
   const notices = new Set();
   const isPresent = (name, effect) => {
@@ -19,14 +22,18 @@ export function cutWindows(text, trial) {
 
   const windows = [];
   for (const own of Map.groupBy(rows, (row) => seriesOf(row, group)).values()) {
-    time.forEach((name) => checkSteps(own, name, trial, notices));
+    for (const name of time) checkSteps(own, name, trial, notices);
     const readings = own.map((row) => readingOf(row, trial, notices));
     if (own.length < length) notices.add(`a series with fewer than ${length} rows got no answer`);
     for (let end = length; end <= own.length; end++) {
       const cut = readings.slice(end - length, end);
       const values = byColumn ? cut[0].flatMap((_, column) => cut.map((reading) => reading[column])) : cut.flat();
       const { line, cells } = own[end - 1];
-      windows.push({ values, line, place: [`line ${line}`, ...[...group, ...time].map((name) => cells.get(name))].join(", ") });
+      windows.push({
+        values,
+        line,
+        place: [`line ${line}`, ...[...group, ...time].map((name) => cells.get(name))].join(", "),
+      });
     }
   }
   if (!windows.length) throw new Error(`The model needs ${length} consecutive rows of one series.`);
@@ -34,7 +41,10 @@ export function cutWindows(text, trial) {
 }
 
 function readTable(text, { encoding, numbered_columns: numbered }) {
-  const lines = text.split(/\r\n?|\n/).map((content, at) => ({ content, line: at + 1 })).filter(({ content }) => content.trim());
+  const lines = text
+    .split(/\r\n?|\n/)
+    .map((content, at) => ({ content, line: at + 1 }))
+    .filter(({ content }) => content.trim());
   if (!lines.length) throw new Error("Paste a table of readings, or choose a file.");
   if (lines.length > MOST_ROWS + 1) throw new Error(`This page takes ${MOST_ROWS} rows. For more, use polyshare run.`);
   const separator = ["\t", ";", ","].find((mark) => lines[0].content.includes(mark));
@@ -44,11 +54,13 @@ function readTable(text, { encoding, numbered_columns: numbered }) {
   };
   const names = numbered.length ? numbered : cellsOf(lines.shift());
   for (const { column } of encoding) {
-    if (names.filter((name) => name === column).length !== 1) throw new Error(`The first line must name the column ${column} once.`);
+    if (names.filter((name) => name === column).length !== 1)
+      throw new Error(`The first line must name the column ${column} once.`);
   }
   const rows = lines.map((one) => {
     const cells = cellsOf(one);
-    if (cells.length !== names.length) throw new Error(`Line ${one.line} has ${cells.length} cells, not ${names.length}.`);
+    if (cells.length !== names.length)
+      throw new Error(`Line ${one.line} has ${cells.length} cells, not ${names.length}.`);
     return { line: one.line, cells: new Map(names.map((name, at) => [name, cells[at]])) };
   });
   return { names, rows };
@@ -62,8 +74,10 @@ function seriesOf({ line, cells }, group) {
 
 function readingOf({ line, cells }, trial, notices) {
   try {
-    const encoded = trial.encoding.map((feature, at) => encodeNumber([{ ...feature, at }], cells.get(feature.column), trial));
-    encoded.flatMap((cell) => cell.notices).forEach((notice) => notices.add(notice));
+    const encoded = trial.encoding.map((feature, at) =>
+      encodeNumber([{ ...feature, at }], cells.get(feature.column), trial),
+    );
+    for (const notice of encoded.flatMap((cell) => cell.notices)) notices.add(notice);
     return encoded.flatMap((cell) => cell.values);
   } catch (error) {
     throw new Error(`Line ${line}: ${error.message}`);
@@ -76,7 +90,8 @@ function checkSteps(rows, name, trial, notices) {
   const interval = trial.window.interval ?? steps.toSorted((first, second) => first - second)[steps.length >> 1];
   const firstLine = (isWrong) => rows.slice(1).find((_, at) => isWrong(steps[at]))?.line;
   const unordered = firstLine((step) => !(step > 0));
-  if (unordered) throw new Error(`Line ${unordered} is not later than the reading before it: sort the rows by ${name}.`);
+  if (unordered)
+    throw new Error(`Line ${unordered} is not later than the reading before it: sort the rows by ${name}.`);
   const late = firstLine((step) => step > interval * IRREGULAR);
   if (late) notices.add(`windows span a gap in time, first before line ${late}`);
   const early = firstLine((step) => step < interval / IRREGULAR);
@@ -89,6 +104,8 @@ function timeOf({ line, cells }, name, trial) {
   try {
     return isDate ? Date.parse(`${day}T${clock}${zone}`) / 1000 : readNumber(name, cells.get(name), trial.numbers);
   } catch {
-    throw new Error(`Line ${line}: write ${name} as 2024-01-31 17:30 or as a number. polyshare run also reads other forms.`);
+    throw new Error(
+      `Line ${line}: write ${name} as 2024-01-31 17:30 or as a number. polyshare run also reads other forms.`,
+    );
   }
 }
