@@ -52,7 +52,7 @@ SKLEARN_PREPARES = {
     "pandas, small numbers": ("prepared", "X = df[['salt']]; X = (X - X.mean()) / X.std()"),
     "logarithm of a column": ("prepared", "X['heat'] = np.log(X.heat)"),
     "logarithm before a scaler": ("prepared", "X = step(StandardScaler(), np.log(X))"),
-    "unsaved MinMaxScaler": ("prepared", "X = MinMaxScaler().fit_transform(X)"),
+    "unsaved MinMaxScaler": ("raw", "X = MinMaxScaler().fit_transform(X)"),
     "filled": ("prepared", "X['water'] = df.water.fillna(0)"),
     "dummies": ("prepared", "X = pd.get_dummies(df[['heat', 'clay']], dtype=float)"),
 }  # fmt: skip
