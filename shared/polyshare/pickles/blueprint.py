@@ -29,14 +29,14 @@ Term = Any
 Terms = dict[str, Term]
 Node = list[Any]
 
-BATCH_SECOND = "<batch second>"
+BATCH_SECOND = reversed  # a mark that `is` can find: == would use the other arguments, and so publish them
 
 
 def argument(leaf: object, inputs: Iterator[torch.Tensor]) -> object:
     """Fill a place in the template of a call: ... takes the next input, and BATCH_SECOND also swaps its first axes."""
     if leaf is ...:
         return next(inputs)
-    return next(inputs).transpose(0, 1).contiguous() if leaf == BATCH_SECOND else leaf
+    return next(inputs).transpose(0, 1).contiguous() if leaf is BATCH_SECOND else leaf
 
 
 def made_up(shape: Sequence[int], dtype: torch.dtype) -> torch.Tensor:

@@ -48,7 +48,7 @@ def build(path: Path, state: State) -> Called:
         called = Called(content["module"], content["template"])
         if content["marks"] == sorted(marks_of(state.values())):  # the answers are recorded for one checkpoint
             _check(called, content)
-        if blueprint.BATCH_SECOND in pytree.tree_leaves(called.template):
+        if any(leaf is blueprint.BATCH_SECOND for leaf in pytree.tree_leaves(called.template)):
             called.swapped = _with_batch_second(called, content["inputs"])
     except Exception as error:  # the user's code can raise anything
         raise Unsupported(f"the observed module can't be built: {type(error).__name__}: {error}. {_WAY_OUT}") from error
