@@ -80,8 +80,9 @@ class ObservedModel(msgspec.Struct, frozen=True):
         kept = {name: value for name, value in own.items() if name not in _WAY_IN}
         if "window" in own and not stated.get("window"):
             kept.pop("series", None)
-        if "steps" in stated and kept.pop("answer_scale", None) and not has_other_answers:
-            target = Target("computed")  # the user states the scalers, as before they were observed
+        if "steps" in stated and kept.get("answer_scale"):  # the user's scalers replace all observed ones
+            del kept["answer_scale"]
+            target = None if has_other_answers else Target("computed")
         if names := self._scaled_columns(stated.get("steps")):
             kept["columns"] = names
         return ObservedModel({**kept, **stated}, preprocessing, problem=self.problem, target=target)
