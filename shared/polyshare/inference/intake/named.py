@@ -54,7 +54,9 @@ def _of_frame(call: Call, frame: Any) -> Taken:
     if any(wanted.name in frame.columns and (wanted.width or 1) > 1 for wanted in call.model.inputs):
         return _of_fields(call, dict(frame.items()))
     labels = frame.index
-    if (window := call.conversion.window) and window.time and labels.name is None and labels.dtype.kind == "M":
+    window = call.conversion.window
+    has_unnamed_times = labels.name is None and labels.dtype.kind == "M"
+    if has_unnamed_times and window and window.time:
         frame = frame.rename_axis(window.time)
     levels = [name for name in frame.index.names if isinstance(name, str) and name not in frame.columns]
     in_index = list(filter(call.model.is_column, levels))
