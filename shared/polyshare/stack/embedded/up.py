@@ -152,7 +152,7 @@ class _Chore:
 
     purpose: str
     act: Callable[[], None]
-    longest_pause: float  # in seconds. Many failures pass at once, so the pause only grows with each.
+    longest_pause: float  # in seconds. Most failures are temporary, so the pause starts short and then doubles.
     pause: float = _LOOK_SECONDS
     due: float = field(default_factory=lambda: time.monotonic() + _LOOK_SECONDS)
 
