@@ -19,6 +19,7 @@ import psutil
 
 from polyshare import Client
 from polyshare.client import Profile
+from polyshare.ledger.embedded.node import NodeFolder
 from polyshare.stack.embedded.parts import holder
 from polyshare.stack.layout import Layout, read_json
 from polyshare.stack.listening import is_free
@@ -133,7 +134,10 @@ class Machine:
         supervisor, process = self.supervisor(), self.part(name)
         assert supervisor is not None
         assert process is not None
-        supervisor.suspend()
+        # It locks the journal for each checkpoint. If it stopped just then, backups and the ledger would wait for ever.
+        with NodeFolder.of(self.layout.data).journal.locked():
+            supervisor.suspend()
+            wait_until(lambda: supervisor.status() == psutil.STATUS_STOPPED)
         try:
             process.kill()
             yield
