@@ -30,6 +30,7 @@ nav:
   - Work:
       - docs/data.md
       - docs/training.md
+      - docs/long-trainings.md
       - docs/preprocessing.md
       - docs/answers.md
       - docs/series.md

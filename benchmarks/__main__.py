@@ -39,6 +39,7 @@ BENCHES = (
     "tables",
     "jobs",
     "observer",
+    "edit_loop",
     "serve",
     "serve_rate",
     "waiting",

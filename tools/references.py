@@ -35,8 +35,10 @@ FOLDER = ROOT / "docs" / "reference"
 VARIABLES = {
     "POLYSHARE_URL": "the registry's address. The profile is ignored if it names another registry",
     "POLYSHARE_TOKEN": "a token to use instead of the profile's",
-    "POLYSHARE_CACHE_BYTES": "the size of the [cache](../folders.md#the-cache) of models; default: 10 GiB",
+    "POLYSHARE_CACHE_BYTES": "the size of the [cache](../folders.md#the-cache) of models, and of "
+    "[requirements and inputs](../long-trainings.md#the-cache); default: 10 GiB, and 100 GiB for inputs",
     "POLYSHARE_SERVE_TOKEN": "the token that callers of [`polyshare serve`](../serving.md#over-http) must send",
+    "POLYSHARE_RESTORED_SINCE": "set for the observer of a training whose working folder was restored",
     "POLYSHARE_SANDBOX_ROOT": "set for polyshare's own programs in a job without namespaces",
     "POLYSHARE_SEED, POLYSHARE_CHECKPOINT_DIR": "set for a training's own program or image",
     "POLYSHARE_LINK, POLYSHARE_VERSION, POLYSHARE_CONTRACT": "set for the command of `fetch --watch --exec`",

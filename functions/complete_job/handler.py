@@ -29,6 +29,11 @@ def progress(call: Call[api.JobProgress]) -> Answer:
     return Answer(200, api.StopJob()) if must_stop else Answer(204)
 
 
+def log(call: Call[api.ExchangeLog]) -> Answer:
+    """Add to a training's log, or read what its earlier attempts and steps have added."""
+    return Answer(200, jobs.exchange_log(call.ports, call.path["job"], call.token, call.body))
+
+
 def outputs(call: Call[api.AskOutputUrls]) -> Answer:
     """Presigned PUT URLs for the parts of the job's outputs."""
     return Answer(200, api.UploadUrls(jobs.sign_outputs(call.ports.for_jobs, call.path["job"], call.token, call.body)))
@@ -62,6 +67,7 @@ function = ApiFunction(
         _step("/{job}/start", start, {200: api.JobDocument}, body=api.StartJob),
         _step("/{job}/inputs", inputs, {200: api.InputUrls}, body=api.AskInputUrls),
         _step("/{job}/progress", progress, {200: api.StopJob, 204: None}, body=api.JobProgress),
+        _step("/{job}/log", log, {200: api.StoredLog}, body=api.ExchangeLog),
         _step("/{job}/outputs", outputs, {200: api.UploadUrls}, body=api.AskOutputUrls),
         _step("/{job}/checkpoints", checkpoints, {204: None}, body=api.KeepCheckpoints),
         _step("/{job}/complete", complete, {204: None}, body=api.CompleteJob),

@@ -1,5 +1,9 @@
 """fetch_asset: an asset's document, which verifies it, and its files: singly, as an archive, or by signed URLs."""
 
+from typing import Annotated
+
+from msgspec import Meta
+
 from polyshare import api
 from polyshare.disk import tar
 from polyshare.domain.assets import Kind, check_name
@@ -7,9 +11,15 @@ from polyshare.errors import Conflict
 from polyshare.operations.reading.archive import translation_of
 from polyshare.operations.reading.content import open_content, read
 from polyshare.operations.reading.fetch_asset import document, sign, work_files
+from polyshare.operations.reading.log import log_piece
 from polyshare.web.files.downloads import ArchiveQuery, FileQuery, file, proven
 from polyshare.web.function import ApiFunction
+from polyshare.web.query import LARGEST_INTEGER, Query
 from polyshare.web.route import Answer, Call, Content, Route
+
+
+class LogQuery(Query, frozen=True):
+    start: Annotated[int, Meta(ge=0, le=LARGEST_INTEGER, description="the position of the first byte")] = 0
 
 
 def get(call: Call) -> Answer:
@@ -20,6 +30,11 @@ def get(call: Call) -> Answer:
 def work(call: Call) -> Answer:
     """The files that a training left in its working folder. Only for readers of the model and of all its inputs."""
     return Answer(200, api.WorkFiles(work_files(call.ports, call.caller, call.path["ref"])))
+
+
+def log(call: Call[None, LogQuery]) -> Answer:
+    """A part of a training's log, also while it runs."""
+    return Answer(200, log_piece(call.ports, call.caller, call.path["ref"], call.query.start))
 
 
 def urls(call: Call[api.AskDownloadUrls]) -> Answer:
@@ -53,6 +68,7 @@ function = ApiFunction(
     [
         Route("GET", "/{ref}", get, {200: api.AssetDocument}, auth="anyone"),
         Route("GET", "/{ref}/work", work, {200: api.WorkFiles}, auth="anyone"),
+        Route("GET", "/{ref}/log", log, {200: api.LogPiece}, auth="anyone", query=LogQuery),
         Route("POST", "/{ref}/urls", urls, {200: api.DownloadUrls}, body=api.AskDownloadUrls, auth="anyone"),
         Route("GET", "/{ref}/files/{path:path}", file, {200: Content, 206: Content}, auth="anyone", query=FileQuery),
         Route("GET", "/{ref}/archive.tar", archive, {200: Content}, auth="anyone", query=ArchiveQuery),

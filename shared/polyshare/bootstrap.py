@@ -20,6 +20,7 @@ from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.relay import Pacer, Relay
 from polyshare.context import Ports
+from polyshare.disk.folder_cache import FolderCache
 from polyshare.disk.private_files import read_secret
 from polyshare.domain.assets import Uploader
 from polyshare.errors import Misconfigured
@@ -110,7 +111,8 @@ def _detach(work: Callable[[], None]) -> None:
 
 def _free_bytes(settings: Settings) -> int | None:
     if settings.s3_folder:
-        return free_bytes(settings.s3_folder)
+        cached = FolderCache.of_runner(Path(settings.runner_spool)).size() if settings.runner_spool else 0
+        return free_bytes(settings.s3_folder) + cached  # the runner evicts it as the disk fills
     return remote_free_bytes(settings.s3_sync_url) if settings.s3_sync_url else None
 
 

@@ -190,3 +190,41 @@ def test_a_failed_trial_leaves_its_files_and_no_asset(stack, dataset, tmp_path):
     assert "not an empty folder" in stack.polyshare(*command, expect=1).stderr
     with stack.client() as client:
         assert not client.list(name="only-tried").assets
+
+
+PLAIN = """
+import glob, json, os, time, joblib
+from sklearn.linear_model import SGDRegressor
+os.makedirs("checkpoints", exist_ok=True)
+done = len(glob.glob("checkpoints/*"))
+model = joblib.load(f"checkpoints/epoch{done}.joblib") if done else SGDRegressor()
+for epoch in done + 1, done + 2:
+    joblib.dump(model.partial_fit([[1], [2]], [2, 4]), f"checkpoints/epoch{epoch}.joblib")
+    print(("x" * 999 + "\\n") * (0 if done else 1500) + json.dumps({"epoch": epoch, "loss": 1 / epoch}))
+time.sleep(0 if done else 600)
+"""
+
+
+def test_a_plain_script_keeps_its_checkpoints_and_its_whole_curve(stack, dataset, tmp_path):
+    (tmp_path / "train.py").write_text(PLAIN)
+    with stack.client() as client:
+        options = {"dataset": dataset, "image": "uv:sklearn", "source": tmp_path / "train.py", "translate": False}
+        first = client.add_model(**options, name="plain-script").id
+        wait_until(lambda: len(client.metrics(first)) == 2, 180)
+        client.cancel(first)
+        list(client.follow(first))
+        stack.polyshare("fetch", first, "--part", "report", "-o", str(tmp_path / "report"))
+        assert (tmp_path / "report/work/checkpoints/epoch2.joblib").is_file()
+
+        assert '{"epoch": 4' in stack.polyshare("model", "add", "--resume", first, "--follow").stdout
+        second = client.document("local/plain-script@2")
+        assert second.request.request["translate"] is False
+        assert [step["epoch"] for step in stack.json("logs", second.id, "--metrics")] == [1, 2, 3, 4]
+        assert [file.path for file in client.files(second.id) if "epoch" in file.path] == ["checkpoints/epoch4.joblib"]
+        *_, translated = client.follow(client.translate(second.id, file="checkpoints/epoch3.joblib").id)
+        assert translated.state == "translated", translated.reason
+    assert "work files of 1 version" in stack.polyshare("prune", "local/plain-script", "--work", "--yes").stdout
+    assert (
+        "was pruned" in stack.polyshare("translate", second.id, "--file", "checkpoints/epoch1.joblib", expect=1).stderr
+    )
+    assert stack.json("reproduce", second.id)["found"]["outcome"] == "MATCH"

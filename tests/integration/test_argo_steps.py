@@ -623,3 +623,27 @@ def test_training_installs_its_packages_in_its_own_pod(kube: Kube, platform: Pla
         assert workflow.step().publish(watch(kube, tmp_path, patience=120))
     assert platform.result(job) == {"m": b"1.0"}
     assert '"name": "greeting"' in json.dumps(platform.completions[job.id]["run"])
+
+
+def test_the_log_survives_its_rotation_and_a_lost_step(kube, platform, tmp_path):
+    job = job_of(platform)
+    workflow = Workflow(kube, job, tmp_path)
+    workflow.step().fetch()
+    for output in (b"a\na\n", b"a\na\na\nb\nlast"):
+        run(kube, ended(1), output)
+        workflow.step().follow(LIMITS)
+        kube.rotated["w-1-run-x", "run"] = 1
+    workflow.step().publish(PodOutcome.from_json(json.loads((tmp_path / "outcome.json").read_text())))
+    log = platform.contents(job, platform.completions[job.id]["report"])["run.log"]
+    assert log.partition(b"\n")[2] == output
+
+
+def test_a_lost_run_passes_on_its_working_folder(kube, platform, tmp_path):
+    channels = {"train": {"d": b"1"}, "code": {"train.py": b""}}
+    job = platform.add("train", channels, environment=environment.resolve("uv:sklearn"), contract=4)
+    workflow = Workflow(kube, job, tmp_path, images="here/")
+    workflow.step().fetch()
+    (tmp_path / "claim/work/code/last.pt").write_bytes(b"7")
+    with pytest.raises(Disrupted):
+        workflow.step().publish(PodOutcome(Finished("failed", "evicted", None, 0, 0, 0), is_lost=True))
+    assert platform.contents(job, platform.lost_work[job.id]) == {"last.pt": b"7"}

@@ -21,6 +21,7 @@ OTHERS = """
 complete_job POST /{job}/start
 complete_job POST /{job}/inputs
 complete_job POST /{job}/progress
+complete_job POST /{job}/log
 complete_job POST /{job}/outputs
 complete_job POST /{job}/checkpoints
 complete_job POST /{job}/complete

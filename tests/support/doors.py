@@ -58,6 +58,7 @@ DOORS = {
     "evaluate GET /{ref}/leaderboard": Door("scores", (DATASET,)),
     "fetch_asset GET /{ref}": Door("warned"),
     "fetch_asset GET /{ref}/work": Door("warned", (), shows="digest"),  # test_work_files.py opens it
+    "fetch_asset GET /{ref}/log": Door("warned", shows="resumed"),
     "fetch_asset POST /{ref}/urls": Door("warned", body={"paths": ["<path>"]}),
     "fetch_asset GET /{ref}/files/{path:path}": Door("use"),
     "fetch_asset GET /{ref}/archive.tar": Door("use", query={"wait": "0"}),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import hashlib
 import json
 import time
@@ -33,6 +34,8 @@ class Platform:
     encodings: dict[str, str] = field(default_factory=dict)  # headers that objects were stored with
     completions: dict[str, dict[str, Any]] = field(default_factory=dict)
     reports: dict[str, list[tuple[str, str]]] = field(default_factory=dict)
+    logs: dict[str, tuple[bytes, str]] = field(default_factory=dict)  # with their marks
+    lost_work: dict[str, list[dict[str, Any]]] = field(default_factory=dict)
     stopping: set[str] = field(default_factory=set)
     checkpoints: dict[str, list[dict[str, Any]]] = field(default_factory=dict)  # of lost attempts
     uploaded: dict[tuple[str, str], str] = field(default_factory=dict)  # keys by job and digest
@@ -119,7 +122,14 @@ class Platform:
             return 200, document
         if what == "checkpoints":
             self.checkpoints[job] = body["files"]
+            self.lost_work[job] = body.get("work", [])
             return 204, None
+        if what == "log":
+            data, start = base64.b64decode(body["data"]), body["start"]
+            log, mark = self.logs.get(job, (b"", ""))
+            if start <= len(log) < start + len(data):
+                log, mark = self.logs[job] = log[:start] + data, body["mark"]
+            return 200, {"data": base64.b64encode(log[start + len(data) :]).decode(), "size": len(log), "mark": mark}
         if what == "progress":
             self.reports.setdefault(job, []).append((body["stage"], body["log_tail"]))
             return (200, {"stop": True}) if job in self.stopping else (204, None)

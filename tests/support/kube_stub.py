@@ -6,6 +6,7 @@ objects are deleted with their owner.
 
 from __future__ import annotations
 
+import io
 import json
 import re
 import threading
@@ -32,11 +33,19 @@ class Kube:
 
     url: str
     objects: dict[tuple[str, str], dict[str, Any]] = field(default_factory=dict)
+    rotated: dict[tuple[str, str], int] = field(default_factory=dict)  # the lines of logs that are gone
     logs: dict[tuple[str, str], bytes] = field(default_factory=dict)
     namespace: str = "jobs"
     down: bool = False
     page: int = _PAGE
     lock: threading.Lock = field(default_factory=threading.Lock)
+
+    def log(self, pod, query):
+        """Each line is a nanosecond later than the one before. A request that follows ends at once."""
+        lines = io.BytesIO(self.logs.get((pod, query.get("container", "")), b"")).readlines()
+        if query.get("timestamps") == "true":
+            lines = [b"2026-11-25T10:00:00.%09dZ %b" % numbered for numbered in enumerate(lines)]
+        return b"".join(lines[self.rotated.get((pod, query.get("container")), 0) :])
 
     def api(self, folder: Path, token: str = TOKEN) -> KubernetesApi:
         (folder / "token").write_text(token)
@@ -142,7 +151,7 @@ def serving() -> Iterator[Kube]:
             if item is None:
                 return 404, {"message": f'{resource} "{name}" not found'}
             if found[4]:
-                return 200, kube.logs.get((name, query.get("container", "")), b"")
+                return 200, kube.log(name, query)
             if self.command == "PATCH":
                 merge(item, body)
             elif self.command == "DELETE":

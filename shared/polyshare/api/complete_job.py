@@ -8,6 +8,7 @@ from msgspec import UNSET, Meta, Struct, UnsetType
 
 from polyshare.api.common import Hex32, Request, SignedUrl
 from polyshare.api.register import File
+from polyshare.domain.training_log import PIECE_BYTES
 
 WORK_UPLOAD_PREFIX = "/working/"  # see `CompleteJob.work`; no path of a manifest starts with a slash
 
@@ -40,16 +41,34 @@ class JobProgress(Request):
         self.log_tail = self.log_tail.replace("\0", "\N{REPLACEMENT CHARACTER}")  # logs can contain any character
 
 
+class ExchangeLog(Request):
+    attempt: int
+    start: Annotated[int, Meta(ge=0, le=2**53)]
+    """The position of `data` in the training's log."""
+    data: Annotated[bytes, Meta(max_length=PIECE_BYTES)] = b""
+    mark: Annotated[str, Meta(max_length=200)] = ""
+    """The job's own note on how far it has read its program's output."""
+
+
+class StoredLog(Struct):
+    data: bytes
+    """The next bytes after those of the request."""
+    size: int
+    mark: str
+
+
 class StopJob(Struct):
     """The training was cancelled: end its run, and report what it has saved."""
 
     stop: bool = True
 
 
-class KeepCheckpoints(Request):
+class KeepCheckpoints(Request, omit_defaults=True):
     attempt: int
     files: list[File]
     """Uploaded files in saved/checkpoints/."""
+    work: list[File] = []
+    """As in the job's result."""
 
 
 class OutputPart(Request, kw_only=True):
@@ -75,6 +94,8 @@ class CompleteJob(Request):
     """Files that are not part of the result: logs, what a training saved, certificate of a failed translation."""
     work: list[File] = []
     """The rest of a training's working folder. Only readers of the model and of all its inputs can read these files.
+
+    List them in the order in which they were written, which a resumed training restores.
 
     Request their upload URLs with `/working/` before each path. Otherwise, a file of several parts conflicts with
     another output of the same path and size.

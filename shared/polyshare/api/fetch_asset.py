@@ -47,6 +47,17 @@ class WorkFiles(Struct):
     files: list[FileDocument]
 
 
+class LogPiece(Struct):
+    """A part of a training's log, with the output of all its attempts."""
+
+    data: bytes
+    """At most 2 MiB, from the requested position."""
+    size: Size
+    """The bytes that the log has now."""
+    resumed: Id | None = None
+    """The model whose training this one continues, if you can read it."""
+
+
 class FileProof(Struct):
     """Shows that a file is at this position of the content tree: the hashes beside its path, from the bottom up."""
 

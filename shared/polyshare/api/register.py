@@ -90,8 +90,8 @@ class RegisterModel(Registration, kw_only=True):
     gpu_type: Annotated[str, Meta(max_length=64)] | None = None
     """One of the registry's types of GPU."""
     allow_revoked: bool = False
-    translate: bool = True
-    """Whether to translate the trained model to ONNX."""
+    translate: bool | None = None
+    """Whether to translate the trained model to ONNX. The default is true, or the choice of a resumed training."""
     arguments: list[str] | None = None
     """Literal arguments of the program or the image. They replace the argument `train`."""
     observe: bool | None = None

@@ -41,7 +41,7 @@ class Usage(Struct):
     """What uploads can still take of the disk of the registry's own SeaweedFS. None for other stores."""
 
 
-class Prune(Request):
+class Prune(Request, omit_defaults=True):
     """With both `keep` and `older_than`, a version is erased only if both allow it."""
 
     keep: Annotated[int, Meta(ge=1, le=10**9)] | None = None
@@ -50,6 +50,8 @@ class Prune(Request):
     """Erase only versions that are older than this many seconds."""
     confirm: Annotated[list[Id], Meta(max_length=MAX_PRUNED)] | None = None
     """The UUIDs to erase, from an earlier answer. Without it, nothing changes."""
+    work: bool = False
+    """Delete only the versions' work files, such as spare checkpoints. The models and their proofs stay."""
 
 
 class PrunedVersion(Struct):

@@ -9,8 +9,10 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.catalogue.tables import files
+from polyshare.domain.channels import EXAMPLES
 
 WORK = "work"  # the part that has fewer readers than its asset: see `operations.rule.reads_inputs`
+PRUNABLE_WORK = (files.c.part == WORK) & (sa.func.substr(files.c.path, 1, len(EXAMPLES)) != EXAMPLES)
 FileRow = dict[str, Any]  # the columns part, path, size, digest, parts_root and key
 
 

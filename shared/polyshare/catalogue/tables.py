@@ -7,7 +7,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.engine import purpose
 from polyshare.telemetry.tracing import traceparent
 
-REVISION = "0602"  # the newest of migrations/versions, which results in these tables
+REVISION = "0701"  # the newest of migrations/versions, which results in these tables
 metadata = sa.MetaData()
 
 
@@ -223,6 +223,15 @@ jobs = sa.Table(
     _trace(),
     sa.Index("jobs_by_asset", "asset"),
     _part("jobs_unfinished", "state", "created", where="state NOT IN ('done', 'failed')"),
+)
+
+log_pieces = sa.Table(
+    "log_pieces",
+    metadata,
+    sa.Column("asset", Id, primary_key=True),
+    sa.Column("size", sa.BigInteger, primary_key=True),  # of the log, up to the end of this piece
+    sa.Column("mark", sa.Text, nullable=False),  # see jobs.growing_log
+    sa.Column("data", sa.LargeBinary, nullable=False),
 )
 
 stages = sa.Table(

@@ -81,6 +81,8 @@ class AsyncClient:
     status = _awaitable(Client.status)
     queue = _awaitable(Client.queue)
     log = _awaitable(Client.log)
+    log_piece = _awaitable(Client.log_piece)
+    work_files = _awaitable(Client.work_files)
     metrics = _awaitable(Client.metrics)
     document = _awaitable(Client.document)
     translation = _awaitable(Client.translation)

@@ -21,6 +21,7 @@ from urllib.parse import urlencode
 
 from polyshare import api
 from polyshare.advice import systems
+from polyshare.api.logs import LogReader, resumed_trainings
 from polyshare.client import evaluations, queries
 from polyshare.client.connection import Connection
 from polyshare.client.endpoint import segment
@@ -222,7 +223,7 @@ class Client:
         gpus: int | None = None,
         gpu_type: str | None = None,
         allow_revoked: bool = False,
-        translate: bool = True,
+        translate: bool | None = None,
         include: Sequence[str] = (),
         exclude: Sequence[str] = (),
         follow_links: bool = False,
@@ -241,7 +242,7 @@ class Client:
             inputs: Datasets, and models to start from, by channel: `{"base": "acme/reader@2"}`.
             image: The environment: `uv:NAME` or `oci:IMAGE`.
             like: A trained model whose name, inputs, image, code, packages, parameters and limits are the defaults.
-            resume: A failed or trained model whose checkpoints are put in /opt/ml/checkpoints. The default of `like`.
+            resume: A failed or trained model whose working folder and checkpoints are restored. The default of `like`.
             source: A folder with your training code, or a .tar.gz archive of it. Default: the image's own trainer.
             program: The file in `source` to run. Default: `train.py`.
             requirements: A file with packages to install. Raises Invalid if they can't be resolved.
@@ -253,7 +254,7 @@ class Client:
             cpus: The number of cores. It can change the model's bytes.
             gpus: The number of whole GPUs.
             gpu_type: One of the operator's GPU types. Default: the first.
-            translate: Translate the trained model to ONNX.
+            translate: Translate the trained model to ONNX. The default is true, or the choice of a resumed training.
         """
         from polyshare.client.registration.request import Details
         from polyshare.client.registration.training import Code, Training, add_model
@@ -301,7 +302,7 @@ class Client:
         cpus: int | None = None,
         gpus: int | None = None,
         allow_revoked: bool = False,
-        translate: bool = True,
+        translate: bool | None = None,
         include: Sequence[str] = (),
         exclude: Sequence[str] = (),
         follow_links: bool = False,
@@ -705,21 +706,36 @@ class Client:
         return reading.open_file(self._connection, ref, path)
 
     def log(self, ref: str) -> str:
-        """The log of a finished job, or the newest 16 KiB of a running one's. Very long logs lack their middle."""
+        """A job's log, with all attempts of a training. A running translation has only the newest 16 KiB."""
         status = self.status(ref)
-        if not (status.finished and status.report):
-            return status.log_tail
-        document = self.document(status.id)
-        logs = sorted(file.path for file in document.report if file.path.endswith(".log") and "/" not in file.path)
-        if not logs:
-            return status.log_tail
+        document = self.document(status.id) if status.finished and status.report else None
+        report = document.report if document else ()
+        logs = sorted(file.path for file in report if file.path.endswith(".log") and "/" not in file.path)
+        if document is None or not logs:
+            return "".join(LogReader(self.log_piece, status.id).news(is_final=True)) or status.log_tail
         with tempfile.TemporaryDirectory(prefix="polyshare-log-") as folder:
             self.fetch(document, folder, paths=logs, part="report")
             return "\n".join(Path(folder, path).read_text("utf-8", "replace") for path in logs)
 
+    def log_piece(self, ref: str, start: int = 0) -> api.LogPiece:
+        """At most 2 MiB of a training's log, also while it runs. They are not verified.
+
+        Args:
+            start: The position of the first byte.
+        """
+        return queries.log_piece(self._connection, ref, start)
+
+    def work_files(self, ref: str) -> Sequence[api.FileDocument]:
+        """The files of the part `work`, the oldest first. Raises Forbidden unless you can read all inputs."""
+        return self._endpoint.call("GET", "fetch_asset", segment(ref) + "/work", api.WorkFiles).files
+
     def metrics(self, ref: str) -> Sequence[dict[str, float]]:
-        """The metrics that a training printed, step by step: [{"epoch": 1, "loss": 0.7}, …]. They can be NaN."""
-        return tuple(read_metrics(self.log(ref)))
+        """The metrics that a training printed, step by step: [{"epoch": 1, "loss": 0.7}, …]. They can be NaN.
+
+        Those of the trainings that it has resumed come first, if you can read them.
+        """
+        trainings = resumed_trainings(self.log_piece, self.status(ref).id)
+        return tuple(step for training in trainings for step in read_metrics(self.log(training)))
 
     def translation(self, ref: str | api.AssetDocument) -> api.AssetDocument | None:
         """The ONNX translation of a model: the one that an alias's requirement has pinned, or else the newest.
@@ -1069,6 +1085,7 @@ class Client:
         keep: int | None = None,
         older_than: float | None = None,
         confirm: Sequence[str] | None = None,
+        work: bool = False,
     ) -> api.Pruned:
         """Show which old versions of a name can be erased. With `confirm`, erase them and their translations.
 
@@ -1079,12 +1096,14 @@ class Client:
             keep: The number of newest usable versions to keep.
             older_than: Erase only versions that are older than this many seconds.
             confirm: The UUIDs of the `versions` of an earlier answer. Those that are needed by now are kept.
+            work: Delete only the versions' work files, such as spare checkpoints. The models and their proofs stay.
         """
         if "/" not in name and self.profile.organisation:
             name = f"{self.profile.organisation}/{name}"
 
         def send(ids: list[str] | None) -> api.Pruned:
-            return self._govern(name, "prune", api.Pruned, api.Prune(keep=keep, older_than=older_than, confirm=ids))
+            body = api.Prune(keep=keep, older_than=older_than, confirm=ids, work=work)
+            return self._govern(name, "prune", api.Pruned, body)
 
         if not confirm:
             return send(None)

@@ -51,6 +51,11 @@ def document(connection: Connection, ref: str) -> api.AssetDocument:
     return found
 
 
+def log_piece(connection: Connection, ref: str, start: int) -> api.LogPiece:
+    path = segment(ref) + "/log"
+    return connection.endpoint.call("GET", "fetch_asset", path, api.LogPiece, query={"start": start}, patience=120)
+
+
 def assets(connection: Connection, **query: object) -> api.Listing:
     """One page of the catalogue."""
     return connection.endpoint.call("GET", "catalogue", "/", api.Listing, query=query)

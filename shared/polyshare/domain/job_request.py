@@ -50,6 +50,7 @@ class TrainingCode(_Source):
     arguments: NotRequired[list[str]]  # for the program or the image, as the registrant wrote them
     observe: NotRequired[Literal[False]]  # since revision 3, a program is observed if this is absent
     seed: NotRequired[int]  # of a program or an image; a built-in trainer has a parameter instead
+    resumes_work: NotRequired[Literal[True]]  # it starts with the working folder of the model that it resumes
 
 
 class GpuChoice(TypedDict, total=False):
@@ -79,6 +80,7 @@ class FromTraining(_Source, total=False):
     trained_by: TrainedBy
     code: str  # the content root of the training's source, which the job gets in the channel CODE
     examples: Literal[True]  # the job gets the examples among the model's work files, in the channel EXAMPLES
+    checkpoint: dict[str, str]  # by path, the digests of a spare checkpoint that the job gets beside the model
     packages_last: Literal[True]  # the packages only fill in those that the translator lacks
     bases: dict[str, str]  # for each role of an input that may be an adapter's base, its channel in the training
 

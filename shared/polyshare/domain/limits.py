@@ -40,6 +40,14 @@ def size_limit(field: str, value: int | str | None) -> int | None:
     return size
 
 
+def show_seconds(seconds: float) -> str:
+    """Write a time such as 2h, 90min or 45s."""
+    for size, unit in (3600, "h"), (60, "min"):
+        if seconds % size == 0:
+            return f"{seconds // size:.0f}{unit}"
+    return f"{seconds:g}s"
+
+
 def read_seconds(text: str) -> int | None:
     """Read 90, 30min, 1h30m or 01:30:00. None if it is no duration."""
     text = re.sub(r"^(\d+):([0-5]\d):([0-5]\d)$", r"\1h\2m\3s", text.strip().lower())

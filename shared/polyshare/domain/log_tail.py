@@ -1,4 +1,4 @@
-"""The end of a job's log, which is all that is shown while the job runs."""
+"""The end of a job's log, which its status shows."""
 
 from __future__ import annotations
 

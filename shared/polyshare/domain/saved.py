@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from typing import Any
 
 SAVED = "saved/"
 SAVED_MODEL = SAVED + "model/"  # only of a training that failed
@@ -11,20 +12,37 @@ SAVED_CHECKPOINTS = SAVED + "checkpoints/"
 
 # The role of the model that supplies a training's checkpoints. No user's channel can have this name.
 RESUMED = "resumed from"
+RESUMED_WORK = "resumed work"  # the channel with its working folder, the oldest file first
 LOST_ATTEMPT = "a lost attempt"  # the other origin of checkpoints
 
 STOPPING = "stopping"  # the stage of a cancelled training that saves its work; its detail is the reason
 INTERRUPTED = "interrupted"  # the stage of a lost attempt that uploads its checkpoints
 
-_LONGEST_REASON = 3700  # characters; with the advice, it still fits a metadata field
+SPARE_CHECKPOINTS = "spareCheckpoints"  # in a run record
+_LONGEST_REASON = 3600  # characters; with the advice, it still fits a metadata field
 
 
-def with_fetch_advice(reason: str, asset: str, report: Iterable[str]) -> str:
-    """The reason of a failure, followed by the commands for the saved files among these paths, if there are any."""
+def with_fetch_advice(reason: str, asset: str, report: Iterable[str], *, has_work: bool = False) -> str:
+    """The reason of a failure, followed by the commands for the saved files, if there are any."""
     paths = [path for path in report if path.startswith(SAVED)]
-    if not paths:
+    if not paths and not has_work:
         return reason
-    advice = f"Get the files that it saved with `polyshare fetch {asset} --part report`"
-    if any(path.startswith(SAVED_CHECKPOINTS) for path in paths):
+    advice = f"Get the files that it saved with `polyshare fetch {asset} --part {'report' if paths else 'work'}`"
+    if has_work or any(path.startswith(SAVED_CHECKPOINTS) for path in paths):
         advice += f", or continue from its checkpoints with `polyshare model add --resume {asset}`"
     return f"{reason[:_LONGEST_REASON].rstrip('.')}. {advice}"
+
+
+def spare_checkpoints(run: Mapping[str, Any] | None) -> dict[str, str] | None:
+    """By path, the digests of the checkpoints that a training left out of its model, according to its run record.
+
+    None unless the model was taken from the working folder.
+    """
+    details = (run or {}).get("predicate", {}).get("runDetails", {})
+    spare: dict[str, str] | None = details.get("metadata", {}).get("polyshare", {}).get(SPARE_CHECKPOINTS)
+    return spare
+
+
+def was_in_working_folder(run: Mapping[str, Any] | None, path: str) -> bool:
+    """Whether a file of a model was taken from the working folder, to which a resumed training restores it."""
+    return spare_checkpoints(run) is not None and not path.startswith("polyshare-observed/")

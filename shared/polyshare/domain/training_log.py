@@ -15,8 +15,15 @@ from contextlib import suppress
 from polyshare.domain.metrics import NUMBER, flatten
 from polyshare.domain.progress_bars import OBJECT_START, split_bar
 
+LOG_FILE = "run.log"  # in a training's report
+LOG_BYTES = 128 * 1024**2  # of a training, in all its attempts
+END_BYTES = 512 * 1024  # of these are kept for the end of a longer log
+PIECE_BYTES = 2 * 1024**2  # in one request
+LOG_END = 2**52  # a position after the end of any log
+_OMISSION = re.compile(r"… \d+ bytes omitted …\n")
+_MAY_HAVE_METRICS = re.compile(r"\s*(?:Epoch |\d+[:/])")
 _LONGEST = 2000  # characters of a line that are read
-_STEPS = ("epoch", "step", "iteration")
+STEPS = ("epoch", "step", "iteration")
 # It begins only where a word does, because a search from each letter of a long word would take minutes for a log.
 _PAIR = re.compile(rf"(?<![\w@./'-])[\d_@./'-]*([A-Za-z][\w@./'-]*(?: [a-z]\w*)?)\"?\s*[:=]\s*({NUMBER})(?![\w%/:.])")
 # Values in a printed dict that are no literals: nan, np.float64(0.5), tensor(0.5, device='cuda:0').
@@ -29,32 +36,53 @@ _KERAS = re.compile(r"^\s*(\d+)/\1\b.* - ")  # the line of a finished epoch
 _IGNORED = ("v_num", "total", "remaining", "best")
 
 
+def omission(size: int) -> str:
+    """The line that stands for the middle of a log that is too long."""
+    return f"\n… {size} bytes omitted …\n"
+
+
+def lacks_lines(text: str, size: int) -> bool:
+    """Whether a log of this size, which contains this text, has reached its limit."""
+    return size >= LOG_BYTES - END_BYTES or bool(_OMISSION.search(text))
+
+
 def read_metrics(log: str) -> Iterator[dict[str, float]]:
     """The metrics of each step, in order, with its number as `epoch`, `step` or `iteration` if that is known."""
-    epoch: float | None = None
-    for text in _texts(log):
-        if found := _EPOCH.match(text):
-            epoch = float(found[1])
-        number = _COUNTED.match(text)
-        of_epoch = found or _KERAS.match(text)
-        if number or of_epoch:
-            pairs = ((name.strip("'"), float(value)) for name, value in _PAIR.findall(text))
-            values = {name: value for name, value in pairs if name not in _IGNORED}
-        else:
-            values = _members(text)
-        if not values.keys() - set(_STEPS):
-            continue
-        if number:
-            values = {"iteration": float(number[1] or number[2]), **values}
-        elif of_epoch and epoch is not None:
-            values = {"epoch": epoch, **values}
-        yield values
+    return MetricsReader().read(log)
+
+
+class MetricsReader:
+    """Like `read_metrics`, for a log that arrives in groups of lines."""
+
+    def __init__(self) -> None:
+        self._epoch: float | None = None
+
+    def read(self, lines: str) -> Iterator[dict[str, float]]:
+        for text in _texts(lines):
+            if found := _EPOCH.match(text):
+                self._epoch = float(found[1])
+            number = _COUNTED.match(text)
+            of_epoch = found or _KERAS.match(text)
+            if number or of_epoch:
+                pairs = ((name.strip("'"), float(value)) for name, value in _PAIR.findall(text))
+                values = {name: value for name, value in pairs if name not in _IGNORED}
+            else:
+                values = _members(text)
+            if not values.keys() - set(STEPS):
+                continue
+            if number:
+                values = {"iteration": float(number[1] or number[2]), **values}
+            elif of_epoch and self._epoch is not None:
+                values = {"epoch": self._epoch, **values}
+            yield values
 
 
 def _texts(log: str) -> Iterator[str]:
     """The lines of a log. A progress bar and the text that was printed after it count as two."""
-    for line in re.split(r"[\r\n]+", log):
-        bar, text = split_bar(_CODES.sub("", line)[:_LONGEST])
+    for line in _CODES.sub("", log).replace("\r", "\n").split("\n"):
+        if "{" not in line and "[" not in line and not _MAY_HAVE_METRICS.match(line):
+            continue  # most lines of a long log
+        bar, text = split_bar(line[:_LONGEST])
         if bar:
             yield bar
         start = OBJECT_START.search(text)

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import shutil
 import sys
 from collections.abc import Mapping, Sequence
@@ -20,9 +19,10 @@ from polyshare.domain.channels import CODE, PACKAGES
 from polyshare.domain.manifest import check_path
 from polyshare.domain.program import DEFAULT_PROGRAM
 from polyshare.errors import Invalid
-from polyshare.jobs import validation_channel
+from polyshare.jobs import validation_channel, working_state
+from polyshare.jobs.folders import JobFolders as JobFolders
 from polyshare.jobs.launcher import install, plan, repeatable
-from polyshare.sandbox import definitions, gpus, sources
+from polyshare.sandbox import gpus, sources
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import HOME, NO_TELEMETRY, PROGRAMS, Mount, Prepared, Run
 from polyshare.sandbox.supervision import scratch
@@ -37,69 +37,15 @@ _LAUNCH = (
     "runpy.run_module('launcher', run_name='__main__')"
 )
 _OBSERVER = ("polyshare.observer", "polyshare.data", "polyshare.pickles")
-_CHANNEL = re.compile(r"[A-Za-z0-9_-]{1,64}")
+_OFFLINE = {  # these libraries would wait for their servers, or ask for a login
+    "WANDB_MODE": "offline",
+    "NEPTUNE_MODE": "offline",
+    "COMET_START_ONLINE": "0",
+    "CLEARML_OFFLINE_MODE": "1",
+    "MLFLOW_DISABLE_TELEMETRY": "true",
+    "HF_HUB_OFFLINE": "1",
+}
 _LONGEST_VARIABLE = 100_000  # bytes; the limit of Linux is 128 KiB
-
-
-@dataclass(frozen=True, slots=True)
-class JobFolders:
-    """A job's folders on the host."""
-
-    work: Path
-    lasting: Path | None = None  # the folder of checkpoints, if it outlasts `work`
-
-    @property
-    def data(self) -> Path:
-        return self.work / "input" / "data"
-
-    @property
-    def config(self) -> Path:
-        return self.work / "input" / "config"
-
-    @property
-    def code(self) -> Path:
-        return self.work / "code"
-
-    @property
-    def model(self) -> Path:
-        return self.work / "model"
-
-    @property
-    def output(self) -> Path:
-        return self.work / "output"
-
-    @property
-    def checkpoints(self) -> Path:
-        return self.lasting or self.work / "checkpoints"
-
-    @property
-    def has_packages(self) -> bool:
-        return self.has_lock or any(self.channel(PACKAGES).rglob("*.whl"))
-
-    @property
-    def has_lock(self) -> bool:
-        """Whether a client resolved the packages. pip's wheels have no lock, and stay a channel of the program."""
-        return (self.channel(PACKAGES) / install.LOCK).is_file()
-
-    def channel(self, name: str) -> Path:
-        """The folder of a channel. Raises Invalid for an invalid name."""
-        if not _CHANNEL.fullmatch(name):
-            raise Invalid(f"invalid channel {name[:100]!r}: use 1 to 64 letters, digits, _ or -")
-        return self.code if name == CODE else self.data / name
-
-    def make(self) -> None:
-        """Create the folders."""
-        for folder in (self.data, self.config, self.model, self.output / "data", self.checkpoints):
-            folder.mkdir(parents=True, exist_ok=True)
-        (self.work / "launcher").mkdir(exist_ok=True)
-        for file in Path(install.__file__).parent.glob("*.py"):  # on a cluster, a run can mount only the job's folders
-            shutil.copyfile(file, self.work / "launcher" / file.name)
-        self.supply("polyshare.model_files")
-
-    def supply(self, package: str) -> None:
-        """Copy a package of this release's library to the launcher."""
-        texts = {path: data.decode() for path, data in definitions.library_files(package).items()}
-        sources.write(texts | {"polyshare/__init__.py": ""}, self.work / "launcher" / "library")
 
 
 @dataclass(frozen=True, slots=True)
@@ -152,18 +98,22 @@ def training(
             named.append(validation_channel.NAME)
     write_config(layout, parameters, named)
     variables = environ(parameters, named, limits, program, code=layout.code.is_dir())
+    if invocation.revision >= 4:
+        variables |= _OFFLINE
     if invocation.seed is not None:
         variables[repeatable.SEED] = str(invocation.seed)
     if limits.gpus and environment.reference.startswith("uv:"):
         variables["LD_LIBRARY_PATH"] = ":".join(_gpu_library_folders(environment))
     run = Run(environment, command(environment, layout, program), mounts(layout, named), variables, limits, log)
-    run = replace(run, grace_seconds=GRACE_SECONDS, cores=cores)
+    run = replace(run, grace_seconds=GRACE_SECONDS, cores=cores, appends=True)
     if devices:
         run = gpus.granted(run, devices)
     if environment.reference.startswith("oci:"):
         run = replace(run, command=tuple(invocation.arguments) or run.command)
     elif layout.code.is_dir() and invocation.revision > 1:
-        writable = tuple(replace(one, writable=True) if one.host == layout.code else one for one in run.mounts)
+        writable = tuple(
+            Mount(layout.working, one.inside, writable=True) if one.host == layout.code else one for one in run.mounts
+        )
         used = scratch.measure([layout.code], Limits(disk_bytes=sys.maxsize, files=sys.maxsize))
         limits = replace(limits, disk_bytes=limits.disk_bytes + used.size, files=limits.files + used.files)
         return _of_source(replace(run, mounts=writable, limits=limits), layout, invocation)
@@ -181,6 +131,12 @@ def with_packages(run: Run, layout: JobFolders, *, last: bool = False) -> Run:
     if is_image or not layout.has_packages:
         return run
     return _launched(run, layout, install.PACKAGES_LAST if last else "python", *run.command[1:])
+
+
+def unpacking(environment: Prepared, layout: JobFolders, limits: Limits) -> Run:
+    """A run that unpacks the job's wheels to the empty folder `layout.unpacked`. None of their code runs."""
+    run = Run(environment, (), limits=limits, log=layout.work / "unpack.log", environ={"LANG": "C.UTF-8"})
+    return _launched(run, layout, install.UNPACK)
 
 
 def _gpu_library_folders(environment: Prepared) -> list[str]:
@@ -207,6 +163,9 @@ def _of_source(run: Run, layout: JobFolders, invocation: Invocation) -> Run:
     arguments = list(invocation.arguments)
     limits = run.limits
     planned = plan.Plan(program, arguments, library, limits.wall_seconds, limits.memory_bytes, invocation.revision)
+    if layout.has_state:
+        restored = dict.fromkeys(file.original for file in working_state.written(layout))
+        planned = replace(planned, restored=list(restored))
     planned.write(layout.work / "launcher" / plan.FILE)
     return _launched(run, layout, "plan", f"{_LAUNCHER}/{plan.FILE}")
 
@@ -224,6 +183,8 @@ def _launched(run: Run, layout: JobFolders, *arguments: str) -> Run:
     more = [Mount(layout.work / "launcher", _LAUNCHER)]
     if layout.has_packages:
         more.append(Mount(layout.channel(PACKAGES), install.WHEELS))
+    if layout.unpacked.is_dir():
+        more.append(Mount(layout.unpacked, install.UNPACKED, writable=arguments[0] == install.UNPACK))
     return replace(run, command=("python", "-c", _LAUNCH, *arguments), mounts=(*run.mounts, *more))
 
 

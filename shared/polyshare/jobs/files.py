@@ -20,7 +20,7 @@ from polyshare.domain.listing import FileList, ListedFile
 from polyshare.domain.manifest import LIST, Entry, Manifest, pack_path
 from polyshare.errors import Mismatch
 from polyshare.jobs import outputs, results
-from polyshare.jobs.contract import JobFolders
+from polyshare.jobs.folders import JobFolders
 from polyshare.jobs.remote import MOST_URLS, JobUrl, Remote
 from polyshare.transport.pool import Transfers, batches
 

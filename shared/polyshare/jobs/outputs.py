@@ -42,6 +42,10 @@ class OutputFile:
     identity: tuple[int, int, int]
     original: str = ""  # the path on disk, if it is another
 
+    @property
+    def modified(self) -> int:
+        return self.identity[2]
+
 
 @dataclass(slots=True)
 class Survey:

@@ -16,8 +16,9 @@ from polyshare.domain import decoding
 from polyshare.domain.channels import PACKAGES
 from polyshare.errors import Invalid, NotFound
 from polyshare.jobs import outputs, requirements, wheels
-from polyshare.jobs.contract import JobFolders
+from polyshare.jobs.folders import JobFolders
 from polyshare.jobs.launcher.install import LOCK
+from polyshare.model_files import content
 from polyshare.sandbox import environment
 from polyshare.sandbox.run import Prepared, Wheel
 
@@ -36,7 +37,7 @@ def describe_here(image: str) -> Environment:
 
 def installed(prepared: Prepared, layout: JobFolders) -> tuple[Wheel, ...]:
     """The wheels of a run: those in the lock of the job's packages, and the environment's others. Raises Invalid."""
-    data = outputs.read_small(layout.channel(PACKAGES), LOCK, 1024**2)
+    data = content.head(layout.channel(PACKAGES) / LOCK, 1024**2) if layout.has_lock else None
     try:
         own = (
             _unlocked(layout.channel(PACKAGES), prepared)
@@ -104,5 +105,6 @@ def _is_met(line: str, versions: Mapping[str, str]) -> bool:
             return True
     except (ValueError, KeyError):
         return line.startswith("-") and not re.match("-r|--requirement|-e|--editable", line)
-    version = versions.get(canonicalize_name(wanted.name))
+    name = canonicalize_name(wanted.name)
+    version = versions.get(name) or versions.get(f"{name}-cpu")
     return version is not None and not wanted.url and version in wanted.specifier

@@ -14,7 +14,7 @@ from typing import Any
 
 from polyshare.domain.job import PLAIN_PROCESS
 from polyshare.domain.manifest import Entry
-from polyshare.domain.saved import LOST_ATTEMPT
+from polyshare.domain.saved import LOST_ATTEMPT, SPARE_CHECKPOINTS
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Wheel
 
@@ -52,6 +52,7 @@ class RunRecord:
     warnings: Sequence[str] = ()  # for the user; not part of the statement
     resumed_from: str = ""  # the origin of the checkpoints that it started with: a model's id, or LOST_ATTEMPT
     checkpoints: str = ""  # the content root of those that it left
+    spare_checkpoints: Mapping[str, str] | None = None  # see domain.saved
     finished: Finished | None = None
     log: Path | None = None
 
@@ -102,7 +103,8 @@ class RunRecord:
             },
         }
         if self.log is not None and self.log.is_file():
-            digest = hashlib.sha256(self.log.read_bytes()).hexdigest()
+            with self.log.open("rb") as log:
+                digest = hashlib.file_digest(log, "sha256").hexdigest()
             details["byproducts"] = [{"name": "log", "digest": {"sha256": digest}}]
         if self.checkpoints:
             left = {"name": "checkpoints", "digest": {"polyshareContentRoot": self.checkpoints}}
@@ -115,6 +117,8 @@ class RunRecord:
                 "cpuSeconds": round(self.finished.cpu_seconds, 3),
                 "peakMemory": self.finished.peak_memory,
             }
+            if self.spare_checkpoints is not None:
+                details["metadata"]["polyshare"][SPARE_CHECKPOINTS] = dict(self.spare_checkpoints)
         return {
             "_type": STATEMENT,
             "subject": [{"name": entry.path, **_descriptor(entry)} for entry in outputs],

@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 import httpx
 import msgspec
 
-from polyshare.api import CompleteJob, JobDocument
+from polyshare.api import CompleteJob, ExchangeLog, JobDocument, KeepCheckpoints, StoredLog
 from polyshare.domain import decoding
 from polyshare.domain.job import Job
 from polyshare.errors import Conflict, Invalid, Mismatch, Unavailable
@@ -73,6 +73,11 @@ class Remote:
         answer = self._post("progress", body, patience=0)
         return isinstance(answer, dict) and bool(answer.get("stop"))
 
+    def exchange_log(self, start: int, data: bytes = b"", mark: str = "", *, patience: float = _PATIENCE) -> StoredLog:
+        """Add bytes to a training's log, and get those that follow them."""
+        body = ExchangeLog(attempt=self._job.attempt, start=start, data=data, mark=mark)
+        return decoding.convert(self._post("log", msgspec.to_builtins(body), patience=patience), StoredLog)
+
     def inputs(self, files: Sequence[tuple[str, ...]]) -> list[JobUrl]:
         """Signed GET requests for (channel, path[, etag]), valid for a short time."""
         body = {"files": [dict(zip(("channel", "path", "etag"), file, strict=False)) for file in files]}
@@ -82,9 +87,9 @@ class Remote:
         """Signed PUT requests for {path, size, part, sha256}; None if the store already has the part."""
         return self._signed("outputs", {"parts": list(parts)}, len(parts))
 
-    def keep_checkpoints(self, files: Sequence[Mapping[str, Any]]) -> None:
+    def keep_checkpoints(self, kept: KeepCheckpoints) -> None:
         """Pass uploaded checkpoints on to the next attempt."""
-        self._post("checkpoints", {"attempt": self._job.attempt, "files": list(files)})
+        self._post("checkpoints", msgspec.to_builtins(kept))
 
     def complete(self, completion: CompleteJob) -> None:
         """Report the outcome. Can be repeated."""

@@ -5,6 +5,8 @@ from __future__ import annotations
 import threading
 import time
 from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
 from types import TracebackType
 
 from polyshare.domain.log_tail import waiting_line
@@ -25,6 +27,7 @@ class Reporter:
     def __init__(self, remote: Remote) -> None:
         self.fenced = threading.Event()
         self.stopping = threading.Event()
+        self.send_log: Callable[[], None] = lambda: None  # of a training; called with each report
         self._remote = remote
         self._stage, self._last, self._tail = "preparing", "", ""
         self._ahead: deque[str] = deque()  # unreported stages
@@ -74,7 +77,9 @@ class Reporter:
                 self.fenced.set()
                 return
             except PolyshareError:
-                pass  # retried with the next report; the job does not depend on it
+                continue  # retried with the next report; the job does not depend on it
+            with suppress(PolyshareError):
+                self.send_log()
 
     def _due(self) -> bool:
         """Wait for the next report. Returns False after the last one."""

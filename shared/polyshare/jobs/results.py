@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections import defaultdict
 from contextlib import suppress
 from pathlib import Path
@@ -14,14 +15,23 @@ from polyshare.domain.metrics import as_field, flatten
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid, printable
 from polyshare.jobs import outputs
-from polyshare.jobs.contract import JobFolders
+from polyshare.jobs.folders import JobFolders
 from polyshare.jobs.launcher.arguments import WARNING
 from polyshare.sandbox.run import Finished
 
 _MOST_METRICS = 128
 _MAX_BYTES = 1024 * 1024
 _MAX_SIGNATURE = 16 * 1024 * 1024  # it describes each feature
-_SHADOWED = "shadowed.txt"  # in a job's folder, outside the sandbox
+_FAILED_DOWNLOAD = re.compile(
+    "urlopen error|URL fetch failure|name resolution|Name or service not known|Network is unreachable|resolve host"
+    "|Max retries exceeded|ConnectError|Error downloading|connect to 'https|offline.mode|outgoing traffic"
+    "|LocalEntryNotFoundError|Couldn't reach",
+    re.IGNORECASE,
+)
+_NO_NETWORK = (
+    "Jobs have no network. Download the files, register them with `polyshare dataset add FOLDER --name weights`,"
+    " train with `--input weights=ORG/weights`, and read them from the folder in $SM_CHANNEL_WEIGHTS"
+)
 
 
 def metadata(layout: JobFolders) -> dict[str, Any]:
@@ -50,7 +60,7 @@ def note_shadowed(layout: JobFolders, paths: list[str]) -> None:
     if paths:
         names = few([printable(path)[:80] for path in paths], 8)
         line = Line(Topic.UNUSED, f"{names}, replaced by the same path in train/")
-        (layout.work / _SHADOWED).write_text(str(line), "utf-8")
+        layout.shadowed.write_text(str(line), "utf-8")
 
 
 def keep_evaluation(layout: JobFolders, report: Path) -> None:
@@ -71,12 +81,13 @@ def reason(layout: JobFolders, finished: Finished) -> str:
     if finished.status != "failed":
         return finished.reason
     text = (outputs.read_small(layout.output, "failure", 4096) or b"").decode(errors="replace")
-    return "".join(c if c.isprintable() else " " for c in text).strip()[:2000] or finished.reason
+    cause = "".join(c if c.isprintable() else " " for c in text).strip()[:2000] or finished.reason
+    return f"{cause.rstrip('.')}. {_NO_NETWORK}" if _FAILED_DOWNLOAD.search(cause) else cause
 
 
 def _with_shadowed(layout: JobFolders, report: list[str]) -> list[str]:
     """A report on the data with the line of `note_shadowed`, if there is one, before its notices and warnings."""
-    noted = layout.work / _SHADOWED
+    noted = layout.shadowed
     if not noted.is_file():
         return report
     topics = [Line.parse(line).topic for line in report]

@@ -10,8 +10,8 @@ from polyshare.domain.channels import EXAMPLES
 from polyshare.domain.manifest import Entry, Manifest
 from polyshare.domain.saved import SAVED_CHECKPOINTS, SAVED_MODEL, SAVED_OUTPUT
 from polyshare.domain.selection import few
-from polyshare.jobs import contract, outputs
-from polyshare.jobs.contract import JobFolders
+from polyshare.jobs import contract, outputs, working_state
+from polyshare.jobs.folders import JobFolders
 from polyshare.jobs.launcher.plan import WORK_LIST
 from polyshare.jobs.outputs import Survey
 
@@ -41,7 +41,7 @@ def find(layout: JobFolders, prefixes: Iterable[str], most_bytes: int) -> Iterat
 def work(layout: JobFolders, most_bytes: int) -> Iterator[tuple[Path, Survey]]:
     """The files for the readers of the data. An image has no working folder, and leaves its examples in the output."""
     left = _left_in_working_folder(layout, most_bytes)
-    yield layout.code, left
+    yield layout.working, left
     if any(layout.output.glob(f"{EXAMPLES}*")) and not any(file.path in _Examples() for file in left.files):
         yield layout.output, outputs.survey(layout.output, most_bytes=most_bytes, only=_Examples())
 
@@ -52,12 +52,19 @@ class _Examples:
 
 
 def _left_in_working_folder(layout: JobFolders, most_bytes: int) -> Survey:
-    """The launcher has listed these files."""
-    try:
-        paths = decoding.decode(outputs.read_small(layout.output, WORK_LIST, _MAX_LIST) or b"[]", set[str])
-    except ValueError:
-        return Survey(problems=["their list is too long"])
+    """If the program has succeeded, the launcher has listed the files that are no copies of its inputs."""
+    paths = launchers_list(layout, WORK_LIST)
+    if layout.has_state:
+        return working_state.survey(layout, most_bytes, paths)
     return outputs.survey(layout.code, most_bytes=most_bytes, only=paths) if paths else Survey()
+
+
+def launchers_list(layout: JobFolders, name: str) -> set[str] | None:
+    """None if the list is missing or malformed."""
+    try:
+        return decoding.decode(outputs.read_small(layout.output, name, _MAX_LIST) or b"", set[str])
+    except ValueError:
+        return None
 
 
 def warnings(found: Survey) -> list[str]:

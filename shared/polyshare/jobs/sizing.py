@@ -10,7 +10,9 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, cast
 
 from polyshare.api import JobDocument
+from polyshare.domain.limits import show_seconds
 from polyshare.domain.sizes import show_bytes
+from polyshare.domain.training_log import LOG_BYTES
 from polyshare.errors import Invalid
 from polyshare.sandbox.limits import Limits
 
@@ -65,7 +67,19 @@ def limits_of(document: JobDocument, capacity: Capacity | None = None, cores: in
     limits = fit(document.limits, document.estimates, document.maxima, capacity, cores)
     if document.action == "translate" and "processes" not in document.limits:
         return for_translation(limits)
+    if document.action == "train" and "log_bytes" not in document.limits:
+        return replace(limits, log_bytes=LOG_BYTES)
     return limits
+
+
+def describe(limits: Limits) -> str:
+    """The limits that a user can choose, for the start of a log."""
+    time, memory, disk = (
+        show_seconds(limits.wall_seconds),
+        show_bytes(limits.memory_bytes),
+        show_bytes(limits.disk_bytes),
+    )
+    return f"the limits are --time {time}, --memory {memory}, --disk {disk} and --cpus {limits.cpus}"
 
 
 def for_translation(limits: Limits) -> Limits:

@@ -17,6 +17,7 @@ from polyshare.catalogue.statements import in_list, one_of
 from polyshare.catalogue.tables import aliases, assets, audit, field_values, grants, parents
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, Role, State, check_name
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
+from polyshare.domain.saved import RESUMED
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
 from polyshare.operations.evaluation_rule import GOVERNABLE_WITH_EVALUATIONS, READABLE_EVALUATION
 from polyshare.operations.rule import READABLE, caller_values, is_valid, models, models_of, reads_inputs, standing
@@ -114,15 +115,25 @@ def check_content(asset: Asset, reference: str, *, allow_revoked: bool) -> None:
 
 
 def check_work_reader(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> None:
-    """Raises Forbidden unless a reader of this model may read its work files, whether it has any or not."""
-    if connection.scalar(_READS_INPUTS, {"model": model.id, **caller_values(caller, now)}) is None:
+    """Raises Forbidden unless `is_work_reader`."""
+    if not is_work_reader(connection, caller, model, now):
         raise Forbidden(
             f"only readers of {model.reference} and of all its inputs can read its work files:"
             " you can't read one of its inputs, or it was erased"
         )
-    if "examples" in (model.request or {}):  # a translation, whose work files quote those of its model
-        trained = sa.select(parents.c.parent).where(parents.c.asset == model.id, parents.c.role == "model")
-        check_work_reader(connection, caller, get_asset(connection, connection.scalars(trained).one()), now)
+
+
+def is_work_reader(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> bool:
+    """Whether a reader of this model may read its work files, whether it has any or not.
+
+    A translation's work files can quote those of its model, and a resumed training has those of the earlier one.
+    """
+    while connection.scalar(_READS_INPUTS, {"model": model.id, **caller_values(caller, now)}) is not None:
+        if {"examples", "resumes_work"}.isdisjoint(model.request or {}):
+            return True
+        earlier = sa.select(parents.c.parent).where(parents.c.asset == model.id, parents.c.role.in_(("model", RESUMED)))
+        model = get_asset(connection, connection.scalars(earlier).one())
+    return False
 
 
 def find_to_govern(

@@ -20,7 +20,7 @@ class Limits:
     wall_seconds: float = 3600
     disk_bytes: int = 4 * _GIB  # model, output, temporary files and home together
     files: int = 10_000  # including folders
-    log_bytes: int = 1024 * 1024  # half for the beginning, half for the end
+    log_bytes: int = 1024 * 1024  # of the beginning and the end together
     gpus: int = 0  # whole ones, used by no other job
 
     def __post_init__(self) -> None:

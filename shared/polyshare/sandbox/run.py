@@ -103,6 +103,7 @@ class Run:
     cores: frozenset[int] = frozenset()  # CPU cores that it can use; empty: all
     devices: tuple[Path, ...] = ()  # device files or folders, in addition to the harmless ones in /dev
     grace_seconds: float = 0  # between SIGTERM and the kill, when it is cancelled or its time is up
+    appends: bool = False  # whether the log keeps what it already has
 
 
 @dataclass(frozen=True, slots=True)

@@ -108,7 +108,7 @@ def test_token_of_a_file_with_windows_line_ends_is_accepted_and_never_shown(
 
 def test_interrupted_following_does_not_advise_to_start_the_job_again(capsys: pytest.CaptureFixture[str]) -> None:
     class Interrupted(Client):
-        def follow(self, ref: str, *, seconds: float | None = None) -> Iterator[Status]:
+        def status(self, ref: str) -> Status:
             raise KeyboardInterrupt
 
     with Interrupted(Profile("http://127.0.0.1:9")) as client:

@@ -62,7 +62,7 @@ def test_the_operators_settings_bound_the_defaults() -> None:
     settings = {"job_seconds": 60, "job_limits": {"disk_bytes": GIB}, "job_maxima": {"memory_bytes": 3 * GIB}}
     document = document_for(".parquet", 512 * MIB, "train", **settings)
     limits = limits_of(document, SERVER)
-    assert limits == Limits(memory_bytes=3 * GIB, disk_bytes=GIB, wall_seconds=60)
+    assert limits == Limits(memory_bytes=3 * GIB, disk_bytes=GIB, wall_seconds=60, log_bytes=128 * MIB)
     assert "POLYSHARE_JOB_MAXIMA" in advice("memory", document, limits)
 
 

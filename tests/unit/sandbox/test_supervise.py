@@ -3,7 +3,7 @@
 import os
 import subprocess
 
-from polyshare.sandbox.limits import Limits
+from polyshare.sandbox.run import Prepared, Run
 from polyshare.sandbox.supervision.supervise import Watched, supervise
 
 
@@ -12,5 +12,5 @@ def test_last_lines_of_a_short_job_are_reported(tmp_path):
     process = subprocess.Popen(["sh", "-c", "echo first; sleep 0.2; echo last"], stdout=end)
     os.close(end)
     watched = Watched(process, output, lambda: None, process.kill, (tmp_path,))
-    supervise(watched, Limits(), tmp_path / "log", cancelled=lambda: False, on_log=tails.append)
+    supervise(watched, Run(Prepared("uv:"), (), log=tmp_path / "log"), cancelled=lambda: False, on_log=tails.append)
     assert tails[-1].split() == ["first", "last"]

@@ -11,25 +11,32 @@ from typing import TYPE_CHECKING, Protocol
 import click
 
 from polyshare.api import AssetDocument, Status
+from polyshare.api.logs import LogReader
 from polyshare.cli import INTERRUPTED
 from polyshare.cli.document import print_data_report, print_title
 from polyshare.cli.find.stages import describe_stage, print_inbox_failure
+from polyshare.cli.find.trainings import print_lines
 from polyshare.cli.find.translation_outcome import print_translation_of
 from polyshare.cli.output import Output, echo, fields, following, label, style, warn, when, with_json
 from polyshare.domain.assets import COMPLETE, reference_of
+from polyshare.domain.job_request import trained_by
 from polyshare.errors import PolyshareError, printable
+from polyshare.verify.document import data_report, facts, job_request_of
 from polyshare.waiting import polls
 
 if TYPE_CHECKING:
     from polyshare.client import Client
 
 _LOG_LINES = 20
+_EARLIER_OUTPUT = 2000  # bytes that are shown of a training that already runs
+_LOG_SECONDS, _LONG_POLL, _RESTART_SECONDS = 1, 20, 120
+_AFTER_THE_PROGRAM = ("publishing", "trained", "failed")
 _REQUEST_SECONDS = 30  # for the registry to request the translation of a trained model
 
 
 @click.command()
 @click.argument("ref")
-@click.option("--follow", is_flag=True, help="Print changes until the asset is finished.")
+@click.option("--follow", is_flag=True, help="Print changes, and your program's output, until the end.")
 @with_json
 def status(out: Output, ref: str, follow: bool) -> int:
     """Show the progress of an asset: a UUID, org/name or org/name@3. The exit code is 1 if its job failed."""
@@ -47,7 +54,7 @@ def follow_asset(out: Output, client: Client, ref: str, *, is_announced: bool = 
     With `is_announced`, the caller has already printed the asset's id and contract.
     """
     try:
-        last = _follow(out, client, ref)
+        last = _follow(out, client, ref, is_new=is_announced)
         if last.state == "trained" and not last.erased and not out.as_json:
             document = client.document(last.id)
             _print_result(document)
@@ -61,8 +68,6 @@ def follow_asset(out: Output, client: Client, ref: str, *, is_announced: bool = 
 
 
 def _print_result(document: AssetDocument) -> None:
-    from polyshare.verify.document import data_report, facts
-
     if warning := facts(document).get("warnings"):
         warn(warning)
     if lines := data_report(document).lines:
@@ -90,19 +95,38 @@ def _await_translation(out: Output, client: Client, model: Status) -> Status:
         return model
 
 
-def _follow(out: Output, client: Client, ref: str) -> Status:
-    found: Status | None = None
+def _follow(out: Output, client: Client, ref: str, *, is_new: bool) -> Status:
+    found = client.status(ref)
+    log = None if out.as_json else _own_programs_log(client, found, is_new=is_new)
     shown = 0
     with _spinner(out) as spinner:
-        for found in client.follow(ref):
-            if not out.as_json:
-                for stage in found.stages[shown:]:
-                    if text := describe_stage(stage, found):
-                        echo(f"{style(when(stage.at)[11:], dim=True)}  {text}")
+        while True:
+            for stage in found.stages[shown:]:
+                if log and stage.stage in _AFTER_THE_PROGRAM:
+                    print_lines(log.news(is_final=False))
+                if not out.as_json and (text := describe_stage(stage, found)):
+                    echo(f"{style(when(stage.at)[11:], dim=True)}  {text}")
             shown = max(shown, len(found.stages))
+            if log and found.state != "queued":
+                print_lines(log.news(is_final=found.finished))
+            if found.finished:
+                return found
             spinner.update(_now(found))
-    assert found is not None
-    return found
+            seconds = _LOG_SECONDS if log and found.state == "running" else _LONG_POLL
+            found = client.status(found.id, wait=seconds, since=found.cursor, patience=_RESTART_SECONDS)
+
+
+def _own_programs_log(client: Client, job: Status, *, is_new: bool) -> LogReader | None:
+    """None for a built-in trainer, whose report is printed in the end."""
+    if job.kind != "model" or job.state not in ("queued", "running") or job.erased:
+        return None
+    request = job_request_of(client.document(job.id))
+    if request is None or trained_by(request) == "trainer":
+        return None
+    log = LogReader(client.log_piece, job.id)
+    if not is_new:
+        log.skip_to_last(_EARLIER_OUTPUT)
+    return log
 
 
 class _Spinner(Protocol):

@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
 import click
 
+from polyshare.api.logs import LogReader, resumed_trainings
 from polyshare.cli.output import Output, cut, echo, label, show_value, table, with_json
 from polyshare.domain.log_tail import LogFollower
+from polyshare.domain.training_log import lacks_lines, read_metrics
 from polyshare.verify.document import facts, side_by_side
 from polyshare.waiting import FOREVER, polls
 
@@ -25,33 +27,42 @@ _LONG_TAIL = 8 * 1024  # bytes; a tail is cut to 16 KiB, and then to whole lines
 @click.option("--metrics", is_flag=True, help="Print the metrics in the log as a table, step by step.")
 @with_json
 def logs(out: Output, ref: str, follow: bool, metrics: bool) -> None:
-    """Print the log of a training or translation. While the job runs, only the last 16 KiB are available."""
+    """Print the log of a training or translation, also while it runs."""
     with out.client() as client:
-        status = client.status(ref)
-        is_whole = status.finished and status.report
-        if not is_whole and len(status.log_tail.encode()) > _LONG_TAIL:
-            cut("the beginning of this log may be missing, because only the job's report has all of it")
         if metrics:
-            values = client.metrics(status.id)
-            names = list(dict.fromkeys(name for one in values for name in one))
-            out.answer(
-                [{name: n if math.isfinite(n) else str(n) for name, n in one.items()} for one in values],
-                lambda: table(
-                    names, [[f"{one[name]:.7g}" if name in one else "–" for name in names] for one in values]
-                ),
-            )
-            return
-        if follow and not out.as_json:
-            for line in _news(client, ref):
-                echo(line.rstrip("\n").expandtabs())
-            return
-        found = client.log(status.id)
+            _print_metrics(out, client, client.status(ref).id)
+        elif follow and not out.as_json:
+            print_lines(_news(client, ref))
+        else:
+            found = _log(client, client.status(ref).id)
+            out.answer({"log": found}, lambda: print_lines(found.splitlines()))
 
-    def print_text() -> None:
-        for line in found.splitlines():
-            echo(line.expandtabs())
 
-    out.answer({"log": found}, print_text)
+def print_lines(lines: Iterable[str]) -> None:
+    for line in lines:
+        echo(line.rstrip("\r\n").expandtabs())
+
+
+def _log(client: Client, asset: str) -> str:
+    """A job's log. The user is told if it lacks lines."""
+    status, log = client.status(asset), client.log(asset)
+    size = len(log.encode())
+    is_whole = status.finished and status.report
+    if lacks_lines(log, size):
+        cut("this log has reached its limit, so lines and their metrics are missing")
+    elif not is_whole and log == status.log_tail and size > _LONG_TAIL:
+        cut("the beginning of this log may be missing, because only the job's report has all of it")
+    return log
+
+
+def _print_metrics(out: Output, client: Client, model: str) -> None:
+    trainings = resumed_trainings(client.log_piece, model)
+    steps = [step for training in trainings for step in read_metrics(_log(client, training))]
+    names = list(dict.fromkeys(name for step in steps for name in step))
+    out.answer(
+        [{name: n if math.isfinite(n) else str(n) for name, n in step.items()} for step in steps],
+        lambda: table(names, [[f"{step[name]:.7g}" if name in step else "–" for name in names] for step in steps]),
+    )
 
 
 @click.command()
@@ -72,11 +83,13 @@ def compare(out: Output, refs: tuple[str, ...]) -> None:
 
 def _news(client: Client, ref: str) -> Iterator[str]:
     """The lines of a job's log, until the job is finished."""
-    follower = LogFollower()
+    asset = client.status(ref).id  # a name can get a newer version meanwhile
+    reader, follower = LogReader(client.log_piece, asset), LogFollower()
     for _ in polls(FOREVER, pause=1):
-        status = client.status(ref, patience=60)
-        ref = status.id  # a name can get a newer version meanwhile
-        text = client.log(status.id) if status.finished else status.log_tail
-        yield from follower.news(text, is_final=status.finished)
+        status = client.status(asset, patience=60)
+        yield from reader.news(is_final=status.finished)
+        if not reader.position:  # the registry has only the end of this log
+            text = client.log(asset) if status.finished else status.log_tail
+            yield from follower.news(text, is_final=status.finished)
         if status.finished:
             return

@@ -10,7 +10,7 @@ from typing import Any
 
 import click
 
-from polyshare.api import InboxCredentials, Registered
+from polyshare.api import AssetDocument, InboxCredentials, Registered
 from polyshare.cli.find.follow import follow_asset
 from polyshare.cli.output import (
     Output,
@@ -27,6 +27,7 @@ from polyshare.cli.output import (
 from polyshare.cli.register.trial import answer_trial
 from polyshare.cli.units import duration, size
 from polyshare.domain.assets import Visibility, reference_of
+from polyshare.domain.limits import show_seconds
 from polyshare.domain.metadata import Scalar
 from polyshare.domain.values import read_metadata, read_pairs, read_parameter
 from polyshare.errors import Invalid
@@ -185,7 +186,9 @@ class _WithArguments(click.Command):
 @click.option("--gpus", type=click.IntRange(0), help="Number of GPUs to reserve for the job.")
 @click.option("--gpu-type", metavar="NAME", help="Type of GPU, if the registry has several.")
 @click.option("--allow-revoked", is_flag=True, help="Accept a revoked dataset.")
-@click.option("--no-translate", is_flag=True, help="Don't translate the model to ONNX.")
+@click.option(
+    "--translate/--no-translate", default=None, help="Translate the model to ONNX. Default: yes, or as --resume."
+)
 @click.option(
     "--observe/--no-observe",
     default=None,
@@ -224,7 +227,7 @@ def add_model(
     gpus: int | None,
     gpu_type: str | None,
     allow_revoked: bool,
-    no_translate: bool,
+    translate: bool | None,
     observe: bool | None,
     seed: int | None,
     arguments: list[str] | None,
@@ -253,7 +256,7 @@ def add_model(
         "arguments": arguments,
         "observe": observe,
         "seed": seed,
-        "translate": not no_translate,
+        "translate": translate,
         "seconds": duration(limit),
         "memory": size(memory),
         "disk": size(disk, "--disk"),
@@ -279,9 +282,16 @@ def add_model(
             if not out.as_json:
                 print_registered(registered)
             return follow_asset(out, client, registered.id, is_announced=True)
+        if limit is None and not out.as_json:
+            _note_time_limit(out, client.document(registered.id))
     next_command = f"polyshare status {reference_of(registered)} --follow"
     out.answer(registered, lambda: print_registered(registered, next_command))
     return None
+
+
+def _note_time_limit(out: Output, model: AssetDocument) -> None:
+    if seconds := model.request and model.request.request["limits"].get("wall_seconds"):
+        out.progress.note(f"the training is stopped after {show_seconds(seconds)}; --time sets another limit")
 
 
 @model.command("import")

@@ -54,12 +54,16 @@ def up(data: str | None, port: int | None, address: SiteAddress | None, detach: 
 def down(data: str | None, as_json: bool) -> None:
     """Stop the registry that runs in the background, and remove erased data from the disk."""
     from polyshare.stack.embedded.up import down as end
+    from polyshare.stack.embedded.up import running_trainings
 
     layout = Layout.find(data)
+    interrupted = running_trainings(layout)
     ended = end(layout, reporter(as_json))
     if as_json:
-        echo_json({"ended": ended, "data": str(layout.data)})
+        echo_json({"ended": ended, "data": str(layout.data), "interrupted": interrupted})
     else:
+        for training in interrupted:
+            echo(f"interrupted {training}: after `polyshare up`, its program starts again with the files that it saved")
         echo(f"stopped {layout.data}" if ended else f"no registry is running in {layout.data}")
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -11,7 +12,7 @@ from polyshare.advice import shell
 from polyshare.cli.document import print_summary
 from polyshare.cli.output import Output, echo, following, style, with_json
 from polyshare.cli.units import max_age_option
-from polyshare.errors import Conflict
+from polyshare.errors import Conflict, Forbidden, NotFound
 
 if TYPE_CHECKING:
     from polyshare.api import AssetDocument
@@ -66,6 +67,8 @@ def fetch(
         fetched = client.fetch(
             wanted, folder, paths=paths, part=part, force=force, progress=out.progress, max_age=max_age
         )
+        if part == "report" and document.kind == "model" and document.state == "failed" and not paths:
+            _add_working_folder(out, client, document, folder / "work", force=force)
     document = fetched.document or document
     answer = {
         "folder": str(fetched.folder),
@@ -94,6 +97,14 @@ def fetch(
             following(f"polyshare verify {shell.quote(folder)}")
 
     out.answer(answer, print_text)
+
+
+def _add_working_folder(out: Output, client: Client, model: AssetDocument, folder: Path, *, force: bool) -> None:
+    """A plain script keeps its checkpoints there. Only the readers of the data get them."""
+    with suppress(Forbidden, NotFound):
+        if client.work_files(model.id):
+            client.fetch(model, folder, part="work", force=force, progress=out.progress)
+            out.progress.note(f"{folder}/ has the training's working folder, which can contain its data")
 
 
 def _translation(client: Client, ref: str, max_age: int | None) -> AssetDocument:

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO
 
-from polyshare.errors import Misconfigured
+from polyshare.disk.folder_cache import cache_limit
 
 _BYTES = 10 * 1024**3
 _BLOCK = 1024 * 1024
@@ -28,10 +28,8 @@ class Cache:
     @classmethod
     def of_user(cls, environ: Mapping[str, str] = os.environ) -> Cache:
         """Raises Misconfigured."""
-        limit = environ.get("POLYSHARE_CACHE_BYTES") or str(_BYTES)
-        if not limit.isdecimal():
-            raise Misconfigured(f"POLYSHARE_CACHE_BYTES is {limit[:50]!r}: set it to a number of bytes, or to 0")
-        return cls(Path(environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "polyshare", "files"), int(limit))
+        home = environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
+        return cls(Path(home, "polyshare", "files"), cache_limit(_BYTES, environ))
 
     def has(self, sha256: str) -> bool:
         return os.path.isfile(self.folder / sha256)

@@ -16,12 +16,12 @@ from urllib.parse import urlsplit
 
 from polyshare.api import AssetDocument
 from polyshare.domain.assets import Kind
-from polyshare.domain.channels import PACKAGES, channel_files
+from polyshare.domain.channels import EXAMPLES, PACKAGES, channel_files
 from polyshare.domain.job import PERSONAL_USER
 from polyshare.domain.manifest import LIST
-from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS
+from polyshare.domain.saved import RESUMED, RESUMED_WORK, SAVED_CHECKPOINTS, was_in_working_folder
 from polyshare.errors import Conflict, Mismatch
-from polyshare.jobs import contract, imported_code, sizing
+from polyshare.jobs import contract, imported_code, sizing, working_state
 from polyshare.jobs.record import checkpoints_of
 from polyshare.jobs.saved import checkpoints_root
 from polyshare.sandbox import gpus, machine
@@ -29,7 +29,7 @@ from polyshare.sandbox.choose import NEEDS_ISOLATION, choose
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Prepared, Run, Sandbox, ignore_log
 from polyshare.sandbox.supervision import scratch
-from polyshare.verify.document import DOCUMENT, manifest_of
+from polyshare.verify.document import DOCUMENT, files_of, manifest_of
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -57,6 +57,7 @@ class LocalJob:
         self.channels: list[str] = []
         self.sandbox_name = ""  # of the last run
         self._is_trusted = True  # whether all code so far is polyshare's or the user's
+        self._restored: list[str] = []  # the paths of an earlier working folder
         self.layout.make()
 
     def note_code_of(self, asset: AssetDocument) -> None:
@@ -102,14 +103,28 @@ class LocalJob:
             self.note_code_of(model)
             self._client.fetch(model, self.layout.code, part="source")
 
+    def add_working_folder(self, ref: str) -> bool:
+        """Download the files that a model's training left there. Returns whether there are any. Raises Forbidden."""
+        model, folder = self._client.checked_document(ref), self._downloads / RESUMED_WORK
+        run = model.result.run if model.result else None
+        work = [file.path for file in self._client.work_files(model.id)]
+        taken = [file.path for file in files_of(model, "main") if was_in_working_folder(run, file.path)] if run else []
+        for part, paths in ("main", taken), ("work", work):
+            if paths:
+                self._client.fetch(model, folder, part=part, force=True)
+        self._restored = [path for path in dict.fromkeys(work + taken) if not path.startswith(EXAMPLES)]
+        return bool(self._restored)
+
     def add_checkpoints(self, ref: str) -> bool:
-        """Download a model's checkpoints. Returns whether its run record, and so the ledger, vouches for them.
+        """Download a model's checkpoints. Returns whether its run record, and so the ledger, vouches for all its state.
 
         Raises Conflict if it has none, and Mismatch if its run record names others.
         """
         model = self._client.checked_document(ref)
         self.note_code_of(model)
         root = checkpoints_root(manifest_of(model.report).entries)
+        if not root and self._restored:
+            return False
         if not root or model.result is None:
             raise Conflict(f"{ref} left no checkpoints in {contract.CHECKPOINTS}")
         recorded = checkpoints_of(model.result.run)
@@ -118,7 +133,7 @@ class LocalJob:
         folder = self._downloads / RESUMED
         self._client.fetch(model, folder, paths=[SAVED_CHECKPOINTS], part="report")
         (folder / SAVED_CHECKPOINTS).rename(self.layout.checkpoints)
-        return bool(recorded)
+        return bool(recorded) and not self._restored
 
     def estimates(self) -> dict[str, int]:
         """The limits that suit the inputs."""
@@ -138,6 +153,8 @@ class LocalJob:
         """Run the training on this many cores, as `execute` does. Afterwards, `source` has the unchanged code."""
         if self.layout.code.is_dir():
             shutil.copytree(self.layout.code, self.source)
+            if invocation.revision >= working_state.FIRST_REVISION:
+                working_state.begin(self.layout, self._downloads / RESUMED_WORK, self._restored)
         chosen = some_cores(cores)
         devices = first_gpus(limits.gpus)
         run = contract.training(

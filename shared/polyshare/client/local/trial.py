@@ -6,6 +6,7 @@ import os
 import shutil
 import tempfile
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -13,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from polyshare.api import JobDocument, RegisterModel
 from polyshare.client.local import translation
 from polyshare.client.local.job import LocalJob, local_job
+from polyshare.client.packages.resolve import for_gpus
 from polyshare.client.registration.package_dataset import build_packages
 from polyshare.client.registration.training import TrainingPlan
 from polyshare.client.registration.training_packages import replace_packages
@@ -23,7 +25,7 @@ from polyshare.domain.job_request import TrainedBy, seed_or_random, trained_by, 
 from polyshare.domain.limits import size_limit, time_limit
 from polyshare.domain.log_tail import LogFollower
 from polyshare.domain.saved import SAVED
-from polyshare.errors import Conflict, Invalid, PolyshareError
+from polyshare.errors import Conflict, Forbidden, Invalid, NotFound, PolyshareError
 from polyshare.jobs import contract, outputs, packages, results, saved, sizing
 from polyshare.sandbox import environment
 from polyshare.sandbox.limits import Limits
@@ -74,6 +76,7 @@ def run_trial(
         cores = sizing.default_cores(document.estimates["cpus"], len(os.sched_getaffinity(0)))
         limits = sizing.limits_of(document, job.capacity(), cores)
         folder = _make_folder(folder)
+        progress.note(sizing.describe(limits))
         finished = _run(job, prepared, contract.Invocation.of(training), limits, progress)
         reason = _reason(job, sizing.with_advice(finished, document, limits), limits)
         warnings = _copy_outputs(job, limits, folder) + results.warnings(job.layout)
@@ -81,7 +84,7 @@ def run_trial(
             warnings += packages.not_installed(job.layout.code, prepared.reference)
         metadata = {} if reason else results.metadata(job.layout)
         trial = Trial(folder, not reason, reason, metadata, warnings)
-        if trial.succeeded and request.translate:
+        if trial.succeeded and request.translate is not False:
             return _with_translation(trial, job, trained_by(training), progress)
     return trial
 
@@ -144,7 +147,8 @@ def _add_code(job: LocalJob, plan: TrainingPlan) -> None:
 def _add_packages(job: LocalJob, request: RegisterModel, file: Path, progress: Progress, *, required: bool) -> None:
     def resolve(lines: Sequence[str]) -> None:
         folder = job.layout.work / "packages"
-        if build_packages(lines, packages.describe_here(request.image), file.parent, folder, progress):
+        described = for_gpus(packages.describe_here(request.image), request.gpus)
+        if build_packages(lines, described, file.parent, folder, progress):
             folder.rename(job.layout.channel(PACKAGES))
 
     replace_packages(request, file, resolve, progress, required=required)
@@ -163,6 +167,8 @@ def _add_inputs(client: Client, job: LocalJob, request: RegisterModel) -> dict[s
         job.add_input(role, document, inputs.keys())
         ids[role] = document.id
     if request.resume is not None:
+        with suppress(Forbidden, NotFound):  # an earlier registry keeps no working folder
+            job.add_working_folder(request.resume)
         job.add_checkpoints(request.resume)
     return ids
 

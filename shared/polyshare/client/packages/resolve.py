@@ -15,6 +15,8 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from polyshare.advice import installing
 from polyshare.api import Environment
 from polyshare.client.packages import sdists, wheels
@@ -29,6 +31,14 @@ _BUILD_IT = "Only wheels are installed: build one with `pip wheel --no-deps -w w
 
 class Unresolvable(Invalid):
     """The requirements can't be installed in this environment."""
+
+
+def for_gpus(environment: Environment, gpus: int | None) -> Environment:
+    """With GPUs, the environment's xgboost-cpu doesn't meet a requirement of xgboost."""
+    if not gpus:
+        return environment
+    usable = {name: version for name, version in environment.packages.items() if not name.endswith("-cpu")}
+    return replace(environment, packages=usable)
 
 
 @dataclass(frozen=True, slots=True)
@@ -126,7 +136,9 @@ class Resolver:
 
     def _compile(self, inputs: Sequence[str]) -> dict[str, _Pin]:
         has = self.environment.packages
-        output = self._file("pins", (f"{name}=={version}" for name, version in has.items()))  # uv prefers these
+        preferred = [f"{name}=={version}" for name, version in has.items()]
+        of_cpu_builds = [line.replace("-cpu==", "==") for line in preferred if "-cpu==" in line]  # such as xgboost
+        output = self._file("pins", preferred + of_cpu_builds)  # uv keeps these versions if it can
         self._uv("compile", *inputs, "-o", output, "--no-header", "--annotation-style", "line")
         pins = {}
         for line in Path(output).read_text("utf-8").splitlines():
@@ -137,6 +149,7 @@ class Resolver:
                     name = re.sub("[_.]+", "-", Path(name).name.partition("-")[0]).lower()
                 pins[name] = _Pin(pin.strip(), frozenset(one for one in via.split(", ") if not one.startswith("-c ")))
         unused = {name for name in self.environment.omitted if name in pins and pins[name].required_by <= has.keys()}
+        unused |= {name for name, pin in pins.items() if pin.line in of_cpu_builds}
         while more := {name for name, pin in pins.items() if pin.required_by <= unused} - unused:
             unused |= more
         return {name: pin for name, pin in pins.items() if name not in unused}

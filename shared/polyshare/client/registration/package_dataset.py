@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+import os
+import re
 import tempfile
+import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -13,19 +16,24 @@ import msgspec
 from polyshare.api import AssetDocument, Environment
 from polyshare.client import queries
 from polyshare.client.connection import Connection
+from polyshare.client.files.cache import Cache
 from polyshare.client.packages import wheels
-from polyshare.client.packages.resolve import Resolver, Unresolvable
+from polyshare.client.packages.resolve import Resolver, Unresolvable, for_gpus
 from polyshare.client.registration.folders import add_dataset
 from polyshare.client.registration.origin import Origin
 from polyshare.client.registration.request import Details
 from polyshare.disk.folder import hash_sources, manifest_of
+from polyshare.disk.folder_cache import FolderCache
 from polyshare.disk.progress import Progress, Silent
+from polyshare.domain import decoding
 from polyshare.domain.assets import Visibility
 from polyshare.domain.selection import Selection
 from polyshare.errors import Mismatch, NotFound
 from polyshare.jobs.launcher.install import LOCK
 from polyshare.jobs.requirements import Lock
 from polyshare.sandbox.run import Wheel
+
+_FROM_AN_INDEX = re.compile(r"(?!.*\.whl)\w[^/\\@$]*|(-i|--(extra-)?index-url)[ =]+https://[^$]*")
 
 
 def register_packages(
@@ -36,6 +44,7 @@ def register_packages(
     organisation: str | None = None,
     visibility: Visibility = Visibility.PRIVATE,
     base: Path = Path(),
+    gpus: int | None = None,
     document_of: Callable[[str], AssetDocument] | None = None,
     progress: Progress | None = None,
 ) -> str | None:
@@ -45,7 +54,7 @@ def register_packages(
     """
     progress, organisation = progress or Silent(), organisation or connection.profile.organisation
     document_of = document_of or partial(queries.document, connection)
-    environment = _environment(connection, image)
+    environment = for_gpus(_environment(connection, image), gpus)
     with tempfile.TemporaryDirectory(prefix="polyshare-") as name:
         folder = Path(name, "packages")
         packed = build_packages(lines, environment, base, folder, progress)
@@ -77,7 +86,29 @@ def build_packages(
     lines: Sequence[str], environment: Environment, base: Path, folder: Path, progress: Progress
 ) -> tuple[Wheel, ...]:
     """Make a new folder with the wheels that the environment lacks, and their lock. Raises Unresolvable."""
-    folder.mkdir()
+
+    def build(target: Path) -> None:
+        _resolve(lines, environment, base, target, progress)
+
+    key, files = _cache_key(lines, environment, base), Cache.of_user()
+    if key is None:
+        folder.mkdir()
+        build(folder)
+    else:
+        FolderCache(files.folder.with_name("packages"), files.limit).fill(key, folder, build)
+    return decoding.decode((folder / LOCK).read_bytes(), Lock).wheels
+
+
+def _cache_key(lines: Sequence[str], environment: Environment, base: Path) -> object | None:
+    """What decides a resolution, and the date, since an index gets new versions. None if local files decide too."""
+    variables = sorted(item for item in os.environ.items() if item[0].startswith("UV_"))
+    if not all(map(_FROM_AN_INDEX.fullmatch, lines)) or "UV_FIND_LINKS" in os.environ:
+        return None
+    settings = [file.read_bytes().hex() for file in (base / "uv.toml", base / "pyproject.toml") if file.is_file()]
+    return list(lines), msgspec.to_builtins(environment), variables, settings, time.strftime("%Y-%m-%d")
+
+
+def _resolve(lines: Sequence[str], environment: Environment, base: Path, folder: Path, progress: Progress) -> None:
     with tempfile.TemporaryDirectory(prefix="polyshare-") as name:
         installed = Path(name, "installed")
         provided = Resolver(lines, environment, base, Path(name)).install(installed, progress.note)
@@ -85,7 +116,6 @@ def build_packages(
             packed = tuple(pool.map(lambda info: wheels.pack(info, folder), sorted(installed.glob("*.dist-info"))))
     lock = Lock(environment.python.rpartition(".")[0], environment.platform.partition("-")[0], provided, packed)
     (folder / LOCK).write_bytes(msgspec.json.format(msgspec.json.encode(lock)))
-    return packed
 
 
 def _environment(connection: Connection, image: str) -> Environment:

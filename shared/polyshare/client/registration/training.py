@@ -85,6 +85,8 @@ def plan(connection: Connection, training: Training, code: Code, details: Detail
     if like := training.like or training.options.get("resume"):
         earlier = _earlier_model(connection, like, details)
         defaults = request_of(connection.endpoint, earlier)
+        if training.options.get("resume") and earlier.request:
+            defaults["translate"] = earlier.request.request["translate"]
         details = _details_like(connection, earlier, details)
     request = _request(connection, training, details, defaults)
     if sources:

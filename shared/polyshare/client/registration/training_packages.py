@@ -57,6 +57,7 @@ def add_packages(
             organisation=request.organisation,
             visibility=request.visibility or _default_visibility(connection, request),
             base=file.parent,
+            gpus=request.gpus,
             document_of=partial(checked_document, connection) if signed else None,
             progress=progress,
         )

@@ -98,7 +98,10 @@ class Recorded:
                 raise Conflict(f"you can't read the input {role!r} of {document.id}, {address}: {advice}")
             if role != RESUMED:
                 job.add_input(role, parent.id, roles)
-            elif not job.add_checkpoints(parent.id):
+                continue
+            if "resumes_work" in self.request:
+                job.add_working_folder(parent.id)
+            if not job.add_checkpoints(parent.id):
                 start = "checkpoints that no run record names"
         job.add_source(document)
         return start

@@ -15,6 +15,7 @@ import logging
 import os
 import sys
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
@@ -23,7 +24,7 @@ import msgspec
 
 from polyshare.domain.job import Job
 from polyshare.domain.saved import INTERRUPTED
-from polyshare.errors import Unavailable
+from polyshare.errors import PolyshareError, Unavailable
 from polyshare.jobs import steps
 from polyshare.jobs.argo.follow import (
     Disrupted,
@@ -31,16 +32,18 @@ from polyshare.jobs.argo.follow import (
     PodOutcome,
     end_lost_run,
     follow,
-    keep_log,
     with_last_lines,
 )
 from polyshare.jobs.argo.kubernetes import JOBS, KubernetesApi
 from polyshare.jobs.argo.placement import find_node, size_claim
 from polyshare.jobs.argo.pod import Cluster, Volume, dumps, in_queue, manifest
+from polyshare.jobs.argo.pod_log import PodLog
 from polyshare.jobs.argo.sandbox import ClusterSandbox
 from polyshare.jobs.contract import GRACE_SECONDS
+from polyshare.jobs.growing_log import GrowingLog
 from polyshare.jobs.remote import Remote, read_document
 from polyshare.jobs.reporter import Reporter
+from polyshare.jobs.sizing import limits_of
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Prepared, ignore_log
 from polyshare.sandbox.supervision import scratch
@@ -133,7 +136,9 @@ class Step:
 
     def follow(self, limits: Limits) -> bool:
         """Report on the run until it has ended. Output parameter: its outcome."""
-        with Reporter(Remote(self._job, self._client)) as reporter:
+        log = self._pod_log(self._out / "run.log", limits)
+        with Reporter(Remote(self._job, self._client)) as reporter, log.following():
+            reporter.send_log = log.send
             try:
                 outcome = self._follow(limits, reporter)
             except NeverStarted:
@@ -142,8 +147,15 @@ class Step:
                 reporter.stage(INTERRUPTED)
                 end_lost_run(self._api(), self._run, 2 * GRACE_SECONDS)
                 outcome = PodOutcome(Finished("failed", error.message, None, 0, 0, 0), is_lost=True)
+        with suppress(PolyshareError):  # publish can read the rest, unless the pod is lost
+            log.send()
         (self._out / "outcome.json").write_text(dumps(outcome.to_json()))
         return not reporter.fenced.is_set()
+
+    def _pod_log(self, path: Path, limits: Limits) -> PodLog:
+        path.unlink(missing_ok=True)  # if the step is repeated, the file may be ahead of its mark
+        log = GrowingLog(Remote(self._job, self._client), path)
+        return PodLog(self._api(), self._run, log, limits.log_bytes)
 
     def _follow(self, limits: Limits, reporter: Reporter) -> PodOutcome:
         outcome = follow(
@@ -170,8 +182,8 @@ class Step:
         if outcome.is_lost:
             steps.keep_checkpoints(self._job, self._client, place, document)
             raise Disrupted(outcome.finished.reason)
-        limits = Limits.from_json(document.limits)
-        last = keep_log(self._api(), outcome.pod, steps.log_path(place.work), limits)
+        limits = limits_of(document)
+        last = self._pod_log(steps.log_path(place.work), limits).finish(outcome.pod)
         machine = dict(outcome.machine)
         if limits.gpus:
             machine |= {"accelerator": self._cluster.gpu_resource, "driver": "unknown"}

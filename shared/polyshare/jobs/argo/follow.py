@@ -24,6 +24,7 @@ _POLL, _SLOWEST_POLL = 1.0, 5.0  # seconds; the interval grows with the run's du
 _CREATION = 180.0  # seconds within which the Job must exist
 _PASSED_DEADLINE = 1  # seconds
 _TAIL_BYTES = 16 * 1024
+_LOG_FILE_BYTES = 10 * 1024**2  # a kubelet's default
 _IMAGE_PROBLEMS = ("ErrImagePull", "ImagePullBackOff", "RegistryUnavailable", "InvalidImageName", "ErrImageNeverPull")
 _PERMANENT = ("InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError")
 # The scheduler's words when no node could take the pod, even if nothing else ran there.
@@ -200,18 +201,20 @@ def end_lost_run(api: KubernetesApi, name: str, seconds: float) -> None:
             return
 
 
-def keep_log(api: KubernetesApi, pod: str, path: Path, limits: Limits) -> str:
-    """Write the beginning and the end of a run's output to `path`, and return its last two lines.
-
-    Two, because stdout and stderr arrive by separate pipes: the line that matters may be the last but one.
-    """
+def keep_log(api: KubernetesApi, pod: str, path: Path, limits: Limits) -> None:
+    """Write the beginning and the end of a short run's output to `path`. Trainings use `pod_log`."""
     path.parent.mkdir(exist_ok=True)
     with JobLog(path, limits.log_bytes) as log:
         if pod:
             for chunk in api.log(pod, RUN):
                 log.add(chunk)
-        lines = [line.strip() for line in log.tail().splitlines() if line.strip()]
-        return " / ".join(line[:400] for line in lines[-2:])
+
+
+def last_lines(api: KubernetesApi, pod: str) -> str:
+    """Two, because stdout and stderr arrive by separate pipes: the line that matters may be the last but one."""
+    tail = _tail(api, pod, most_bytes=_LOG_FILE_BYTES) if pod else ""
+    lines = [line.strip() for line in tail.splitlines() if line.strip()]
+    return " / ".join(line[:400] for line in lines[-2:])
 
 
 def with_last_lines(finished: Finished, last: str) -> Finished:
@@ -361,8 +364,8 @@ def _first_container(api: KubernetesApi, pod: Object) -> dict[str, str] | str:
     return dict(json.loads(lines[-1])) if lines else {}
 
 
-def _tail(api: KubernetesApi, pod: str) -> str:
-    output = b"".join(api.log(pod, RUN, tailLines=200, limitBytes=262_144))
+def _tail(api: KubernetesApi, pod: str, most_bytes: int = 262_144) -> str:
+    output = b"".join(api.log(pod, RUN, tailLines=200, limitBytes=most_bytes))
     return collapse(output)[-_TAIL_BYTES:].decode(errors="replace")
 
 

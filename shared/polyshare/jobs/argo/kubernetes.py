@@ -186,7 +186,7 @@ class KubernetesApi:
                 grace_period_seconds=0 if at_once else None,
             )
 
-    def log(self, pod: str, container: str, **options: int) -> Iterator[bytes]:
+    def log(self, pod: str, container: str, **options: int | str) -> Iterator[bytes]:
         """The output of a container, in chunks; none if it has not started. `options` are those of the API."""
         with self._translated():
             try:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from polyshare.errors import Invalid
-from polyshare.jobs.argo.follow import follow, keep_log, with_last_lines
+from polyshare.jobs.argo.follow import follow, keep_log, last_lines, with_last_lines
 from polyshare.jobs.argo.kubernetes import JOBS, KubernetesApi
 from polyshare.jobs.argo.pod import GAPS, Cluster, Volume, manifest
 from polyshare.sandbox.run import Finished, Run, ignore_log, never
@@ -48,5 +48,5 @@ class ClusterSandbox:
         outcome = follow(
             api, name, run.limits, patience, cancelled=cancelled, on_log=on_log, on_wait=on_wait, images=images
         )
-        last = keep_log(api, outcome.pod, run.log, run.limits)
-        return with_last_lines(outcome.finished, last)
+        keep_log(api, outcome.pod, run.log, run.limits)
+        return with_last_lines(outcome.finished, last_lines(api, outcome.pod))

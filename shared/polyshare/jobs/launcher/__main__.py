@@ -1,6 +1,7 @@
 """Installs the job's packages, and starts a program.
 
 - `launcher python ARGUMENT…` becomes Python. With `python-packages-last`, the environment's own packages win.
+- `launcher unpack` only unpacks the packages, for the runner's cache.
 - `launcher source PROGRAM` becomes a program of the source, as in revision 2 of the contract.
 - `launcher plan FILE` runs a program of the source as its child, and then completes the model, since revision 3.
 """
@@ -20,10 +21,14 @@ from pathlib import Path
 from . import arguments, child, install, notices, package, repeatable
 from .observation import Observation, Uses
 from .plan import WORK_LIST, Plan
+from .restored import Restored, take_back
 from .working_folder import WorkingFolder
 
 
 def main(mode: str, *command: str) -> None:
+    if mode == install.UNPACK:
+        install.unpack_all(Path(install.UNPACKED))
+        return
     started = time.monotonic()
     installed = Path.home() / ".polyshare"
     install.set_up(installed, last=mode == install.PACKAGES_LAST)
@@ -36,22 +41,30 @@ def main(mode: str, *command: str) -> None:
 
 
 def _train(plan: Plan, installed: Path, started: float) -> None:
+    working, model = Path(os.environ["SM_MODULE_DIR"]), Path(os.environ["SM_MODEL_DIR"])
+    earlier = [] if plan.restored is None else plan.restored + take_back(working, model)
+    restored = Restored(working, earlier, installed)
     line = _source_command(plan.program, installed, plan.arguments, revision=plan.revision)
     _make_repeatable(installed, plan.revision)
     observation = Observation.start(Path(plan.library), installed) if plan.library else None
     working_folder = WorkingFolder(Path.cwd(), Path(os.environ["SM_INPUT_DIR"], "data"), plan.revision)
+    restored.touch()
     with _starting(line[0]):
         code = child.run(line)
+        if code != 0 and restored.is_in_the_way:
+            restored.set_aside()
+            code = child.run(line)
     if code != 0:
         sys.exit(code)
     try:
-        working_folder.keep_model(Path(os.environ["SM_MODEL_DIR"]), observation.uses() if observation else Uses())
+        working_folder.keep_model(model, observation.uses() if observation else Uses())
     except OSError as error:
         sys.exit(f"can't keep the model from the working folder: {error}")
     if observation is not None:
         elapsed = time.monotonic() - started
         observation.finish(plan.wall_seconds - elapsed, plan.memory_bytes)
     try:
+        working_folder.finish_model(model)
         Path(os.environ["SM_OUTPUT_DIR"], WORK_LIST).write_text(json.dumps(working_folder.rest()))
     except OSError as error:
         notices.warn(f"the other files of the working folder can't be kept: {error.strerror}")
@@ -82,7 +95,8 @@ def _source_command(name: str, installed: Path, literal: Sequence[str], *, revis
     os.chdir(code)
     os.environ["PWD"] = str(code)
     for file in code.rglob("*"):  # a manifest has no modes
-        file.chmod(0o755)
+        if not file.is_symlink():
+            file.chmod(0o755)
         if file.name == ".polyshare-folder":  # see transport.folder.empty_folders
             file.unlink()
     parameters = json.loads(os.environ["SM_HPS"])

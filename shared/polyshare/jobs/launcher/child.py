@@ -17,7 +17,7 @@ _KILLED = 128  # plus the signal's number, as sandboxes and shells report a deat
 def run(command: Sequence[str]) -> int:
     """Run a command to its end, and return its exit code. Raises OSError if it can't start."""
     awaited = {signal.SIGCHLD, signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGUSR1, signal.SIGUSR2}
-    usual_mask = signal.pthread_sigmask(signal.SIG_BLOCK, awaited)
+    usual_mask = signal.pthread_sigmask(signal.SIG_BLOCK, awaited) - awaited  # an earlier run has blocked them
     ignored_by_python = signal.SIGPIPE, signal.SIGXFSZ
     program = os.posix_spawn(command[0], list(command), os.environ, setsigmask=usual_mask, setsigdef=ignored_by_python)
     while (code := _reap(program)) is None:

@@ -6,6 +6,7 @@ import json
 import os
 import platform
 import re
+import shutil
 import sys
 import zipfile
 from collections.abc import Sequence
@@ -13,10 +14,11 @@ from importlib import metadata
 from pathlib import Path
 
 WHEELS = "/opt/polyshare/packages"  # in the sandbox
+UNPACKED = "/opt/polyshare/unpacked"  # their files, if the runner has cached them
 ROOT = os.environ.get("POLYSHARE_SANDBOX_ROOT", "")  # of a sandbox without mounts
 LOCK = "polyshare-packages.json"  # see jobs.requirements.Lock
 STARTUP = "sitecustomize.py"
-PACKAGES_LAST = "python-packages-last"  # a mode of the launcher
+PACKAGES_LAST, UNPACK = "python-packages-last", "unpack"  # modes of the launcher
 
 
 def set_up(folder: Path, *, last: bool = False) -> None:
@@ -29,15 +31,33 @@ def set_up(folder: Path, *, last: bool = False) -> None:
     if wheels.is_dir():
         if (wheels / LOCK).is_file():  # pip's wheels have no lock: the registry has checked their tags
             _check_environment()
-        for wheel in sorted(wheels.rglob("*.whl")):
-            if not (last and _is_provided(wheel)):
-                _unpack(wheel, folder)
+        if Path(ROOT + UNPACKED).is_dir():
+            _link_unpacked(folder)
+        else:
+            unpack_all(folder, last=last)
     _write_commands(folder)
     # Python does not read the .pth files of PYTHONPATH.
     at_startup(folder, f"import site, sys\nsite.addsitedir({str(folder)!r})\n")
     sys.path.insert(0, str(folder))
     for name, first in ("PYTHONPATH", folder), ("PATH", f"{folder}/bin:{Path(sys.executable).parent}"):
         os.environ[name] = f"{first}:{os.environ.get(name, '')}".rstrip(":")
+
+
+def unpack_all(folder: Path, *, last: bool = False) -> None:
+    for wheel in sorted(Path(ROOT + WHEELS).rglob("*.whl")):
+        if not (last and _is_provided(wheel)):
+            _unpack(wheel, folder)
+
+
+def _link_unpacked(folder: Path) -> None:
+    """The packages get the paths that they have without a cache. `set_up` adds to the commands and to STARTUP."""
+    for entry in Path(ROOT + UNPACKED).iterdir():
+        if entry.name == "bin":
+            shutil.copytree(entry, folder / entry.name, dirs_exist_ok=True)
+        elif entry.name == STARTUP:
+            shutil.copy(entry, folder)
+        else:
+            (folder / entry.name).symlink_to(entry)
 
 
 def add_to_path(folder: Path, first: Sequence[Path], last: Sequence[Path]) -> None:

@@ -12,6 +12,7 @@ from . import install
 _SANDBOX_PATH = re.compile(r"(?<![\w/.-])/opt/(ml|polyshare)(?![\w.-])")
 FILE = "plan.json"
 WORK_LIST = "polyshare-work.json"  # the launcher's answer, in the output folder: the other files that the program left
+TAKEN = "polyshare-taken.json"  # likewise, if it took the model from the working folder: the spare checkpoints
 
 
 @dataclass(frozen=True)
@@ -22,6 +23,7 @@ class Plan:
     wall_seconds: float
     memory_bytes: int
     revision: int
+    restored: list[str] | None = None  # the working folder's state, the oldest file first; None if it has no state
 
     def write(self, file: Path) -> None:
         file.write_text(json.dumps(asdict(self)))

@@ -8,6 +8,7 @@ from __future__ import annotations
 import functools
 import hashlib
 import itertools
+import json
 import os
 import re
 import shutil
@@ -19,9 +20,10 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path, PurePath
 
-from . import notices
+from . import checkpoints, notices
 from .file_kinds import Kind, is_log_or_table, kind_of
 from .observation import Uses
+from .plan import TAKEN
 from .selection import Selection
 
 _MOST_FILES = 9_900  # below jobs.outputs.MOST_FILES, because the observer adds files
@@ -40,6 +42,7 @@ class WorkingFolder:
         self._folder = folder
         self._inputs = functools.cache(lambda: _Inputs(inputs))
         self._revision = revision
+        self._taken: list[PurePath] = []  # for the model, the newest first
         self._started = time.time()
         self._before = {path: _version(status) for path, status in _files(folder)}
 
@@ -57,11 +60,24 @@ class WorkingFolder:
         kept = chosen[: max(0, _MOST_FILES - len(present))]
         for path in kept:
             _move(self._folder / path, model / path)
-        if kept:
-            notices.say(f"kept from the working folder as the model: {_summary(kept)}")
-            notices.warn(f"the model was taken from the working folder: {_summary(kept, 3)}")
+        self._taken = kept
         if surplus := chosen[len(kept) :]:
             notices.say(f"left out (only the newest {len(kept)} files fit in a model): {_summary(surplus)}")
+
+    def finish_model(self, model: Path) -> None:
+        """Move the spare checkpoints back, after the observer has described them. Raises OSError."""
+        if not self._taken:
+            return
+        spare = checkpoints.spare(model, self._taken) if self._revision >= 4 else []
+        for path in spare:
+            (self._folder / path).unlink()
+            shutil.move(model / path, self._folder / path)
+        kept = set(self._taken).difference(spare)
+        notices.say(f"kept from the working folder as the model: {_summary(kept)}")
+        notices.warn(f"the model was taken from the working folder: {_summary(kept, 3)}")
+        if spare:
+            notices.warn(f"`translate --file` can choose a checkpoint that was left out: {_summary(spare, 3)}")
+        Path(os.environ["SM_OUTPUT_DIR"], TAKEN).write_text(json.dumps(list(map(str, spare))))
 
     def rest(self) -> list[str]:
         """The files that the program has written, apart from the model and from copies of its inputs."""

@@ -22,7 +22,11 @@ from typing import TYPE_CHECKING
 
 import httpx
 
+from polyshare.disk.folder_cache import FolderCache
+from polyshare.domain.manifest import Entry
 from polyshare.errors import Conflict, Unavailable
+from polyshare.jobs import working_state
+from polyshare.jobs.folders import JobFolders
 from polyshare.jobs.local.schedule import Allocation, Schedule
 from polyshare.jobs.local.spool import SpooledJob, make_spool, read_entries
 from polyshare.jobs.sizing import Capacity
@@ -41,6 +45,7 @@ if TYPE_CHECKING:
 MOST_FAILURES = 3  # crashes of a job's process before the job fails
 _POLL = 0.1  # seconds between checks of the spool
 _REREAD = 10.0  # seconds between readings of a spool that has not changed
+_TRIM = 1.0  # seconds between checks of the room that the cache leaves
 _SLOWEST_RETRY = 60.0
 _NEXT_ATTEMPT = 600.0  # seconds within which the registry submits a job again, if it does
 _LATER = 75  # exit status for a retry: EX_TEMPFAIL of sysexits.h
@@ -56,6 +61,7 @@ class _Tries:
     pause: float = 0.25  # seconds; doubles with each failure
     failures: int = 0
     reason: str = ""  # of the last failure
+    saved: frozenset[Entry] = frozenset()
 
 
 class Daemon:
@@ -79,6 +85,8 @@ class Daemon:
         self._idle_ticks = machine.idle_ticks()  # at the last reading of the spool
         self._changed = self._next_reading = 0.0  # the spool's time of modification; a monotonic time
         self._owner = hashlib.sha256(str(spool.resolve()).encode()).hexdigest()[:16]
+        self._inputs_cache = FolderCache.of_runner(spool)
+        self._next_trim = 0.0
         self._ending = False
         self._entries: dict[str, SpooledJob] = {}  # by file name
         self._running: dict[str, ForkProcess] = {}  # by spool name
@@ -120,6 +128,7 @@ class Daemon:
                 scratch.remove(self._spool / folder)
             (self._spool / folder).mkdir(mode=0o700)
         (self._spool / "checkpoints").mkdir(mode=0o700, exist_ok=True)
+        self._inputs_cache.clear()  # it is never synced, so a power failure can damage it
         for path in self._spool.glob(".new-*"):
             path.unlink(missing_ok=True)
 
@@ -128,6 +137,9 @@ class Daemon:
             if one.exitcode is not None:
                 self._end(name, one.exitcode)
         changed, now = self._spool.stat().st_mtime, time.monotonic()
+        if now >= self._next_trim:
+            self._inputs_cache.trim()
+            self._next_trim = now + _TRIM
         if changed == self._changed and now < self._next_reading:
             return
         pause = _REREAD if changed == self._changed else 1.0  # a second change may get the same timestamp
@@ -142,7 +154,7 @@ class Daemon:
     def _remove_checkpoints(self) -> None:
         """Remove the checkpoints of jobs that have left the spool without a result, and have not come back."""
         unfinished, now = {entry.job.id for entry in self._entries.values()} | self._running_jobs(), time.monotonic()
-        folders = (folder for folder in (self._spool / "checkpoints").iterdir() if folder.name not in unfinished)
+        folders = (folder for folder in (self._spool / "checkpoints").iterdir() if folder.stem not in unfinished)
         self._orphaned = {folder: self._orphaned.get(folder, now) for folder in folders}
         for folder, since in self._orphaned.items():
             if now - since > _NEXT_ATTEMPT:
@@ -191,7 +203,7 @@ class Daemon:
         reason = note.read_text("utf-8", errors="replace") or f"its process exited with status {code}"
         note.unlink()
         tries = self._tries.setdefault(name, _Tries())
-        if code not in (0, _LATER):
+        if code not in (0, _LATER) and not self._has_advanced(name, tries):
             tries.failures, tries.reason = tries.failures + 1, reason
         if code == 0 or tries.failures > MOST_FAILURES:  # if reporting the failure failed too, sweep detects it
             (self._spool / f"{name}.json").unlink(missing_ok=True)
@@ -200,6 +212,14 @@ class Daemon:
         tries.pause = min(2 * tries.pause, _SLOWEST_RETRY)
         tries.again = time.monotonic() + tries.pause
         _log.warning("job %s: %s; retry in %.0f s", name, reason, tries.pause)
+
+    def _has_advanced(self, name: str, tries: _Tries) -> bool:
+        """Whether a crashed job has saved something new."""
+        layout = JobFolders(self._spool / "work" / name, self._spool / "checkpoints" / name.partition(".")[0])
+        saved = working_state.progress(layout)
+        is_new = not saved <= tries.saved
+        tries.saved |= saved
+        return is_new
 
     def _owner_of(self, name: str) -> str:
         """The label of a job's containers, which is the same in all attempts."""
@@ -236,12 +256,14 @@ class Daemon:
                 spare_cores=grant.spare_cores,
                 capacity=Capacity(machine.usable_memory(), shutil.disk_usage(work).free),
                 checkpoints=checkpoints,
+                inputs_cache=self._inputs_cache,
             )
             if entry.gpus > len(self._schedule.usable_gpus(entry)):
                 give_up(entry.job, client, place, self._lack_of_gpus(entry))
             elif tries.failures < MOST_FAILURES:
                 if perform(entry.job, client, place, cancelled=cancelled):
                     scratch.remove(checkpoints)
+                    scratch.remove(JobFolders(work, checkpoints).state)
             else:
                 give_up(entry.job, client, place, f"the runner gave up after {MOST_FAILURES} tries: {tries.reason}")
             if self._ending:  # the daemon was stopped

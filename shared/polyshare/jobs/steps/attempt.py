@@ -9,17 +9,18 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Literal
 
-from polyshare.api import CompleteJob, File, JobDocument
+from polyshare.api import CompleteJob, File, JobDocument, KeepCheckpoints
 from polyshare.api.complete_job import WORK_UPLOAD_PREFIX
 from polyshare.data.report import counted
+from polyshare.disk.folder_cache import FolderCache
 from polyshare.domain import decoding
 from polyshare.domain.assets import Action
 from polyshare.domain.channels import BASE
 from polyshare.domain.job import PLAIN_PROCESS, Job
-from polyshare.domain.manifest import Entry, Manifest
-from polyshare.domain.saved import RESUMED
+from polyshare.domain.manifest import Entry
 from polyshare.errors import Invalid, Mismatch, PolyshareError, TooLarge, Unavailable
-from polyshare.jobs import contract, files, outputs, results, saved, sizing
+from polyshare.jobs import contract, files, inputs, outputs, saved, sizing
+from polyshare.jobs.launcher.plan import TAKEN
 from polyshare.jobs.record import RunRecord
 from polyshare.jobs.remote import Fenced, Remote
 from polyshare.jobs.reporter import Reporter
@@ -29,7 +30,7 @@ from polyshare.sandbox.choose import NEEDS_ISOLATION, trusts_all
 from polyshare.sandbox.isolation.remedy import remedy
 from polyshare.sandbox.run import Finished, Overloaded, Prepared, Run, Sandbox, never
 
-_ENTRY_FIELDS = ("path", "size", "digest", "parts")
+_TRACKERS = {"tfevents": "TensorBoard", "mlruns/": "MLflow", "mlflow.db": "MLflow", "wandb/": "Weights & Biases"}
 _LONGEST_REASON = 4000  # characters that complete_job accepts
 
 
@@ -106,28 +107,14 @@ class Attempt:
     def fetch_inputs(self) -> list[str]:
         """Download and verify the inputs. Returns the names of the channels that have files."""
         self.reporter.stage("fetching")
-        channels: list[str] = []
-        unpacked: list[tuple[str, Entry, Path]] = []
         with self.waiting_for_room():
-            for channel in self.document.channels:
-                if channel == RESUMED:
-                    continue
-                entries = self.entries_of(channel)
-                manifest = Manifest.of(entries)
-                if manifest.is_packed:
-                    roles = self.document.inputs.keys()
-                    channels += files.fetch_packed(self.remote, channel, roles, manifest, self.layout)
-                elif entries:
-                    channels.append(channel)
-                    unpacked += [(channel, entry, self.layout.channel(channel) / entry.path) for entry in entries]
-            files.fetch(self.remote, unpacked)
-            results.note_shadowed(self.layout, self.document.shadowed)
+            channels = inputs.fetch(self.remote, self.document, self.layout, self.inputs_cache)
         return [self._arrange_base(name) if name in self.document.bases else name for name in channels]
 
-    def entries_of(self, channel: str) -> list[Entry]:
-        """The files of an input channel; none if the job lacks the channel."""
-        items = self.document.channels.get(channel, ())
-        return [Entry.from_json({key: item.get(key) for key in _ENTRY_FIELDS}) for item in items]
+    @property
+    def inputs_cache(self) -> FolderCache | None:
+        """Only read-only mounts keep a job from changing the cache, and a plain process has none."""
+        return None if self.record.sandbox in ("", PLAIN_PROCESS) else self.place.inputs_cache
 
     @contextmanager
     def waiting_for_room(self) -> Iterator[None]:
@@ -182,16 +169,26 @@ class Attempt:
 
     def publish_work(self) -> None:
         """Keep the rest of the working folder. The model's readers see the warnings, so these name no file."""
+        self._work = []
         for folder, found in saved.work(self.layout, self.limits.disk_bytes):
             self.publish_privately(folder, found)
-        if self._work:
-            with self.log.open("a") as log:
-                log.write(f"polyshare: {self.work_advice}\n")
+        if (spare := saved.launchers_list(self.layout, TAKEN)) is not None:
+            self.record.spare_checkpoints = {one.path: str(one.digest) for one in self._work if one.path in spare}
+
+    def pass_on_state(self) -> None:
+        """Upload the checkpoints and the working folder of a lost run, for the next attempt."""
+        checkpoints = self.publish_saved(saved.CHECKPOINTS)
+        self.publish_work()
+        if checkpoints or self._work:
+            kept = KeepCheckpoints(attempt=self.job.attempt, files=_files(checkpoints), work=_files(self._work))
+            self.remote.keep_checkpoints(kept)
 
     def publish_privately(self, folder: Path, found: outputs.Survey) -> None:
         """Add to the files that only the readers of the data get."""
+        modified = {file.path: file.modified for file in found.files}
         try:
-            self._work += self._upload(folder, found.files, WORK_UPLOAD_PREFIX)
+            entries = self._upload(folder, found.files, WORK_UPLOAD_PREFIX)
+            self._work += sorted(entries, key=lambda entry: modified[entry.path])
         except (Invalid, Mismatch, TooLarge) as error:
             found.problems.append(error.message)
         if found.problems or found.lost_links:
@@ -203,7 +200,9 @@ class Attempt:
         if not self._work:
             return ""
         command = f"polyshare fetch {self.document.asset} --part work"
-        return f"{counted(len(self._work), 'file')} of the working folder stayed out of the model: `{command}`"
+        trackers = sorted({name for mark, name in _TRACKERS.items() for entry in self._work if mark in entry.path})
+        among = f", also for {' and '.join(trackers)}" if trackers else ""
+        return f"{counted(len(self._work), 'file')} of the working folder stayed out of the model{among}: `{command}`"
 
     def success(
         self,
@@ -237,6 +236,8 @@ class Attempt:
 
     def abort(self, reason: str) -> CompleteJob:
         """The completion of a job that can't go on. It keeps what a training has saved on this machine."""
+        if self.layout.has_state:
+            self.publish_work()
         return self.failure(reason, self.publish_saved(saved.EVERYTHING))
 
     def _arrange_base(self, role: str) -> str:

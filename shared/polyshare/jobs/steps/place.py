@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from polyshare.disk.folder_cache import FolderCache
 from polyshare.jobs import sizing
 from polyshare.sandbox import environment
 from polyshare.sandbox.choose import choose
@@ -30,6 +31,7 @@ class Place:
     spare_cores: tuple[int, ...] = ()  # for a job that can use more than its own
     capacity: sizing.Capacity | None = None  # None on a cluster
     checkpoints: Path | None = None  # a folder beside `work` that the caller keeps for the job's next attempt
+    inputs_cache: FolderCache | None = None
 
     def cores_for(self, count: int) -> frozenset[int]:
         """The job's own cores, and spare ones up to this number."""

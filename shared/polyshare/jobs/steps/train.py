@@ -2,19 +2,27 @@
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
 from msgspec.structs import asdict
 
 from polyshare.api import CompleteJob, JobDocument
+from polyshare.domain.channels import PACKAGES
 from polyshare.domain.manifest import Entry
-from polyshare.domain.saved import INTERRUPTED, LOST_ATTEMPT, RESUMED, SAVED_CHECKPOINTS
+from polyshare.domain.saved import INTERRUPTED, LOST_ATTEMPT, RESUMED, RESUMED_WORK, SAVED_CHECKPOINTS
 from polyshare.errors import Invalid, printable
-from polyshare.jobs import contract, files, packages, results, saved
+from polyshare.jobs import contract, files, inputs, packages, results, saved, sizing, working_state
+from polyshare.jobs.growing_log import GrowingLog
+from polyshare.jobs.remote import Fenced
 from polyshare.jobs.steps.attempt import Attempt
-from polyshare.sandbox.run import Finished, Run
+from polyshare.jobs.steps.place import log_path
+from polyshare.sandbox.run import Finished, Prepared, Run
+from polyshare.sandbox.supervision import scratch
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,7 +36,9 @@ class PreparedTraining:
 
 def perform(attempt: Attempt) -> CompleteJob:
     """Prepare, run and publish a training on this machine."""
-    run = prepare(attempt).run
+    log = _continue_log(attempt)
+    run = _prepare_run(attempt, log)
+    attempt.reporter.send_log = log.send
     sandbox = attempt.sandbox(attempt.record.environment)
     attempt.refuse_imported_code(lambda: _has_code(attempt))
     if 0 < len(run.cores) < run.limits.cpus:
@@ -37,25 +47,46 @@ def perform(attempt: Attempt) -> CompleteJob:
         attempt.reporter.say(f"{gap}\n")
     attempt.reporter.stage("running")
     finished = attempt.execute(sandbox, run, attempt.reporter.stopping.is_set)
+    if log.path != attempt.log:
+        shutil.copyfile(log.path, attempt.log)
     return _publish(attempt, finished)
 
 
 def prepare(attempt: Attempt) -> PreparedTraining:
-    """Prepare the environment and the inputs of a training."""
+    """Prepare the environment and the inputs of a training that runs elsewhere."""
+    log = _continue_log(attempt)
+    run = _prepare_run(attempt, log)
+    with suppress(Fenced):  # see GrowingLog
+        log.send()
+    return PreparedTraining(run, attempt.document, attempt.record.begun())
+
+
+def _continue_log(attempt: Attempt) -> GrowingLog:
+    """The log lasts with the state, because a registry that stops doesn't receive its last lines."""
+    path = log_path(attempt.layout.state)
+    for folder in path.parent.glob("scratch-*"):  # of a sandbox that was killed
+        scratch.remove(folder)
+    return GrowingLog(attempt.remote, path)
+
+
+def _prepare_run(attempt: Attempt, log: GrowingLog) -> Run:
     document, layout, record = attempt.document, attempt.layout, attempt.record
     prepared = attempt.prepare()
     layout.make()
     invocation = contract.Invocation.of(asdict(document))
     channels = attempt.fetch_inputs()
     cores = attempt.place.cores_for(attempt.limits.cpus)
-    run = contract.training(
-        prepared, layout, invocation, channels, attempt.limits, attempt.log, cores=cores, devices=attempt.place.gpus
-    )
-    record.resumed_from = _restore_checkpoints(attempt)
     record.wheels = packages.installed(prepared, layout)
+    _supply_packages(attempt, prepared)
+    origins = _restore_working_folder(attempt), _restore_checkpoints(attempt)
+    record.resumed_from = LOST_ATTEMPT if LOST_ATTEMPT in origins else max(origins)
+    run = contract.training(
+        prepared, layout, invocation, channels, attempt.limits, log.path, cores=cores, devices=attempt.place.gpus
+    )
     if not layout.has_packages:
         record.warnings = packages.not_installed(layout.code, prepared.reference)
-    return PreparedTraining(run, document, record.begun())
+    log.note(sizing.describe(attempt.limits))
+    return run
 
 
 def resume(attempt: Attempt, begun: Mapping[str, Any], finished: Finished, machine: Mapping[str, str]) -> CompleteJob:
@@ -69,8 +100,7 @@ def resume(attempt: Attempt, begun: Mapping[str, Any], finished: Finished, machi
 def keep_checkpoints(attempt: Attempt) -> None:
     """Upload the checkpoints of a lost run, and pass them on to the next attempt."""
     attempt.reporter.stage(INTERRUPTED)
-    if entries := attempt.publish_saved(saved.CHECKPOINTS):
-        attempt.remote.keep_checkpoints([entry.to_json() for entry in entries])
+    attempt.pass_on_state()
 
 
 def _has_code(attempt: Attempt) -> bool:
@@ -84,27 +114,65 @@ def _restore_checkpoints(attempt: Attempt) -> str:
     """Fill the folder of checkpoints. Returns their origin; empty if there are none."""
     if any(attempt.layout.checkpoints.iterdir()):
         return LOST_ATTEMPT
-    entries = attempt.entries_of(RESUMED)
-    if not entries:
+    staged, paths = _download(attempt, RESUMED)
+    if not paths:
         return ""
-    staged = attempt.place.work / "restored"  # an interrupted download must not pass for checkpoints
-    with attempt.waiting_for_room():
-        files.fetch(attempt.remote, [(RESUMED, entry, staged / entry.path) for entry in entries])
     (staged / SAVED_CHECKPOINTS).rename(attempt.layout.checkpoints)
     return attempt.document.resumed_from
+
+
+def _restore_working_folder(attempt: Attempt) -> str:
+    """As `_restore_checkpoints`."""
+    layout = attempt.layout
+    if attempt.document.contract < working_state.FIRST_REVISION or not layout.code.is_dir():
+        return ""
+    if working_state.take_over(layout):
+        return LOST_ATTEMPT
+    staged, paths = _download(attempt, RESUMED_WORK)
+    working_state.begin(layout, staged, paths)
+    return attempt.document.resumed_from if paths else ""
+
+
+def _download(attempt: Attempt, channel: str) -> tuple[Path, list[str]]:
+    """To a folder of its own, because an interrupted download must not pass for a training's state."""
+    staged, entries = attempt.place.work / channel, inputs.entries_of(attempt.document, channel)
+    with attempt.waiting_for_room():
+        files.fetch(attempt.remote, [(channel, entry, staged / entry.path) for entry in entries])
+    return staged, [entry.path for entry in entries]
+
+
+def _supply_packages(attempt: Attempt, environment: Prepared) -> None:
+    """Unpack the job's wheels through the cache. Otherwise, or after a failure, the launcher unpacks them."""
+    layout, document, cache = attempt.layout, attempt.document, attempt.inputs_cache
+    if cache is None or not cache.limit or environment.image or not layout.has_packages:
+        return
+
+    def unpack(_folder: Path) -> None:
+        run = contract.unpacking(environment, layout, attempt.limits)
+        finished = attempt.sandbox(environment.reference).run(run, cancelled=attempt.is_stopped)
+        if finished.status != "done":
+            raise Invalid(finished.reason)
+
+    try:
+        cache.fill((document.organisation, "unpacked", document.channels[PACKAGES]), layout.unpacked, unpack)
+    except Invalid:
+        scratch.remove(layout.unpacked)
 
 
 def _publish(attempt: Attempt, finished: Finished) -> CompleteJob:
     attempt.reporter.stage("publishing")
     results.keep_evaluation(attempt.layout, attempt.log.parent)
     attempt.publish_work()
+    if attempt.work_advice:
+        with attempt.log.open("a") as log:
+            log.write(f"polyshare: {attempt.work_advice}\n")
     report = attempt.publish_log()
     try:
         entries = _publish_model(attempt, finished)
     except Invalid as error:
         report += attempt.publish_saved(saved.EVERYTHING)
-        reasons = [f"the training failed: {error.message}", *attempt.record.warnings, attempt.work_advice]
-        return attempt.failure("; ".join(filter(None, reasons)), report)
+        reasons = [f"the training failed: {error.message}", *attempt.record.warnings]
+        return attempt.failure("; ".join(reasons), report)
     report += attempt.publish_saved(saved.BESIDE_A_MODEL)
     metadata = results.metadata(attempt.layout)
     if warnings := [*attempt.record.warnings, *results.warnings(attempt.layout)]:

@@ -36,7 +36,8 @@ _onnx_files: list[tuple[Place, int, torch.nn.Module]] = []  # only the newest, w
 def watch_torch(_: ModuleType) -> None:
     torch_calls.watch()
     hooks.after(torch, "save", _saved)
-    session.at_end.append(partial(_complete, time.time()))
+    started = float(os.environ.get("POLYSHARE_RESTORED_SINCE") or time.time())  # see jobs.launcher.restored
+    session.at_end.append(partial(_complete, started))
 
 
 def watch_onnx(onnx: ModuleType) -> None:

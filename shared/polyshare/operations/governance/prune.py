@@ -6,8 +6,10 @@ A first request gets the plan. Later ones confirm versions by their ids, and dec
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
+from itertools import chain
 
 import sqlalchemy as sa
 
@@ -23,6 +25,7 @@ from polyshare.domain.foreign_aliases import STAGE_PREFIX
 from polyshare.errors import Forbidden, Invalid, NotFound
 from polyshare.operations.evaluations.evidence import rival_of
 from polyshare.operations.evaluations.requirements import HOLDS, requirements_of
+from polyshare.operations.governance import prune_work
 from polyshare.operations.governance.recall import begin_erasure, end_erasure
 from polyshare.operations.rule import GOVERNABLE, READABLE, caller_values, translates
 
@@ -54,7 +57,7 @@ def prune(ports: Ports, caller: Caller, name: str, body: Prune) -> Pruned:
     reference, now = Reference.parse(name), ports.clock.now()
     if reference.name is None or reference.version or reference.alias:
         raise Invalid(f"{name} is a single version: prune a name, as org/name, or use polyshare erase")
-    if body.keep is None and body.older_than is None:
+    if body.keep is None and body.older_than is None and not body.work:
         raise Invalid("choose the versions to erase: set keep or older_than")
     named = (assets.c.organisation == reference.organisation) & (assets.c.name == reference.name)
     if body.confirm is None:
@@ -65,21 +68,22 @@ def prune(ports: Ports, caller: Caller, name: str, body: Prune) -> Pruned:
         confirmed = sa.select(assets.c.id).where(named, assets.c.id.in_(body.confirm)).order_by(assets.c.id)
         connection.execute(confirmed.with_for_update()).all()
         plan = _plan(connection, caller, name, named, body, now)
-        erased = {one.id: _begin_pruning(connection, ports, caller, one.id) for one in plan.versions}
-    for asset, translations in erased.items():
-        end_erasure(ports, caller, asset, translations)
+        begin = prune_work.begin if body.work else _begin_pruning
+        deletions = [begin(connection, ports, caller, one.id) for one in plan.versions]
+    for delete in deletions:
+        delete()
     return plan
 
 
-def _begin_pruning(connection: sa.Connection, ports: Ports, caller: Caller, version: str) -> list[Asset]:
-    """Mark a locked version as erased, and return its translations. An earlier erasure keeps its purge."""
+def _begin_pruning(connection: sa.Connection, ports: Ports, caller: Caller, version: str) -> Callable[[], None]:
+    """Mark a locked version as erased, and return the deletion of its files. An earlier erasure keeps its purge."""
     asset = get_asset(connection, version)
     translations = begin_erasure(connection, ports, caller, asset)
     if asset.erased is None:
         stored = sa.select(assets.c.id).where(translates([version]), assets.c.erased.is_(None))
         for pruned in (version, *connection.scalars(stored)):
             add_stage(connection, pruned, PRUNED, ports.clock.now())
-    return translations
+    return partial(end_erasure, ports, caller, version, translations)
 
 
 def _plan(
@@ -91,14 +95,20 @@ def _plan(
     if not any(one.governs for one in versions):
         raise Forbidden(f"only the registrants of its versions, or an admin of its organisation, may prune {name}")
     ids = sa.select(assets.c.id).where(named)
+    if body.work:
+        needed = chain(prune_work.to_keep(connection, ids), _needed_by_jobs(connection, ids))
+    else:
+        needed = chain(
+            _needed(connection, ids),
+            _needed_by_jobs(connection, ids),
+            _rivals(connection, get_asset(connection, versions[0].id), now),
+            _newest_for_some(connection, ids, versions, now),
+        )
     reasons: dict[str, str] = {}
     for asset, reason in (
         *_recent(versions, body, now),
         *_not_erasable(connection, ids, versions),
-        *_needed(connection, ids),
-        *_needed_by_jobs(connection, ids),
-        *_rivals(connection, get_asset(connection, versions[0].id), now),
-        *_newest_for_some(connection, ids, versions, now),
+        *needed,
         *_unconfirmed(versions, body),
     ):
         reasons.setdefault(asset, reason)
@@ -109,7 +119,8 @@ def _plan(
             kept.append(PrunedVersion(one.id, one.version, one.created, reasons[one.id]))
         elif one.erased is None or (one.governs and one.id in (body.confirm or ())):  # a repeated request
             pruned.append(PrunedVersion(one.id, one.version, one.created))
-    freed = _freed_bytes(connection, [one.id for one in pruned])
+    measure = prune_work.freed_bytes if body.work else _freed_bytes
+    freed = measure(connection, [one.id for one in pruned])
     return Pruned(erased=body.confirm is not None, versions=pruned, kept=kept, bytes=freed)
 
 

@@ -22,7 +22,8 @@ from polyshare.domain.metadata import Metadata
 from polyshare.errors import Erased, Forbidden, Unavailable
 from polyshare.jobs.sizing import fit
 from polyshare.operations.evaluation_rule import partner_of_evaluation
-from polyshare.operations.jobs.requests import readable_inputs
+from polyshare.operations.jobs import checkpoints
+from polyshare.operations.jobs.requests import readable_inputs, uploads_of
 from polyshare.operations.jobs.results import fail
 from polyshare.operations.jobs.trust import trust_in
 from polyshare.operations.registration import job_limits
@@ -31,12 +32,23 @@ from polyshare.telemetry.tracing import continue_trace
 
 _log = logging.getLogger("polyshare")
 ATTEMPTS = 3  # after platform failures; a failed training is not repeated
+_MOST_ATTEMPTS = 100  # with those that advanced
 _BYTES_PER_FILE = 16 * 1024  # ext4 has one inode for each
 _QUEUE_SECONDS = 7 * 86_400  # maximum time in the runner's queue
 _CHILDREN = sa.select(parents.c.asset).where(in_list(parents.c.parent, "registered"))
 _WAITING = sa.select(jobs.c.id).where(
     jobs.c.state == JobState.WAITING, in_list(jobs.c.asset, "registered") | jobs.c.asset.in_(_CHILDREN)
 )
+
+
+def has_attempts_left(ports: Ports, job: JobRow) -> bool:
+    """An attempt that has saved something new doesn't count."""
+    if job.attempt < ATTEMPTS:
+        return True
+    with ports.catalogue.reading() as connection:
+        organisation = get_asset(connection, job.asset).organisation
+    advances = checkpoints.count_advances(ports, organisation, uploads_of(job))
+    return job.attempt - advances < ATTEMPTS and job.attempt < _MOST_ATTEMPTS
 
 
 def start_ready(ports: Ports, registered: Sequence[str]) -> None:

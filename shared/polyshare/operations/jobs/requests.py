@@ -7,17 +7,28 @@ attempt invalidates the token of the previous one.
 from __future__ import annotations
 
 import hmac
+from collections.abc import Mapping
 from hashlib import sha256
 from operator import itemgetter
 from typing import Any
 
 import sqlalchemy as sa
 
-from polyshare.api import AskInputUrls, AskOutputUrls, InputFile, JobDocument, JobProgress, SignedUrl
+from polyshare.api import (
+    AskInputUrls,
+    AskOutputUrls,
+    ExchangeLog,
+    InputFile,
+    JobDocument,
+    JobProgress,
+    SignedUrl,
+    StoredLog,
+)
+from polyshare.catalogue import logs
 from polyshare.catalogue.assets import Asset, get_asset, move_asset, read_asset
 from polyshare.catalogue.files import WORK
 from polyshare.catalogue.jobs import STARTED, IngestFiles, JobRow, JobState, find_job, move_job
-from polyshare.catalogue.locks import lock_job
+from polyshare.catalogue.locks import lock_asset, lock_job
 from polyshare.catalogue.tables import assets, evaluation_grants, files, jobs, parents, stages
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Kind, State, Visibility
@@ -27,7 +38,14 @@ from polyshare.domain.hashing import part_count
 from polyshare.domain.job_request import TRAINING_SCHEMA, TRANSLATION_SCHEMA, JobRequest, inputs_of
 from polyshare.domain.manifest import LIST, check_path
 from polyshare.domain.portable_paths import portable_path
-from polyshare.domain.saved import LOST_ATTEMPT, RESUMED, SAVED_CHECKPOINTS, STOPPING
+from polyshare.domain.saved import (
+    LOST_ATTEMPT,
+    RESUMED,
+    RESUMED_WORK,
+    SAVED_CHECKPOINTS,
+    STOPPING,
+    was_in_working_folder,
+)
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Unauthenticated
 from polyshare.operations.access import check_work_reader, note_reader, requester
 from polyshare.operations.evaluation_rule import evaluable_by, partner_of_evaluation
@@ -73,8 +91,9 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
         left_out = _shadowed(connection, inputs)
         estimates = job_limits.estimates(connection, asset.id)
     resumed_from = next((parent.id for parent, role in inputs if role == RESUMED), "")
-    if lost := _lost_checkpoints(ports, row, asset):
-        channels[RESUMED], resumed_from = lost, LOST_ATTEMPT
+    if lost := _lost_state(ports, row, asset):
+        channels |= lost
+        resumed_from = LOST_ATTEMPT
     document = JobDocument(
         job=job,
         attempt=attempt,
@@ -122,8 +141,8 @@ def sign_inputs(ports: Ports, job: str, token: str, body: AskInputUrls) -> list[
             return [_sign_inbox(ports, row.inbox, wanted) for wanted in body.files]
         asset = get_asset(connection, row.asset)
         channels = channels_of(connection, ports, row, asset)
-    if any(wanted.channel == RESUMED for wanted in body.files) and (lost := _lost_checkpoints(ports, row, asset)):
-        channels[RESUMED] = lost
+    if any(wanted.channel in (RESUMED, RESUMED_WORK) for wanted in body.files):
+        channels |= _lost_state(ports, row, asset)
     known = {(name, item["path"]): item for name, items in channels.items() for item in items}
     signed = []
     for wanted in body.files:
@@ -158,6 +177,21 @@ def progress(ports: Ports, job: str, token: str, body: JobProgress) -> bool:
         if body.log_tail:
             connection.execute(jobs.update().where(jobs.c.id == job).values(log_tail=body.log_tail))
         return stop_reason(connection, asset.id) is not None
+
+
+def exchange_log(ports: Ports, job: str, token: str, body: ExchangeLog) -> StoredLog:
+    """Add to a training's log, and return what follows. Raises Conflict if the job has ended, Invalid."""
+    with ports.catalogue.transaction() as connection:
+        lock_job(connection, job)
+        row = authorised(connection, ports, job, token, body.attempt)
+        if row.action is not Action.TRAIN:
+            raise Invalid("only trainings store their log while they run")
+        asset = lock_asset(connection, row.asset)
+        if asset is None or asset.erased is not None:
+            raise Conflict(f"{row.asset} was erased: stop the job")
+        logs.append(connection, row.asset, body.start, body.data, body.mark)
+        following = logs.read(connection, row.asset, body.start + len(body.data))
+        return StoredLog(following, *logs.end_of(connection, row.asset))
 
 
 def sign_outputs(ports: Ports, job: str, token: str, body: AskOutputUrls) -> list[SignedUrl | None]:
@@ -215,22 +249,28 @@ def channels_of(connection: sa.Connection, ports: Ports, row: JobRow, asset: Ass
     channels: dict[str, list[dict[str, Any]]] = {}
     inputs = readable_inputs(connection, row, asset, ports.clock.now())
     roles = [role for _, role in inputs]
+    request: Mapping[str, Any] = asset.request or {}
     for parent, role in inputs:
         if role == RESUMED:
             report = _items(connection, parent.id, "report")
             channels[role] = [item for item in report if item["path"].startswith(SAVED_CHECKPOINTS)]
+            if "resumes_work" in request:
+                check_work_reader(connection, requester(row, asset), parent, ports.clock.now())
+                channels[RESUMED_WORK] = _working_folder(connection, parent)
             continue
-        if role == "model" and "examples" in (asset.request or {}):
+        if role == "model" and "examples" in request:
             check_work_reader(connection, requester(row, asset), parent, ports.clock.now())
             work_files = _items(connection, parent.id, WORK)
             channels[EXAMPLES] = [item for item in work_files if item["path"].startswith(EXAMPLES)]
         items = _items(connection, parent.id, "result" if parent.kind.is_made_by_job else "content")
+        if role == "model" and "checkpoint" in request:
+            items += [item for item in _items(connection, parent.id, WORK) if item["path"] in request["checkpoint"]]
         if any(item["path"] == LIST for item in items):
             channels[role] = items
             continue
         for channel, path, item in channel_files(role, items, itemgetter("path"), roles):
             channels.setdefault(channel, []).append({**item, "path": path})
-    uses_code_of_model = "code" in (asset.request or {})
+    uses_code_of_model = "code" in request
     trained = next(parent for parent, role in inputs if role == "model") if uses_code_of_model else asset
     source = _items(connection, trained.id, "source")
     if source:
@@ -261,10 +301,21 @@ def _upload(job: str, attempt: int) -> str:
     return f"{job.replace('-', '')}{attempt:04d}"
 
 
-def _lost_checkpoints(ports: Ports, row: JobRow, asset: Asset) -> list[dict[str, Any]]:
-    """The checkpoints of an earlier attempt, like `_items`. They replace those of a model that the job resumes."""
-    kept = checkpoints.newest(ports, asset.organisation, uploads_of(row)[:-1])
-    return [{**item.entry.to_json(), "key": item.key} for item in kept]
+def _lost_state(ports: Ports, row: JobRow, asset: Asset) -> dict[str, list[dict[str, Any]]]:
+    """The channels with the files of an earlier attempt. They replace those of a model that the job resumes."""
+    saved = checkpoints.newest(ports, asset.organisation, uploads_of(row)[:-1])
+    channels = {}
+    for name, stored in (RESUMED, saved.checkpoints), (RESUMED_WORK, saved.work):
+        if stored:
+            channels[name] = [{**item.entry.to_json(), "key": item.key} for item in stored]
+    return channels
+
+
+def _working_folder(connection: sa.Connection, model: Asset) -> list[dict[str, Any]]:
+    """The files that a training has left there, also those that have become its model."""
+    taken = [item for item in _items(connection, model.id, "result") if was_in_working_folder(model.run, item["path"])]
+    work = [item for item in _items(connection, model.id, WORK) if not item["path"].startswith(EXAMPLES)]
+    return list({item["path"]: item for item in (*work, *taken)}.values())
 
 
 def _items(connection: sa.Connection, asset: str, part: str) -> list[dict[str, Any]]:

@@ -108,8 +108,8 @@ def keep_checkpoints(ports: Ports, job: str, token: str, body: KeepCheckpoints) 
         asset = get_asset(connection, row.asset)
     if row.action is not Action.TRAIN or not all(file.path.startswith(SAVED_CHECKPOINTS) for file in body.files):
         raise Invalid(f"only trainings have checkpoints, and their paths start with {SAVED_CHECKPOINTS}")
-    if stored := _collected(ports, row, asset, body.files):
-        checkpoints.write_list(ports, asset.organisation, upload_of(row), stored)
+    saved = checkpoints.Saved(_collected(ports, row, asset, body.files), _collected_work(ports, row, asset, body))
+    checkpoints.write(ports, asset.organisation, upload_of(row), saved)
 
 
 def fail(ports: Ports, job: str, reason: str) -> None:
@@ -242,10 +242,10 @@ def _accept_failure(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, 
             if _record_completion(connection, row, body, digest):
                 _fail_ingest(connection, ports, asset, reason)
         return
-    reports = _collected(ports, row, asset, body.report)
-    if not reports and row.action is Action.TRAIN:  # its program did not run again after a lost attempt
-        reports = checkpoints.newest(ports, asset.organisation, uploads_of(row))
-    _accept(ports, row, asset, body, digest, _Ending([], reports, _collected_work(ports, row, asset, body), reason))
+    reports, work = _collected(ports, row, asset, body.report), _collected_work(ports, row, asset, body)
+    if not reports and not work and row.action is Action.TRAIN:  # its program did not run again after a lost attempt
+        reports, work = checkpoints.newest(ports, asset.organisation, uploads_of(row))
+    _accept(ports, row, asset, body, digest, _Ending([], reports, work, reason))
 
 
 def _accept_ingest(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, digest: bytes) -> None:
@@ -337,7 +337,9 @@ def _accept(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, digest: 
         fields = {**metadata, "outcome": body.outcome, "files": len(manifest.entries), "bytes": manifest.size}
         reason = ending.reason
         if reason:
-            reason = with_fetch_advice(reason, asset.id, [item.entry.path for item in ending.reports])
+            report = [item.entry.path for item in ending.reports]
+            has_work = row.action is Action.TRAIN and bool(ending.work)
+            reason = with_fetch_advice(reason, asset.id, report, has_work=has_work)
             fields |= {"outcome": "failed", "reason": reason}
         move_job(connection, row.id, JobState.PUBLISHING, completion=digest)
         move_asset(connection, asset.id, State.PUBLISHING)
@@ -360,13 +362,15 @@ def _collected(ports: Ports, row: JobRow, asset: Asset, listed: list[File]) -> l
     return collect(ports, asset.organisation, upload_of(row), manifest_of(listed), {}) if listed else []
 
 
-def _collected_work(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob) -> list[Stored]:
+def _collected_work(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob | KeepCheckpoints) -> list[Stored]:
     if not body.work:
         return []
     if row.action not in (Action.TRAIN, Action.TRANSLATE):
         raise Invalid("only trainings and translations have work files")
     manifest = manifest_of(body.work)
-    return collect(ports, asset.organisation, upload_of(row), manifest, {}, path_prefix=WORK_UPLOAD_PREFIX)
+    stored = collect(ports, asset.organisation, upload_of(row), manifest, {}, path_prefix=WORK_UPLOAD_PREFIX)
+    positions = {file.path: position for position, file in enumerate(body.work)}
+    return sorted(stored, key=lambda item: positions[item.entry.path])
 
 
 def _check_inputs(asset: Asset, run: Mapping[str, Any]) -> None:

@@ -13,9 +13,9 @@ import sqlalchemy as sa
 from msgspec import UNSET, UnsetType
 from msgspec.structs import asdict
 
-from polyshare.catalogue import search
+from polyshare.catalogue import logs, search
 from polyshare.catalogue.assets import ERASED_COLUMNS, Asset
-from polyshare.catalogue.files import FileRow, insert_files
+from polyshare.catalogue.files import PRUNABLE_WORK, WORK, FileRow, insert_files
 from polyshare.catalogue.tables import (
     aliases,
     assets,
@@ -29,6 +29,8 @@ from polyshare.catalogue.tables import (
 )
 from polyshare.domain import decoding
 from polyshare.domain.assets import Access, Kind, Visibility
+from polyshare.domain.channels import EXAMPLES
+from polyshare.domain.training_log import LOG_FILE
 from polyshare.operations.documents import lasting_fields, own_fields
 
 
@@ -171,6 +173,19 @@ class JobEnded(Change, frozen=True, kw_only=True, omit_defaults=True, tag="resul
         )
         search.index(connection, asset.id, own_fields(self.metadata))
         insert_files(connection, asset.id, [*self.files, *self.work])
+        if any(file["part"] == "report" and file["path"] == LOG_FILE for file in self.files):
+            logs.delete(connection, asset.id)
+
+
+class WorkPruned(Change, frozen=True, kw_only=True, tag="prune work"):
+    """A training's work files are deleted, except the examples that check its translations."""
+
+    @staticmethod
+    def deletes(file: Mapping[Any, Any]) -> bool:
+        return bool(file["part"] == WORK) and not file["path"].startswith(EXAMPLES)
+
+    def apply(self, connection: sa.Connection, asset: Asset) -> None:
+        connection.execute(files.delete().where(files.c.asset == asset.id, PRUNABLE_WORK))
 
 
 class Repaired(Change, frozen=True, kw_only=True, tag="repair"):
@@ -202,6 +217,7 @@ class ErasureBegun(Change, frozen=True, kw_only=True, tag="erase"):
         columns = {**ERASED_COLUMNS, "fields": lasting_fields(asset)}
         _update(connection, asset, erased=self.time, erase_again=self.time, request=request, **columns)
         connection.execute(jobs.update().where(jobs.c.asset == asset.id).values(log_tail=""))
+        logs.delete(connection, asset.id)
         for table in (grants, evaluation_grants, attestations):
             connection.execute(table.delete().where(table.c.asset == asset.id))
         search.forget(connection, asset.id)
@@ -231,6 +247,7 @@ KINDS: tuple[type[Change], ...] = (
     Unpinned,
     Attested,
     JobEnded,
+    WorkPruned,
     Repaired,
     Revoked,
     ErasureBegun,

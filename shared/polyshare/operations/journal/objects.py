@@ -21,7 +21,7 @@ from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.errors import Mismatch
 from polyshare.operations.documents import erased_document
-from polyshare.operations.journal.changes import Change, ErasureBegun, JobEnded, Repaired, read_change
+from polyshare.operations.journal.changes import Change, ErasureBegun, JobEnded, Repaired, WorkPruned, read_change
 from polyshare.ports import Bucket
 
 SCHEMA = "polyshare/journal/1"
@@ -108,6 +108,8 @@ def live_files(registration: Mapping[str, Any], changes: Sequence[Change]) -> li
     found = list(registration["files"])
     if results:
         found += results[-1].files + results[-1].work
+    if any(isinstance(change, WorkPruned) for change in changes):
+        found = [file for file in found if not WorkPruned.deletes(file)]
     for repair in (change for change in changes if isinstance(change, Repaired)):
         found = [{**file, "key": repair.intact} if file["key"] == repair.damaged else file for file in found]
     return found

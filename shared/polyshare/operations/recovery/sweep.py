@@ -35,7 +35,7 @@ from polyshare.operations.governance.moves import UNRECORDED, record_earlier_mov
 from polyshare.operations.governance.recall import LEFT_BEHIND, erase_translation
 from polyshare.operations.governance.tokens import update_upload_keys
 from polyshare.operations.inbox import drops, status
-from polyshare.operations.jobs.attempts import ATTEMPTS, start
+from polyshare.operations.jobs.attempts import has_attempts_left, start
 from polyshare.operations.jobs.cancel import abandon
 from polyshare.operations.jobs.results import fail, finish
 from polyshare.operations.jobs.stopping import is_overdue, last_stage, show_volume_problem, stop_reason
@@ -154,7 +154,7 @@ def _recover_jobs(ports: Ports) -> None:
         if stopped:
             ports.runner().cancel(row.id)
             fail(ports, row.id, stopped)
-        elif row.attempt >= ATTEMPTS:
+        elif not has_attempts_left(ports, job):
             if overdue:
                 ports.runner().cancel(row.id)
             detail = state.detail if state else ""

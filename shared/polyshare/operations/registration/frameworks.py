@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from itertools import islice
 from typing import Any
 
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.files import WORK
 from polyshare.catalogue.tables import files
 from polyshare.context import Ports
 from polyshare.domain.assets import Kind
@@ -40,11 +41,14 @@ def detect(sizes: Mapping[str, int], read: excerpts.Read, file: str | None = Non
         _searches.release()
 
 
-def detect_stored(ports: Ports, model: Asset, file: str | None, signature: Mapping[str, Any] = {}) -> str | None:
-    """Like `detect`, for a registered model. `signature` is that of the request."""
+def detect_stored(
+    ports: Ports, model: Asset, file: str | None, signature: Mapping[str, Any] = {}, work: Collection[str] = ()
+) -> str | None:
+    """Like `detect`, for a registered model. `signature` is that of the request, and `work` has further files."""
     part = "result" if model.kind == Kind.MODEL else "content"
+    is_listed = (files.c.part == part) | ((files.c.part == WORK) & files.c.path.in_(list(work)))
     with ports.catalogue.reading() as connection:
-        rows = connection.execute(sa.select(files).where(files.c.asset == model.id, files.c.part == part))
+        rows = connection.execute(sa.select(files).where(files.c.asset == model.id, is_listed))
         places = {row.path: (row.key, 0, row.size) for row in rows}
     if LIST in places:
         with opened_list(ports, places[LIST][0]) as listing:

@@ -16,9 +16,11 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, Visibility
 from polyshare.domain.channels import EXAMPLES, PACKAGES, base_role
 from polyshare.domain.job_request import FromTraining, trained_by
-from polyshare.domain.saved import RESUMED
+from polyshare.domain.saved import RESUMED, spare_checkpoints
+from polyshare.errors import Conflict
+from polyshare.operations.access import check_work_reader, is_work_reader
 from polyshare.operations.registration.stored_paths import stored_paths
-from polyshare.operations.rule import READABLE, caller_values, reads_inputs
+from polyshare.operations.rule import READABLE, caller_values
 from polyshare.pickles import versions
 from polyshare.translation.translators import Translator
 
@@ -36,7 +38,9 @@ def inherited(ports: Ports, caller: Caller, body: Translate, model: Asset, trans
     if training is None:
         return Inherited({})
     fields: FromTraining = {"trained_by": trained_by(training)}
-    if _has_readable_examples(ports, caller, model):
+    if checkpoint := spare_checkpoint(ports, caller, model, body):
+        fields["checkpoint"] = checkpoint
+    elif _has_readable_examples(ports, caller, model):  # they have the answers of the chosen checkpoint
         fields["examples"] = True
     readable = _readable_inputs(ports, caller, model)
     packages = {PACKAGES: readable[PACKAGES].id} if PACKAGES in readable and body.packages is None else {}
@@ -60,11 +64,31 @@ def inherited(ports: Ports, caller: Caller, body: Translate, model: Asset, trans
     return Inherited(fields, inputs, _own_visibility(model, bases.values()))
 
 
+def spare_checkpoint(ports: Ports, caller: Caller, model: Asset, body: Translate) -> dict[str, str]:
+    """The files of the checkpoint that a request names, if the training has left it out of its model.
+
+    Their digests are in the run record, so the ledger covers them. Raises Forbidden, or Conflict if they were pruned.
+    """
+    named = PurePosixPath(body.file or str((body.signature or {}).get("model") or ""))
+    spare = spare_checkpoints(model.run) or {}
+    place = named.parent if f"{named.parent}/config.json" in spare else named
+    chosen = {path: digest for path, digest in spare.items() if f"{path}/".startswith((f"{place}/", f"{place}."))}
+    if chosen:
+        with ports.catalogue.reading() as connection:
+            check_work_reader(connection, caller, model, ports.clock.now())
+            if not chosen.keys() <= _work_paths(connection, model):
+                raise Conflict(f"the checkpoint {named} of {model.reference} was pruned")
+    return chosen
+
+
 def _has_readable_examples(ports: Ports, caller: Caller, model: Asset) -> bool:
-    query = sa.select(files.c.path).where(files.c.asset == model.id, files.c.part == WORK, reads_inputs(files.c.asset))
     with ports.catalogue.reading() as connection:
-        paths = connection.scalars(query, caller_values(caller, ports.clock.now())).all()
-    return any(path.startswith(EXAMPLES) for path in paths)
+        has_examples = any(path.startswith(EXAMPLES) for path in _work_paths(connection, model))
+        return has_examples and is_work_reader(connection, caller, model, ports.clock.now())
+
+
+def _work_paths(connection: sa.Connection, model: Asset) -> set[str]:
+    return set(connection.scalars(sa.select(files.c.path).where(files.c.asset == model.id, files.c.part == WORK)))
 
 
 def _readable_inputs(ports: Ports, caller: Caller, model: Asset) -> dict[str, Asset]:

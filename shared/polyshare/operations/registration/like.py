@@ -34,9 +34,11 @@ def with_defaults(ports: Ports, caller: Caller, body: RegisterModel, model: Asse
     def has_test_folder(dataset: str) -> bool:
         return any(path.startswith("test/") for path in stored_paths(ports, find_readable(ports, caller, dataset)))
 
-    earlier: dict[str, Any] = {"arguments": [], "observe": True}
+    earlier: dict[str, Any] = {"arguments": [], "observe": True, "translate": True}
     if model is not None:
         earlier |= _fields_of(ports, caller, model)
+        if body.resume is not None and model.training_request:
+            earlier["translate"] = model.training_request["translate"]
     empty = [name for name in ("image", "program", "source") if not getattr(body, name)]
     chosen = asdict(body) | dict.fromkeys(["like", *empty])
     return RegisterModel(**training_fields(earlier, chosen, has_test_folder))

@@ -10,6 +10,7 @@ import sqlalchemy as sa
 
 from polyshare.api import Registered, RegisterModel, Uploading
 from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.files import PRUNABLE_WORK
 from polyshare.catalogue.tables import assets, files
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Reference, State
@@ -18,9 +19,9 @@ from polyshare.domain.job_request import TRAINING_SCHEMA, GpuChoice, TrainingReq
 from polyshare.domain.metadata import Scalar, check_fields
 from polyshare.domain.migrated import is_address
 from polyshare.domain.program import check_arguments, check_program, check_seed
-from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS
+from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS, spare_checkpoints
 from polyshare.errors import Conflict, Invalid, PolyshareError
-from polyshare.operations.access import organisation_of
+from polyshare.operations.access import check_work_reader, is_work_reader, organisation_of
 from polyshare.operations.reading import content
 from polyshare.operations.reading.fetch_asset import note_read
 from polyshare.operations.registration import job_limits
@@ -83,6 +84,10 @@ def training_declaration(ports: Ports, caller: Caller, body: RegisterModel) -> D
     with ports.catalogue.reading() as connection:
         linked = _inputs(connection, caller, body, ports.clock.now())
         limits = job_limits.requested(connection, ports.settings, body, [one.id for one in linked.values()])
+        has_folder = bool(source.entries) and body.image.startswith("uv:")
+        resumes_work = RESUMED in linked and _resumes_work(
+            connection, caller, linked[RESUMED], ports.clock.now(), has_folder=has_folder
+        )
     _check_repeated(ports, body, linked)
     if PACKAGES in linked and body.image.startswith("uv:"):
         check_packages(stored_paths(ports, linked[PACKAGES]))
@@ -97,9 +102,11 @@ def training_declaration(ports: Ports, caller: Caller, body: RegisterModel) -> D
         "inputs": {channel: commitment_of(parent) for channel, parent in linked.items()},
         "limits": limits,
         **_gpu_type(ports.settings, body),
-        "translate": body.translate,
+        "translate": body.translate is not False,
         "allow_revoked": body.allow_revoked,
     }
+    if resumes_work:
+        request["resumes_work"] = True
     fields = {"environment": environment}
     return Declaration(
         Kind.MODEL,
@@ -168,19 +175,35 @@ def _check_repeated(ports: Ports, body: RegisterModel, linked: Mapping[str, Asse
 
 
 def _resumed(connection: sa.Connection, caller: Caller, reference: str, now: float, allow_revoked: bool) -> Asset:
-    """The model whose checkpoints a training starts with. It may have failed. Raises Conflict if it has none."""
+    """The model whose checkpoints a training starts with. It may have failed."""
     model = usable_parent(connection, caller, reference, None, now, allow_revoked, allow_failed=True)
     if model.kind != Kind.MODEL:
         raise Invalid(f"{reference} was not trained here: only a training can be resumed")
     _check_version(connection, caller, reference, model, now)
     if model.state not in (State.TRAINED, State.FAILED):
         raise Conflict(f"{reference} is {model.state}: it can be resumed when it has ended")
-    saved = files.c.asset == model.id, files.c.part == "report", files.c.path.startswith(SAVED_CHECKPOINTS)
-    if not connection.scalar(sa.select(sa.exists().where(*saved))):
-        from polyshare.jobs.contract import CHECKPOINTS  # late: that module would slow the function's start
-
-        raise Conflict(f"{reference} left no checkpoints in {CHECKPOINTS}: train it anew, with --like {reference}")
     return model
+
+
+def _resumes_work(connection: sa.Connection, caller: Caller, model: Asset, now: float, *, has_folder: bool) -> bool:
+    """Whether a training gets the working folder of the model that it resumes.
+
+    Raises Conflict or Forbidden if it would get no checkpoints either.
+    """
+
+    def has_files(*conditions: sa.ColumnElement[bool]) -> bool:
+        return bool(connection.scalar(sa.select(sa.exists().where(files.c.asset == model.id, *conditions))))
+
+    has_work = has_folder and (has_files(PRUNABLE_WORK) or spare_checkpoints(model.run) is not None)
+    if has_files(files.c.part == "report", files.c.path.startswith(SAVED_CHECKPOINTS)):
+        return has_work and is_work_reader(connection, caller, model, now)
+    if not has_work:
+        places = "/opt/ml/checkpoints or in its working folder"
+        raise Conflict(
+            f"{model.reference} left no checkpoints in {places}: train it anew, with --like {model.reference}"
+        )
+    check_work_reader(connection, caller, model, now)
+    return True
 
 
 def _check_version(connection: sa.Connection, caller: Caller, reference: str, model: Asset, now: float) -> None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 import sqlalchemy as sa
@@ -36,7 +36,7 @@ from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import Declaration, commitment_of, declare, usable_parent
 from polyshare.operations.registration.environments import check_published
 from polyshare.operations.registration.frameworks import detect_stored
-from polyshare.operations.registration.from_training import inherited
+from polyshare.operations.registration.from_training import inherited, spare_checkpoint
 from polyshare.operations.registration.packages import check_packages
 from polyshare.operations.registration.register import progress
 from polyshare.operations.registration.stored_paths import stored_paths
@@ -62,7 +62,7 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
     _check_options(body)
     if body.dtype in REDUCED and dataset is None:
         raise Invalid(f"the loss of {body.dtype} is measured on real rows: add --example FILE")
-    translator = _translator(ports, model, body)
+    translator = _translator(ports, caller, model, body)
 
     inputs = {"model": model}
     if dataset is not None:
@@ -114,7 +114,7 @@ def check_translation(ports: Ports, caller: Caller, body: Translate) -> Asset:
         if partner_of(connection, caller, model, now, Role.PUBLISHER) is None:
             organisation_of(caller, model.organisation)
     _check_options(body)
-    _translator(ports, model, body)
+    _translator(ports, caller, model, body)
     return model
 
 
@@ -186,9 +186,10 @@ def _dataset(connection: sa.Connection, caller: Caller, body: Translate, model: 
     )
 
 
-def _translator(ports: Ports, model: Asset, body: Translate) -> Translator:
+def _translator(ports: Ports, caller: Caller, model: Asset, body: Translate) -> Translator:
     """Raises Invalid if no translator supports the model's framework and the requested opset."""
-    translator = named(_framework(ports, model, body.file, body.signature or {}))
+    checkpoint = spare_checkpoint(ports, caller, model, body)
+    translator = named(_framework(ports, model, body.file, body.signature or {}, checkpoint))
     if body.opset is not None and body.opset > translator.opset:
         raise Invalid(
             f"opset {body.opset} is not supported for {translator.frameworks[0]} models: use {translator.opset} or less"
@@ -292,10 +293,12 @@ def _includes(earlier: JobRequest | None, request: TranslationRequest) -> bool:
     return same and is_checked and earlier["inputs"].items() >= request["inputs"].items()
 
 
-def _framework(ports: Ports, model: Asset, file: str | None, signature: Mapping[str, Any]) -> str | None:
+def _framework(
+    ports: Ports, model: Asset, file: str | None, signature: Mapping[str, Any], work: Collection[str]
+) -> str | None:
     """The framework by the request, the model's metadata, or else its files. A training has searched its files."""
     if file or requested_signature.chooses_translator(signature):
-        return detect_stored(ports, model, file, signature) or signature.get("framework")
+        return detect_stored(ports, model, file, signature, work) or signature.get("framework")
     stated = str(Metadata.from_json(model.result_metadata or model.metadata).values().get("framework") or "")
     if stated:
         return stated

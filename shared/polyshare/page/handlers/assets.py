@@ -9,8 +9,10 @@ from typing import Annotated, Any
 from msgspec import Meta
 
 from polyshare import api
+from polyshare.api.logs import resumed_trainings
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.selection import few
+from polyshare.domain.training_log import LOG_END
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, PolyshareError
 from polyshare.operations.evaluations.leaderboard import leaderboard
 from polyshare.operations.evaluations.views import evaluations
@@ -21,12 +23,13 @@ from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import note_read, read_file, work_files
 from polyshare.operations.reading.lineage import children, lacks_ancestors
 from polyshare.operations.reading.listing import listing
+from polyshare.operations.reading.log import log_piece
 from polyshare.operations.reading.overview import summaries
 from polyshare.operations.reading.status import status as status_of
 from polyshare.operations.registration.caveats import gpu_warnings
 from polyshare.page import formats
 from polyshare.page.answers import Page
-from polyshare.page.views import charts, sections, trial
+from polyshare.page.views import charts, curves, sections, trial
 from polyshare.page.visitors import wants_json
 from polyshare.pickles import recognition
 from polyshare.verify.document import content_of, data_report, facts, files_of, inputs_of
@@ -35,7 +38,7 @@ from polyshare.web.route import Answer, Call
 
 _TABS = ("card", "files", "training", "onnx", "scores", "leaderboard", "lineage", "settings")
 _FILES, _CURVES = 100, 12  # on one page
-_LOG, _LOG_SHOWN = 2 * 1024 * 1024, 50_000  # bytes that are read, characters that are shown
+_EVALUATION, _LOG_SHOWN = 2 * 1024 * 1024, 50_000  # bytes
 
 
 class AssetQuery(Query, frozen=True):
@@ -210,22 +213,38 @@ def _leaderboard(call: Call[None, AssetQuery], status: api.Status) -> dict[str, 
 
 
 def _training(call: Call, status: api.Status) -> dict[str, Any]:
-    def report(path: str) -> bytes:
-        with suppress(PolyshareError):  # such as an erased or missing file
-            return read_file(call.ports, call.caller, status.id, path, part="report", limit=_LOG)
-        return b""
+    def read(training: str, start: int) -> api.LogPiece:
+        with suppress(Conflict, Erased, NotFound):  # also a missing file
+            return log_piece(call.ports, call.caller, training, start)
+        return api.LogPiece(b"", 0)
 
-    whole, evaluation = b"", b""
-    if status.finished and status.report:
-        whole, evaluation = report("run.log"), report("evaluation.json")
-    log = whole.decode(errors="replace") or status.log_tail
-    curves = charts.curves(log)
+    end = read(status.id, LOG_END)
+    trainings = resumed_trainings(read, status.id)
+    if end.size or end.resumed:
+        found = curves.remembered(tuple(trainings))
+        is_read = found.catch_up(read)
+    else:
+        found, is_read = curves.Curves(), True
+        found.add(status.log_tail)
+    drawn = found.drawn()
+    has_file = status.finished and status.report and end.size > 0
+    log = read(status.id, max(0, end.size - _LOG_SHOWN)).data.decode(errors="replace") if has_file else status.log_tail
     return {
-        "curves": curves[:_CURVES],
-        "other_curves": len(curves[_CURVES:]),
-        "are_curves_cut": len(whole) == _LOG,
-        "evaluation": charts.evaluation(evaluation) if evaluation else None,
-        "log": (status.log_tail if len(whole) == _LOG else log)[-_LOG_SHOWN:],
-        "has_log_file": bool(whole),
-        "is_log_whole": 0 < len(whole) <= _LOG_SHOWN,
+        "curves": drawn[:_CURVES],
+        "other_curves": len(drawn[_CURVES:]),
+        "are_curves_cut": found.lacks_lines,
+        "are_curves_loading": not is_read,
+        "earlier_trainings": len(trainings) - 1,
+        "evaluation": _evaluation(call, status),
+        "log": log,
+        "has_log_file": has_file,
+        "is_log_whole": has_file and end.size <= _LOG_SHOWN,
     }
+
+
+def _evaluation(call: Call, status: api.Status) -> charts.TrainingScores | None:
+    if status.finished and status.report:
+        with suppress(PolyshareError):  # such as an erased or missing file
+            data = read_file(call.ports, call.caller, status.id, "evaluation.json", part="report", limit=_EVALUATION)
+            return charts.evaluation(data)
+    return None

@@ -14,7 +14,7 @@ import onnxruntime
 
 from polyshare.inference.examples import files_with_answers
 from polyshare.inference.pretrained.preprocessing import Preprocessor, Unusable
-from polyshare.programs.gate import batches, branches, facts, loss, reduction, sample_batches, test_data
+from polyshare.programs.gate import batches, branches, effort, facts, loss, reduction, sample_batches, test_data
 from polyshare.programs.gate.admit import Refused, admit
 from polyshare.programs.gate.canonical import canonical
 from polyshare.programs.gate.compare import feed
@@ -22,6 +22,7 @@ from polyshare.programs.gate.rows import HEAVY, InputSpace, generated
 from polyshare.programs.gate.task import Task
 from polyshare.programs.onnx_files.weights import DATA, Weights
 
+HEAVY_WORK = 50_000_000  # multiplications for one row
 MIN_REAL_ROWS = 8  # for a reduced model
 MAX_CALIBRATION = 64  # rows
 MIN_CALIBRATION_STEP = 3  # at most every third row calibrates
@@ -82,7 +83,7 @@ def gate(candidate: Path, target: Path, task: Task, opset: int, folders: Folders
         comparisons = branches.Branches(model, weights)
         weights.data.clear()
         session, start = open_session(target), seed(target)
-        found["row_size"] = _row_size(session, task)
+        found["row_size"] = _row_size(model, session, task)
         made = inputs(start, replace(task, row_size=found["row_size"]), folders)
         _run_once(session, made.batches, is_registered=bool(made.registered))
         if method:
@@ -222,18 +223,26 @@ def _size(path: Path) -> int:
     return sum(one.stat().st_size for one in (path, path.with_name(DATA)) if one.exists())
 
 
-def _row_size(session: onnxruntime.InferenceSession, task: Task) -> int:
-    """The numbers in the inputs and outputs of a row, if they are so many that batches must be small; else 0."""
+def _row_size(model: onnx.ModelProto, session: onnxruntime.InferenceSession, task: Task) -> int:
+    """The numbers in the inputs and outputs of a row, if they are so many that batches must be small; else 0.
+
+    A row that takes long to compute counts as a large one.
+    """
     if task.processing:
         return 0
     known = InputSpace.of(task, None)
     rows = known.batch or 1
+    work = 0
     try:
-        answers = session.run(None, feed(generated(known, rows, np.random.default_rng(0))))
+        columns = feed(generated(known, rows, np.random.default_rng(0)))
+        answers = session.run(None, columns)
+        work = effort.multiplications(model, {name: array.shape for name, array in columns.items()}) // rows
     except Exception:  # it may need rows like the registered ones; the comparison reports failures
         answers = []
     size = known.width + sum(int(np.size(one)) for one in answers) // rows
-    return size if size >= HEAVY else 0
+    if size >= HEAVY:
+        return size
+    return HEAVY if work >= HEAVY_WORK else 0
 
 
 def _run_once(session: onnxruntime.InferenceSession, made: batches.Batches, *, is_registered: bool) -> None:

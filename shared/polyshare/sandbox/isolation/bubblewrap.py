@@ -135,7 +135,7 @@ class Bubblewrap:
                     hand_over(folder, uid)
             group = stack.enter_context(Cgroup.make(run.limits))
             watched = self._start(run, mounts, uid, group, stack, writable)
-            finished = supervise(watched, run.limits, run.log, cancelled=cancelled, on_log=on_log)
+            finished = supervise(watched, run, cancelled=cancelled, on_log=on_log)
             killed = finished.status == "failed" and group.out_of_memory
             return finished.out_of_memory(run.limits) if killed else finished
 

@@ -23,6 +23,7 @@ from polyshare.domain.sizes import show_bytes
 from polyshare.errors import NotFound, TooLarge, Unavailable
 from polyshare.sandbox import gpus
 from polyshare.sandbox.isolation import host
+from polyshare.sandbox.isolation.rlimits import open_files
 from polyshare.sandbox.isolation.uids import hand_over, nobodys_uid
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import HOME, NO_PROGRAM, Finished, Mount, Overloaded, Prepared, Run, ignore_log, never
@@ -206,7 +207,7 @@ class Container:
                 _call(self.engine, "kill", "--signal", "TERM", name)
 
             watched = Watched(process, readable_end, first, kill, writable, run.grace_seconds, terminate)
-            finished = supervise(watched, run.limits, run.log, cancelled=cancelled, on_log=on_log)
+            finished = supervise(watched, run, cancelled=cancelled, on_log=on_log)
             if finished.status == "failed" and finished.exit_code in _NOT_STARTED and run.environment.image:
                 return replace(finished, reason=f"{finished.reason}. {NO_PROGRAM}")
             if finished.status == "failed" and self.capped and finished.exit_code in (-9, 137):
@@ -377,7 +378,7 @@ def _empty_image(engine: Engine) -> str:
 def _started(engine: Engine, limits: Limits, cores: Collection[int], uid: int, *, capped: bool) -> list[str]:
     """The common options of all runs: no network, no capabilities, with limits. With uid 0, it runs as our user."""
     arguments = [*engine, "run", "--network=none", "--read-only", "--cap-drop=ALL", "--pull=never"]
-    arguments += ["--security-opt=no-new-privileges", "--ulimit", "core=0", "--ulimit", "nofile=1024:1024"]
+    arguments += ["--security-opt=no-new-privileges", "--ulimit", "core=0", "--ulimit", f"nofile={open_files()}"]
     # nproc counts per uid: pids-limit is the real limit.
     arguments += ["--ulimit", "nproc=4096:4096", "--log-driver=none"]
     if engine[0] == "podman":

@@ -70,7 +70,7 @@ class PlainProcess:
             own = stack.enter_context(scratch.beside(run.log))
             group = stack.enter_context(Cgroup.make(run.limits))
             watched = _start(run, own, group, stack)
-            finished = supervise(watched, run.limits, run.log, cancelled=cancelled, on_log=on_log)
+            finished = supervise(watched, run, cancelled=cancelled, on_log=on_log)
             if finished.status == "failed" and group.out_of_memory:
                 return finished.out_of_memory(run.limits)
         return _explained(finished, run, started)

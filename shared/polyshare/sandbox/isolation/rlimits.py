@@ -7,13 +7,19 @@ import resource
 
 from polyshare.sandbox.limits import Limits
 
+_OPEN_FILES = 65_536  # each tensor from a worker of PyTorch holds one
+
+
+def open_files() -> int:
+    return _at_most_ours(resource.RLIMIT_NOFILE, _OPEN_FILES)
+
 
 def of(limits: Limits, *, shares_user: bool) -> list[tuple[int, int]]:
     """Each resource with its limit, which is at most our own. With `shares_user`, our other tasks count too."""
     wanted = {
         resource.RLIMIT_CORE: 0,
         resource.RLIMIT_FSIZE: limits.disk_bytes,
-        resource.RLIMIT_NOFILE: 1024,
+        resource.RLIMIT_NOFILE: _OPEN_FILES,
         resource.RLIMIT_MEMLOCK: 64 * 1024,
         resource.RLIMIT_MSGQUEUE: 0,
         resource.RLIMIT_NPROC: limits.most_tasks + (_own_tasks() if shares_user else 0),

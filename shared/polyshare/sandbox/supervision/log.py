@@ -12,6 +12,7 @@ from pathlib import Path
 from types import TracebackType
 
 from polyshare.domain.progress_bars import Screen
+from polyshare.domain.training_log import END_BYTES, omission
 
 _TAIL = 16 * 1024  # bytes shown while it runs
 _RATE = 8 * 1024**2  # bytes read per second after the head is full, so that endless output uses little CPU
@@ -22,10 +23,14 @@ _REST = 9  # times the CPU time for collapsing progress bars, so that endless ba
 class JobLog:
     """Reads from a file descriptor. The file is complete after the log is closed."""
 
-    def __init__(self, path: Path, limit: int) -> None:
+    def __init__(self, path: Path, limit: int, *, appends: bool = False) -> None:
+        """If the log `appends` to its file, the earlier content counts towards the limit."""
         self._path = path
-        self._room = limit - limit // 2
-        self._keep = limit // 2
+        path.touch(mode=0o600)
+        self._file = path.open("ab" if appends else "wb", buffering=0)
+        self._start = self._file.tell()
+        self._keep = min(limit // 2, END_BYTES)
+        self._room = max(0, limit - self._keep - self._start)
         self._chunks: deque[bytes] = deque()
         self._kept = 0
         self._dropped = 0
@@ -35,7 +40,6 @@ class JobLog:
         self.news = False
 
     def __enter__(self) -> JobLog:
-        self._file = open(self._path, "wb", opener=lambda path, flags: os.open(path, flags, 0o600))
         return self
 
     def __exit__(
@@ -43,7 +47,7 @@ class JobLog:
     ) -> None:
         self._store(self._screen.unfinished())
         if self._dropped:
-            self._file.write(f"\n… {self._dropped} bytes omitted …\n".encode())
+            self._file.write(omission(self._dropped).encode())
         self._file.write(b"".join(self._chunks))
         self._file.close()
 
@@ -90,10 +94,9 @@ class JobLog:
             if len(data) >= _TAIL:
                 break
         if len(data) < _TAIL and not self._dropped:
-            self._file.flush()
             size = self._file.tell()
             with open(self._path, "rb") as head:
-                head.seek(max(0, size - (_TAIL - len(data))))
+                head.seek(max(self._start, size - (_TAIL - len(data))))
                 data = head.read(_TAIL) + data
         data = data[-_TAIL:]
         if len(data) == _TAIL and b"\n" in data[:-1]:

@@ -20,7 +20,7 @@ from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Unavailable
 from polyshare.sandbox import machine
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Finished, Verdict
+from polyshare.sandbox.run import Finished, Run, Verdict
 from polyshare.sandbox.supervision import scratch
 from polyshare.sandbox.supervision.log import JobLog, enlarge_pipe
 from polyshare.sandbox.supervision.pace import Pace
@@ -43,16 +43,14 @@ class Watched:
     terminate: Callable[[list[int]], None] = terminate  # sends SIGTERM; it gets the processes that handle it
 
 
-def supervise(
-    watched: Watched, limits: Limits, log: Path, *, cancelled: Callable[[], bool], on_log: Callable[[str], None]
-) -> Finished:
+def supervise(watched: Watched, run: Run, *, cancelled: Callable[[], bool], on_log: Callable[[str], None]) -> Finished:
     """Wait for a job and enforce its limits; returns when all its processes have ended."""
-    started = time.monotonic()
+    started, limits = time.monotonic(), run.limits
     verdict: Verdict | None = None
     interruption = _Interruption(watched, limits, cancelled)
     killed_at = next_tail = 0.0
     enlarge_pipe(watched.output)
-    with JobLog(log, limits.log_bytes) as kept, ThreadPoolExecutor(1) as pool:
+    with JobLog(run.log, limits.log_bytes, appends=run.appends) as kept, ThreadPoolExecutor(1) as pool:
         usage = _Usage(watched, limits, pool)
         while watched.process.poll() is None:
             now = time.monotonic() - started

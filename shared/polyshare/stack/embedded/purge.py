@@ -17,6 +17,7 @@ from polyshare.bootstrap import build, open_store
 from polyshare.catalogue.assets import Asset, find_assets
 from polyshare.catalogue.stages import ERASURE_COMPLETE, PRUNED, PURGED, add_stage, has_stage
 from polyshare.catalogue.tables import assets, inbox_drops, jobs, parents
+from polyshare.disk.folder_cache import FolderCache
 from polyshare.errors import Unavailable
 from polyshare.operations.governance.erasure import finish_erasing, settling_seconds
 from polyshare.operations.inbox.history import is_ingested_again
@@ -45,6 +46,7 @@ class Purge:
     def __init__(self, layout: Layout, say: Callable[[str], None], reserve: Reserve) -> None:
         self._layout, self._say, self._reserve = layout, say, reserve
         self._ports = build(Settings.read({"POLYSHARE_SETTINGS": str(layout.settings)}))
+        self._cache = FolderCache.of_runner(layout.runner)
 
     def has_work(self) -> bool:
         return bool(self._find(_PENDING) or self._find(_PURGED))
@@ -61,6 +63,7 @@ class Purge:
         pending, work = self._find(_PENDING), self._layout.runner / "work"
         if work.exists():
             scratch.remove(work)
+        self._cache.clear()
         if pending:
             supervisor, store_ports = Supervisor(self._layout.log), listening.inner_ports(self._layout, weed.PORTS)
             try:
@@ -81,6 +84,7 @@ class Purge:
         ports = self._ports
         compare(ports)  # an outdated database doesn't know all assets that share a blob
         self._say("removing erased data from the disk")
+        self._cache.clear()
         for asset in pending:
             finish_erasing(ports, asset.id)
         try:
@@ -112,6 +116,8 @@ class Purge:
     def _complete(self) -> None:
         with self._ports.catalogue.reading() as connection:
             done = [asset for asset in find_assets(connection, _PURGED) if not self._copies(connection, asset)]
+        if done:
+            self._cache.clear()  # again, because the jobs that read these assets have only now ended
         for asset in done:
             with self._ports.catalogue.transaction() as connection:
                 add_stage(connection, asset.id, ERASURE_COMPLETE, self._ports.clock.now())

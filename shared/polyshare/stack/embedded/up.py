@@ -14,10 +14,16 @@ from dataclasses import dataclass, field
 from functools import cache
 from types import FrameType
 
+import sqlalchemy as sa
 from sqlalchemy.exc import DBAPIError
 
+from polyshare.bootstrap import build
+from polyshare.catalogue.assets import find_assets
+from polyshare.catalogue.tables import assets
 from polyshare.client.profile import profile_path, save_profile
+from polyshare.domain.assets import Kind, State
 from polyshare.errors import PolyshareError, Unavailable, printable
+from polyshare.settings import Settings
 from polyshare.stack import listening, start_part
 from polyshare.stack.embedded.caddy import SiteAddress
 from polyshare.stack.embedded.parts import Stack, hold, holder, wait_until_free
@@ -126,6 +132,19 @@ def down(layout: Layout, say: Callable[[str], None] = lambda text: None) -> bool
         with hold(layout):  # the stack may have crashed, or its purge may have failed
             _purge_stopped(layout, say)
     return pid is not None
+
+
+def running_trainings(layout: Layout) -> list[str]:
+    """The references of the models whose programs run. A broken database must not prevent `down`, so it gives none."""
+    running = sa.select(assets).where(
+        assets.c.kind == Kind.MODEL, assets.c.state.in_((State.RUNNING, State.PUBLISHING))
+    )
+    if holder(layout) is not None and any(layout.runner.glob("running/*")):
+        with suppress(PolyshareError, DBAPIError):
+            ports = build(Settings.read({"POLYSHARE_SETTINGS": str(layout.settings)}))
+            with closing(ports.catalogue), ports.catalogue.reading() as connection:
+                return [model.reference for model in find_assets(connection, running)]
+    return []
 
 
 def _supervise(stack: Stack) -> None:

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import random
+from base64 import b64encode
 from hashlib import sha256
 
 import pytest
 
+from polyshare.catalogue import logs
 from polyshare.disk.progress import Silent
-from polyshare.domain.saved import LOST_ATTEMPT, RESUMED
+from polyshare.domain.saved import LOST_ATTEMPT, RESUMED, RESUMED_WORK
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.jobs.record import RunRecord
 from polyshare.operations.jobs.cancel import cancel
+from polyshare.operations.reading.log import log_piece
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.operations.recovery.rebuild import rebuild
@@ -156,11 +160,11 @@ def test_the_checkpoints_of_a_lost_attempt_reach_the_next_ones_and_the_report(wo
         first.post("checkpoints", files=first.upload({"other": b"1"}))
     first.post("checkpoints", files=first.upload(STEP))
     first.lose()
-    for _ in range(2):
+    for _ in range(3):
         attempt = Attempt(world)
         assert (attempt.document.resumed_from, attempt.checkpoints()) == (LOST_ATTEMPT, STEP)
         attempt.lose()
-    assert "lost this job 3 times" in status(world.ports, ALICE, model).reason
+    assert "lost this job 4 times" in status(world.ports, ALICE, model).reason
     assert report_of(world, model) == list(STEP)
     assert check(world.ports, CheckTally(), Silent()) == []
 
@@ -210,3 +214,33 @@ def test_a_new_training_resumes_from_a_failed_one(world, dataset, model):
     world.settle()
     with pytest.raises(Invalid, match="acme/long@3 or acme/long@2"):
         world.model(dataset, resume="acme/long")
+
+
+def test_an_attempt_that_advanced_does_not_count(world, model):
+    steps = [b"1", b"2", b"3", b"4", b"4", b"4", b"4"]
+    for number, step in enumerate(steps):
+        attempt = Attempt(world)
+        assert (RESUMED_WORK in attempt.document.channels) == (number > 0)
+        attempt.post("checkpoints", files=[], work=attempt.upload({"last.pt": step, "a.log": b"try %d" % number}))
+        attempt.lose()
+    assert "lost this job 7 times" in status(world.ports, ALICE, model).reason
+    assert [file.path for file in world.get("fetch_asset", f"/{model}/work").files] == ["last.pt", "a.log"]
+
+
+def test_the_log_grows_across_attempts_and_repeated_requests_until_its_erasure(world, model):
+    chance, log = random.Random(1), b"".join(b"line %d\n" % number for number in range(300))
+    for limit in (1000, len(log)):
+        attempt = Attempt(world)
+        size = attempt.post("log", start=0).size
+        while size < limit:
+            start = max(0, size - chance.choice([0, 0, 70]))
+            size = attempt.post("log", start=start, data=b64encode(log[start : start + 200]).decode()).size
+            position = chance.randrange(size + 5)
+            assert log_piece(world.ports, ALICE, model, position).data == log[position:size]
+        attempt.lose()
+    cancel(world.ports, ALICE, model)
+    world.settle()
+    assert log_piece(world.ports, ALICE, model, 0).data == log
+    world.govern("erase", model, {"confirm": model})
+    with world.ports.catalogue.reading() as connection:
+        assert logs.end_of(connection, model) == (0, "")

@@ -5,15 +5,19 @@ from hashlib import sha256
 import pytest
 import sqlalchemy as sa
 
+from polyshare.api import Prune
 from polyshare.catalogue.tables import files
 from polyshare.cli import main
 from polyshare.disk.progress import Silent
 from polyshare.domain.hashing import SMALLEST_PART
+from polyshare.errors import Forbidden
 from polyshare.operations import journal
+from polyshare.operations.governance.prune import prune
 from polyshare.operations.jobs.cancel import cancel
 from polyshare.operations.reading.fetch_asset import read_file
 from polyshare.operations.reading.listing import listing
 from polyshare.operations.recovery.check import CheckTally, check
+from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.operations.storage.usage import usage
 from polyshare.ports import Bucket
 from tests.support.http_world import HttpWorld
@@ -174,3 +178,33 @@ def test_examples_and_their_differences_are_only_for_readers_of_all_inputs(http)
     assert "bob" not in readers(http, translation)
     world.post("translate", "/", {"model": model}, BOB)
     assert "polyshare-examples" not in ManualJob(world).document.channels
+
+
+SOURCE = {"train.py": b"1"}
+
+
+def test_a_resumed_training_passes_no_work_files_to_the_readers_of_other_data(http):
+    world = http.world
+    first = train(world)
+    public = world.dataset({"other": b"1"}, visibility="public").id
+    more = {"resume": first, "source": SOURCE, "image": "uv:sklearn", "visibility": "public", "translate": False}
+    with pytest.raises(Forbidden, match="all its inputs"):
+        world.model(public, caller=BOB, **more)
+    second = world.model(public, **more).id
+    ManualJob(world).complete(MODEL, work=WORK)
+    assert readers(http, second) == readers(http, first)
+    assert "resumed it" in prune(world.ports, ALICE, "acme/m", Prune(work=True)).kept[0].reason
+
+
+def test_pruning_the_work_files_keeps_the_model_and_its_examples(http):
+    world = http.world
+    model, job = start(world)
+    job.complete(MODEL, work={"holdout.csv": ROWS, "same.bin": b"weights", "polyshare-examples.csv": b"x"})
+    before = world.get("fetch_asset", f"/{model}")
+    assert prune(world.ports, ALICE, "acme/m", Prune(work=True, confirm=[model])).bytes == len(ROWS)
+    assert world.get("fetch_asset", f"/{model}") == before
+    assert ROWS not in [world.store.get(Bucket.BLOBS, one.key) for one in world.store.list(Bucket.BLOBS)]
+    world.lose_database()
+    rebuild(world.ports)
+    assert [file.path for file in world.get("fetch_asset", f"/{model}/work").files] == ["polyshare-examples.csv"]
+    assert read(world, model, "model.bin", "main") == b"weights"

@@ -14,6 +14,7 @@ from polyshare.operations.journal.changes import KINDS, AliasMoved, read_change
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
 from tests.support.catalogue_copies import restorable_state
+from tests.support.manual_job import ManualJob
 from tests.support.scored_models import add_model, add_rows, evaluate
 from tests.support.world import ADMIN, World
 
@@ -32,6 +33,7 @@ STORED = [  # as releases wrote them, apart from `schema` and `at`
     {"change": "attest", "attestation": {"outcome": "MATCH"}},
     {"change": "repair", "damaged": "a", "intact": "b"},
     {"change": "revoke", "reason": "wrong", "time": 7},
+    {"change": "prune work"},
     {"change": "erase", "time": 7.5},
     {"change": "result", "outcome": 2, "reason": "failed", "salt": "00", "content_root": "01", "metadata": {}}
     | {"run": {}, "provenance": "02", "files": []},
@@ -75,6 +77,9 @@ def test_a_rebuild_stops_at_a_malformed_change(world):
 def make_every_change(world):
     """Returns the tags that the journal had."""
     dataset, model, other = add_rows(world), add_model(world), world.dataset({"a": b"1"}, name="other")
+    trained = world.model(other.id, name="long", translate=False).id
+    ManualJob(world).complete({"model.bin": b"1"}, work={"last.pt": b"2"})
+    world.govern("prune", "acme/long", {"work": True, "confirm": [trained]})
     world.model(other.id, parameters={"fail": "it did not converge"})
     world.govern("share", dataset.id, {"organisation": "other"})
     world.govern("share", dataset.id, {"organisation": "other", "evaluate_only": {"evaluations": 9}})

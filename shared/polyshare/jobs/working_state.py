@@ -1,0 +1,118 @@
+"""The working folder as a training's state, since revision 4 of the contract: all files that differ from its source."""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import sys
+import time
+from collections.abc import Container, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from polyshare.disk.private_files import write_private
+from polyshare.domain.manifest import Entry
+from polyshare.errors import Invalid
+from polyshare.jobs import outputs
+from polyshare.jobs.folders import JobFolders
+from polyshare.jobs.launcher.file_kinds import is_log_or_table
+from polyshare.jobs.outputs import OutputFile, Survey
+from polyshare.sandbox.supervision import scratch
+
+FIRST_REVISION = 4
+_INSIDE = "/opt/ml/code"
+_MOST_LISTED = 500_000  # files among which the state is chosen
+_MILLISECOND = 1_000_000  # ns
+
+
+def begin(layout: JobFolders, staged: Path, paths: Sequence[str]) -> None:
+    """Make the working folder from the source, and move an earlier training's files there.
+
+    `paths` has the oldest first. If this is interrupted, the layout still has no state. Raises Invalid.
+    """
+    layout.source_stamps.unlink(missing_ok=True)
+    working = layout.state / "code"
+    if working != layout.code:
+        for folder in (working, layout.state / "model"):
+            scratch.remove(folder)
+        shutil.copytree(layout.code, working)
+        (layout.state / "model").mkdir()
+    stamps = {file.original: _stamp(file) for file in _listed(working)}
+    now = time.time_ns()
+    for position, path in enumerate(paths):
+        target, written = working / path, now - (len(paths) - position) * _MILLISECOND
+        try:
+            target.parent.mkdir(parents=True, exist_ok=True)
+            (staged / path).replace(target)
+        except (FileExistsError, IsADirectoryError, NotADirectoryError) as error:
+            raise Invalid("the source has a file where the resumed training had a folder, or the reverse") from error
+        os.utime(target, ns=(written, written))
+        stamps.pop(path, None)
+    write_private(layout.source_stamps, json.dumps(stamps).encode())
+
+
+def take_over(layout: JobFolders) -> bool:
+    """Whether a lost attempt has left files here. Its empty folders go, as they do when a state is uploaded."""
+    if not layout.has_state:
+        return False
+    for folder, _, _ in os.walk(layout.working, topdown=False):
+        if not (layout.code / os.path.relpath(folder, layout.working)).is_dir():
+            with suppress(OSError):
+                os.rmdir(folder)
+    return bool(written(layout)) or any(layout.model.iterdir())
+
+
+def written(layout: JobFolders) -> list[OutputFile]:
+    """The files of the state, the oldest first."""
+    if not layout.has_state:
+        return []
+    stamps = json.loads(layout.source_stamps.read_bytes())
+    changed = [file for file in _listed(layout.working) if stamps.get(file.original) != _stamp(file)]
+    return sorted(changed, key=lambda file: file.modified)
+
+
+def survey(layout: JobFolders, most_bytes: int, only: Container[str] | None = None) -> Survey:
+    """The files of the state that can be published.
+
+    Of too many, whole folders are left out, the fullest first. A program can then unpack its data again, and won't
+    train on a part of them.
+    """
+    by_folder: dict[str, set[str]] = {}
+    for file in written(layout):
+        if only is None or file.original in only:
+            top, is_in_folder, _ = file.original.partition("/")
+            by_folder.setdefault(top if is_in_folder else "", set()).update(
+                {file.original, file.path}
+            )  # a link becomes a copy
+    kept: set[str] = set()
+    problems = []
+    for paths in sorted(by_folder.values(), key=len):
+        if len(kept) + len(paths) <= outputs.MOST_FILES:
+            kept |= paths
+        else:
+            problems.append(f"there are more than {outputs.MOST_FILES} files")
+    if not kept:
+        return Survey(problems=problems)
+    found = outputs.survey(layout.working, _INSIDE, most_bytes=most_bytes, only=kept)
+    found.problems += problems
+    return found
+
+
+def progress(layout: JobFolders) -> frozenset[Entry]:
+    """The newest file of the checkpoints, and the newest one of the state that is no log."""
+    state = [file for file in written(layout) if not is_log_or_table(Path(file.path))]
+    checkpoints = sorted(_listed(layout.checkpoints), key=lambda file: file.modified)
+    found: set[Entry] = set()
+    for folder, files in (layout.working, state), (layout.checkpoints, checkpoints):
+        with suppress(Invalid):  # a dying process still writes
+            found.update(outputs.manifest(folder, files[-1:]).entries)
+    return frozenset(found)
+
+
+def _listed(folder: Path) -> list[OutputFile]:
+    return outputs.survey(folder, _INSIDE, most_files=_MOST_LISTED, most_bytes=sys.maxsize).files
+
+
+def _stamp(file: OutputFile) -> list[int]:
+    return [file.size, file.modified]
