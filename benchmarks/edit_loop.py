@@ -3,7 +3,8 @@
 The platform's CPU time is that of all the stack's processes, for a program that does nothing. The data are files of
 15 MB. The long training reads them once, and then computes until a minute has passed. Ours lasts from the command until
 the model is on the ledger. The U-Net has 31 million weights and 2,400 images of 32 × 32 pixels; the small one has a
-tenth of both. Its CPU time is that of the translation's sandboxes.
+tenth of both. Its CPU time is that of the translation's sandboxes. They need more than the exporter, because they also
+load the original model again, and run it and its translation on about 200 rows.
 """
 
 import os
