@@ -23,7 +23,7 @@ from polyshare.jobs.steps import Place
 from polyshare.sandbox import definitions
 from tests.support import job_platform, postgres_server, quick_catalogues
 from tests.support.machine import Machine
-from tests.support.paths import BIN, CACHE
+from tests.support.paths import BIN, CACHE, STARTUP
 from tests.support.postgres_server import MakeDatabase
 from tests.support.seed import SEED
 from tests.support.skips import pytest_make_collect_report, pytest_runtest_makereport  # noqa: F401
@@ -41,6 +41,7 @@ sys.setrecursionlimit(1000)
 
 os.environ["PATH"] = f"{BIN}{os.pathsep}{os.environ['PATH']}"  # as in the Makefile
 os.environ.setdefault("ORT_DISABLE_TELEMETRY", "1")  # likewise
+os.environ.setdefault("PYTHONPATH", str(STARTUP))
 
 # A script's background jobs ignore SIGINT, and the processes that tests interrupt would inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)

@@ -16,6 +16,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from polyshare.cli import main
+from tests.support.paths import STARTUP
 
 _STREAMS = ("stdin", "stdout", "stderr")  # in the order of their file descriptors
 _READ_AT_START = ("PYTHON", "LANG", "LC_", "TZ", "LD_", "COVERAGE_")  # prefixes of variables
@@ -24,7 +25,8 @@ _FORKS.set_forkserver_preload(["tests.support.preloaded"])
 
 
 def _read_at_start(environ: Mapping[str, str]) -> dict[str, str]:
-    return {name: value for name, value in environ.items() if name.startswith(_READ_AT_START)}
+    read = {name: value for name, value in environ.items() if name.startswith(_READ_AT_START)}
+    return {"PYTHONPATH": str(STARTUP)} | read
 
 
 _OWN_START = _read_at_start(os.environ)

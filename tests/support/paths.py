@@ -9,6 +9,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 BIN = Path(sys.executable).parent  # the programs that `make setup-dev` installs
 SUPPORT = ROOT / "tests" / "support"
+STARTUP = SUPPORT / "startup"  # for PYTHONPATH
 TRANSLATION = SUPPORT / "translation"
 VECTORS = ROOT / "tests" / "vectors"
 CACHE = ROOT / ".make" / "environments"  # prepared job environments, named by digest and so shared between runs

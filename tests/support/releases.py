@@ -12,7 +12,7 @@ import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
-from tests.support.paths import ROOT
+from tests.support.paths import ROOT, STARTUP
 
 RELEASES = {  # the commit that released each format
     1: "298dfcf2e5e770ffd55c2377dba8984285aa3f9f",
@@ -82,7 +82,7 @@ def checkout(commit: str) -> Path:
 def environ(commit: str) -> dict[str, str]:
     """Variables that make `python` and `polyshare` run a release: `Machine(home, **environ(RELEASES[2]))`."""
     folder = checkout(commit)
-    return {"PYTHONPATH": f"{folder / 'shared'}{os.pathsep}{folder}"}
+    return {"PYTHONPATH": os.pathsep.join(map(str, (folder / "shared", folder, STARTUP)))}
 
 
 def _apply(patch: Patch, folder: Path) -> None:
