@@ -66,7 +66,7 @@ class StopJob(Struct):
 class KeepCheckpoints(Request, omit_defaults=True):
     attempt: int
     files: list[File]
-    """Uploaded files in saved/checkpoints/."""
+    """Uploaded files in saved/, such as saved/checkpoints/."""
     work: list[File] = []
     """As in the job's result."""
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from typing import Any
+from collections.abc import Collection, Iterable, Mapping
+from typing import Any, NamedTuple
+
+from polyshare.domain.channels import EXAMPLES
 
 SAVED = "saved/"
 SAVED_MODEL = SAVED + "model/"  # only of a training that failed
@@ -18,6 +20,8 @@ LOST_ATTEMPT = "a lost attempt"  # the other origin of checkpoints
 STOPPING = "stopping"  # the stage of a cancelled training that saves its work; its detail is the reason
 INTERRUPTED = "interrupted"  # the stage of a lost attempt that uploads its checkpoints
 
+WORK_PRUNED = "work files pruned"  # a stage
+OBSERVED = "polyshare-observed"  # the observer's folder in a model
 SPARE_CHECKPOINTS = "spareCheckpoints"  # in a run record
 _LONGEST_REASON = 3600  # characters; with the advice, it still fits a metadata field
 
@@ -43,6 +47,30 @@ def spare_checkpoints(run: Mapping[str, Any] | None) -> dict[str, str] | None:
     return spare
 
 
-def was_in_working_folder(run: Mapping[str, Any] | None, path: str) -> bool:
-    """Whether a file of a model was taken from the working folder, to which a resumed training restores it."""
-    return spare_checkpoints(run) is not None and not path.startswith("polyshare-observed/")
+class Restored(NamedTuple):
+    """A file of an earlier training, and its place in the job that resumes it."""
+
+    part: str  # main, report or work
+    path: str
+    channel: str
+    target: str
+
+
+def restored_files(run: Mapping[str, Any] | None, paths: Mapping[str, Collection[str]]) -> list[Restored]:
+    """What a resumed training gets, given the earlier one's paths by part.
+
+    Without the part `work`, it gets only checkpoints.
+    A program that keeps its state in the working folder gets its outputs back too, because its best model may be among
+    them. One that uses the folder of checkpoints expects empty outputs, as in SageMaker.
+    """
+    has_outputs = "work" in paths and not any(path.startswith(SAVED_CHECKPOINTS) for path in paths["report"])
+    prefix = SAVED if has_outputs else SAVED_CHECKPOINTS
+    found = [Restored("report", path, RESUMED, path) for path in paths["report"] if path.startswith(prefix)]
+    work = dict.fromkeys(path for path in paths.get("work", ()) if not path.startswith(EXAMPLES))
+    found += [Restored("work", path, RESUMED_WORK, path) for path in work]
+    model = [path for path in paths["main"] if not path.startswith(f"{OBSERVED}/")]
+    if "work" in paths and spare_checkpoints(run) is not None:
+        found += [Restored("main", path, RESUMED_WORK, path) for path in model if path not in work]
+    elif has_outputs:
+        found += [Restored("main", path, RESUMED, SAVED_MODEL + path) for path in model]
+    return found

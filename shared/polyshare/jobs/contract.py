@@ -39,6 +39,7 @@ _LAUNCH = (
 _OBSERVER = ("polyshare.observer", "polyshare.data", "polyshare.pickles")
 _OFFLINE = {  # these libraries would wait for their servers, or ask for a login
     "WANDB_MODE": "offline",
+    "WANDB_DATA_DIR": f"{ROOT}/code/wandb",  # for artifacts, which would stay in the home folder
     "NEPTUNE_MODE": "offline",
     "COMET_START_ONLINE": "0",
     "CLEARML_OFFLINE_MODE": "1",
@@ -98,7 +99,7 @@ def training(
             named.append(validation_channel.NAME)
     write_config(layout, parameters, named)
     variables = environ(parameters, named, limits, program, code=layout.code.is_dir())
-    if invocation.revision >= 4:
+    if invocation.revision >= 4 and layout.code.is_dir() and environment.reference.startswith("uv:"):
         variables |= _OFFLINE
     if invocation.seed is not None:
         variables[repeatable.SEED] = str(invocation.seed)

@@ -38,7 +38,7 @@ class JobFolders:
 
     @property
     def state(self) -> Path:
-        """The parent of a training's working folder, model and log. It lasts as long as the checkpoints."""
+        """The parent of a training's working folder, outputs and log. It lasts as long as the checkpoints."""
         return self.lasting.with_suffix(".state") if self.lasting else self.work
 
     @property
@@ -67,7 +67,7 @@ class JobFolders:
 
     @property
     def output(self) -> Path:
-        return self.work / "output"
+        return (self.state if self.has_state else self.work) / "output"
 
     @property
     def checkpoints(self) -> Path:
@@ -90,7 +90,7 @@ class JobFolders:
 
     def make(self) -> None:
         """Create the folders."""
-        for folder in (self.data, self.config, self.model, self.output / "data", self.checkpoints):
+        for folder in (self.data, self.config, self.work / "model", self.work / "output/data", self.checkpoints):
             folder.mkdir(parents=True, exist_ok=True)
         (self.work / "launcher").mkdir(exist_ok=True)
         for file in Path(install.__file__).parent.glob("*.py"):  # on a cluster, a run can mount only the job's folders

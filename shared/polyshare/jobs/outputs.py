@@ -15,7 +15,7 @@ import stat
 import unicodedata
 from collections import Counter, defaultdict
 from collections.abc import Container, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -127,6 +127,20 @@ def copy(folder: Path, output: OutputFile, target: Path) -> None:
     target.parent.mkdir(parents=True, exist_ok=True)
     with opened(folder, output) as fd, open(fd, "rb", closefd=False) as file, target.open("xb") as new:
         shutil.copyfileobj(file, new)
+
+
+def replace_link(folder: Path, output: OutputFile, target: Path) -> bool:
+    """Move a surveyed file to the same path in the folder `target`, if a link is there. Returns whether it moved."""
+    parent, name = posixpath.split(output.original)
+    with suppress(OSError), ExitStack() as opened_folders:
+        fds = []
+        for root in (folder, target):
+            fds.append(_descend(root, posixpath.join(parent, ".")))
+            opened_folders.callback(os.close, fds[-1])
+        os.readlink(name, dir_fd=fds[1])
+        os.replace(name, name, src_dir_fd=fds[0], dst_dir_fd=fds[1])
+        return True
+    return False
 
 
 def output_of(folder: Path, path: str) -> OutputFile:

@@ -13,10 +13,13 @@ from pathlib import Path
 
 from polyshare.disk.private_files import write_private
 from polyshare.domain.manifest import Entry
-from polyshare.errors import Invalid
+from polyshare.domain.saved import OBSERVED, SAVED_CHECKPOINTS, SAVED_MODEL, SAVED_OUTPUT
+from polyshare.errors import Invalid, Unavailable
 from polyshare.jobs import outputs
 from polyshare.jobs.folders import JobFolders
+from polyshare.jobs.launcher.arguments import WARNING
 from polyshare.jobs.launcher.file_kinds import is_log_or_table
+from polyshare.jobs.launcher.plan import TAKEN, WORK_LIST
 from polyshare.jobs.outputs import OutputFile, Survey
 from polyshare.sandbox.supervision import scratch
 
@@ -26,18 +29,19 @@ _MOST_LISTED = 500_000  # files among which the state is chosen
 _MILLISECOND = 1_000_000  # ns
 
 
-def begin(layout: JobFolders, staged: Path, paths: Sequence[str]) -> None:
+def begin(layout: JobFolders, staged: Path, paths: Sequence[str]) -> list[str]:
     """Make the working folder from the source, and move an earlier training's files there.
 
-    `paths` has the oldest first. If this is interrupted, the layout still has no state. Raises Invalid.
+    `paths` has the oldest first. If this is interrupted, the layout still has no state. Returns the paths of the source
+    whose files were replaced. Raises Invalid.
     """
-    layout.source_stamps.unlink(missing_ok=True)
     working = layout.state / "code"
     if working != layout.code:
-        for folder in (working, layout.state / "model"):
-            scratch.remove(folder)
+        for name in ("code", "model", "output"):
+            scratch.remove(layout.state / name)
         shutil.copytree(layout.code, working)
-        (layout.state / "model").mkdir()
+        for name in ("model", "output"):
+            (layout.work / name).rename(layout.state / name)
     stamps = {file.original: _stamp(file) for file in _listed(working)}
     now = time.time_ns()
     for position, path in enumerate(paths):
@@ -48,19 +52,50 @@ def begin(layout: JobFolders, staged: Path, paths: Sequence[str]) -> None:
         except (FileExistsError, IsADirectoryError, NotADirectoryError) as error:
             raise Invalid("the source has a file where the resumed training had a folder, or the reverse") from error
         os.utime(target, ns=(written, written))
-        stamps.pop(path, None)
+    replaced = [path for path in paths if stamps.pop(path, None)]
     write_private(layout.source_stamps, json.dumps(stamps).encode())
+    return replaced
 
 
 def take_over(layout: JobFolders) -> bool:
     """Whether a lost attempt has left files here. Its empty folders go, as they do when a state is uploaded."""
     if not layout.has_state:
         return False
+    reopen(layout)
+    if not written(layout):
+        layout.source_stamps.unlink()
+        return False
+    if any(layout.checkpoints.iterdir()):  # SageMaker's programs expect empty outputs
+        scratch.remove(layout.model)
+        scratch.remove(layout.output)
+        layout.model.mkdir()
+        (layout.output / "data").mkdir(parents=True)
     for folder, _, _ in os.walk(layout.working, topdown=False):
         if not (layout.code / os.path.relpath(folder, layout.working)).is_dir():
             with suppress(OSError):
                 os.rmdir(folder)
-    return bool(written(layout)) or any(layout.model.iterdir())
+    return True
+
+
+def reopen(layout: JobFolders) -> None:
+    """Undo the launcher's work on a training that is not finished. A program can exit with 0 after SIGTERM."""
+    if not layout.has_state:
+        return
+    for file in _listed(layout.model):
+        outputs.replace_link(layout.model, file, layout.working)
+    with suppress(Unavailable):  # it is no folder
+        scratch.remove(layout.model / OBSERVED)
+    for name in (WORK_LIST, TAKEN, WARNING):
+        with suppress(OSError):
+            (layout.output / name).unlink()
+
+
+def place_saved(layout: JobFolders, staged: Path) -> None:
+    """Move the downloaded folders of a report to their empty places."""
+    places = {SAVED_CHECKPOINTS: layout.checkpoints, SAVED_MODEL: layout.model, SAVED_OUTPUT: layout.output / "data"}
+    for prefix, place in places.items():
+        if (staged / prefix).is_dir():
+            (staged / prefix).rename(place)
 
 
 def written(layout: JobFolders) -> list[OutputFile]:

@@ -7,7 +7,7 @@ import pytest
 from polyshare.disk.folder_cache import FolderCache
 from polyshare.domain.channels import PACKAGES
 from polyshare.domain.job_request import CONTRACT_REVISION
-from polyshare.domain.saved import RESUMED_WORK
+from polyshare.domain.saved import RESUMED, RESUMED_WORK
 from polyshare.jobs import outputs
 from polyshare.jobs.steps import perform
 from polyshare.sandbox import environment
@@ -35,14 +35,20 @@ def add(platform):
 
 @pytest.fixture
 def attempt(platform, client, place, tmp_path):
-    """Runs an attempt as the local runner does. It is lost as soon as it has reported the text `until`."""
+    """Runs an attempt as the local runner does. It is lost after the text `until`, and cancelled after `stop`."""
     cache = FolderCache(tmp_path / "cache", 10**9)
 
-    def attempt(job, until=None):
+    def attempt(job, until="never", stop="never"):
+        def is_lost():
+            reported = str(platform.reports.get(job.id))
+            if stop in reported:
+                platform.stopping.add(job.id)
+            return until in reported
+
         scratch.remove(place.work)
         place.work.mkdir()
         lasting = replace(place, checkpoints=tmp_path / job.id, inputs_cache=cache)
-        perform(job, client, lasting, cancelled=lambda: bool(until) and until in str(platform.reports.get(job.id)))
+        perform(job, client, lasting, cancelled=is_lost)
         return platform.completions.get(job.id)
 
     return attempt
@@ -61,6 +67,26 @@ def test_each_ending_keeps_the_working_folder_in_its_order(add, attempt, ending)
         ["c/9.pt", "c/10.pt"],
         ["run.log"],
     )
+
+
+def test_a_checkpoint_that_is_saved_after_sigterm_is_no_model(add, attempt):
+    handler = "import signal; signal.signal(15, lambda *_: (save('c/last.ckpt'), exit(0)))"
+    job = add(f"{handler}; print('ready'); time.sleep(99)")
+    done = attempt(job, stop="ready")
+    assert (paths(done["work"]), paths(done["report"])) == (["c/last.ckpt"], ["run.log"])
+
+
+@pytest.mark.parametrize("is_resumed", [False, True])
+def test_the_outputs_come_back_with_the_working_folder(add, attempt, platform, is_resumed):
+    program = """
+if not os.path.exists('epoch'):
+    save('/opt/ml/model/best', '1'); save('/opt/ml/output/data/plot'); save('epoch'); print('first'); time.sleep(99)"""
+    earlier = {RESUMED: {"saved/model/best": b"1", "saved/output/plot": b""}, RESUMED_WORK: {"epoch": b""}}
+    job = add(program, earlier if is_resumed else {})
+    if not is_resumed:
+        attempt(job, until="first")
+    attempt(job)
+    assert (platform.result(job), platform.saved(job)) == ({"best": b"1"}, {"saved/output/plot": b""})
 
 
 def test_unpacked_data_displace_no_checkpoint(add, attempt, monkeypatch):

@@ -219,7 +219,9 @@ def _suggest_next_command(found: Status) -> None:
     elif found.state == "failed":
         if found.report:
             following(f"polyshare fetch {reference_of(found)} --part report")
-        if found.kind == "model":
+        if f"--resume {found.id}" in (found.reason or ""):
+            following(f"polyshare model add --resume {reference_of(found)}")
+        elif found.kind == "model":
             following(f"polyshare model add --like {reference_of(found)} --param NAME=VALUE")
     elif found.state in COMPLETE and not found.erased:
         command = "show" if found.state in ("trained", "evaluated") else "fetch"

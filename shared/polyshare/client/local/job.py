@@ -16,10 +16,10 @@ from urllib.parse import urlsplit
 
 from polyshare.api import AssetDocument
 from polyshare.domain.assets import Kind
-from polyshare.domain.channels import EXAMPLES, PACKAGES, channel_files
+from polyshare.domain.channels import PACKAGES, channel_files
 from polyshare.domain.job import PERSONAL_USER
 from polyshare.domain.manifest import LIST
-from polyshare.domain.saved import RESUMED, RESUMED_WORK, SAVED_CHECKPOINTS, was_in_working_folder
+from polyshare.domain.saved import RESUMED, RESUMED_WORK, restored_files
 from polyshare.errors import Conflict, Mismatch
 from polyshare.jobs import contract, imported_code, sizing, working_state
 from polyshare.jobs.record import checkpoints_of
@@ -29,7 +29,7 @@ from polyshare.sandbox.choose import NEEDS_ISOLATION, choose
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Prepared, Run, Sandbox, ignore_log
 from polyshare.sandbox.supervision import scratch
-from polyshare.verify.document import DOCUMENT, files_of, manifest_of
+from polyshare.verify.document import DOCUMENT, manifest_of
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -103,36 +103,31 @@ class LocalJob:
             self.note_code_of(model)
             self._client.fetch(model, self.layout.code, part="source")
 
-    def add_working_folder(self, ref: str) -> bool:
-        """Download the files that a model's training left there. Returns whether there are any. Raises Forbidden."""
-        model, folder = self._client.checked_document(ref), self._downloads / RESUMED_WORK
-        run = model.result.run if model.result else None
-        work = [file.path for file in self._client.work_files(model.id)]
-        taken = [file.path for file in files_of(model, "main") if was_in_working_folder(run, file.path)] if run else []
-        for part, paths in ("main", taken), ("work", work):
-            if paths:
-                self._client.fetch(model, folder, part=part, force=True)
-        self._restored = [path for path in dict.fromkeys(work + taken) if not path.startswith(EXAMPLES)]
-        return bool(self._restored)
+    def add_checkpoints(self, ref: str, *, with_work: bool = False) -> bool:
+        """Download the state of a model's training. Returns whether its run record, and so the ledger, vouches for it.
 
-    def add_checkpoints(self, ref: str) -> bool:
-        """Download a model's checkpoints. Returns whether its run record, and so the ledger, vouches for all its state.
-
-        Raises Conflict if it has none, and Mismatch if its run record names others.
+        Raises Conflict if it has none, Mismatch if its run record names other checkpoints, and Forbidden.
         """
         model = self._client.checked_document(ref)
         self.note_code_of(model)
-        root = checkpoints_root(manifest_of(model.report).entries)
-        if not root and self._restored:
-            return False
-        if not root or model.result is None:
-            raise Conflict(f"{ref} left no checkpoints in {contract.CHECKPOINTS}")
-        recorded = checkpoints_of(model.result.run)
+        run = model.result.run if model.result else {}
+        parts = {"main": model.result.content.files if model.result else [], "report": model.report}
+        if with_work:
+            parts["work"] = list(self._client.work_files(model.id))
+        wanted = restored_files(run, {part: [file.path for file in files] for part, files in parts.items()})
+        self._restored = [file.target for file in wanted if file.channel == RESUMED_WORK]
+        root, recorded = checkpoints_root(manifest_of(model.report).entries), checkpoints_of(run)
+        if not root and not self._restored:
+            raise Conflict(f"{ref} left no checkpoints in {contract.CHECKPOINTS} or in its working folder")
         if recorded not in ("", root):
             raise Mismatch(f"the checkpoints of {ref} differ from those in its run record")
-        folder = self._downloads / RESUMED
-        self._client.fetch(model, folder, paths=[SAVED_CHECKPOINTS], part="report")
-        (folder / SAVED_CHECKPOINTS).rename(self.layout.checkpoints)
+        for part in {file.part for file in wanted}:
+            self._client.fetch(model, self._downloads / "earlier" / part, part=part)
+        for file in wanted:
+            os.renames(
+                self._downloads / "earlier" / file.part / file.path, self._downloads / file.channel / file.target
+            )
+        working_state.place_saved(self.layout, self._downloads / RESUMED)
         return bool(recorded) and not self._restored
 
     def estimates(self) -> dict[str, int]:
@@ -160,7 +155,10 @@ class LocalJob:
         run = contract.training(
             prepared, self.layout, invocation, self.channels, limits, self.log, cores=chosen, devices=devices
         )
-        return self.execute(run, on_log)
+        finished = self.execute(run, on_log)
+        if finished.status != "done":
+            working_state.reopen(self.layout)
+        return finished
 
     def execute(self, run: Run, on_log: Callable[[str], None] = ignore_log) -> Finished:
         """Run a program to its end. Ctrl-C cancels it: it then gets SIGTERM, as in a registry."""

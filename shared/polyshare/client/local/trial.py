@@ -6,7 +6,6 @@ import os
 import shutil
 import tempfile
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -167,9 +166,10 @@ def _add_inputs(client: Client, job: LocalJob, request: RegisterModel) -> dict[s
         job.add_input(role, document, inputs.keys())
         ids[role] = document.id
     if request.resume is not None:
-        with suppress(Forbidden, NotFound):  # an earlier registry keeps no working folder
-            job.add_working_folder(request.resume)
-        job.add_checkpoints(request.resume)
+        try:
+            job.add_checkpoints(request.resume, with_work=job.layout.code.is_dir())
+        except (Forbidden, NotFound):  # an earlier registry keeps no working folder
+            job.add_checkpoints(request.resume)
     return ids
 
 

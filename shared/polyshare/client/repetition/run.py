@@ -98,11 +98,8 @@ class Recorded:
                 raise Conflict(f"you can't read the input {role!r} of {document.id}, {address}: {advice}")
             if role != RESUMED:
                 job.add_input(role, parent.id, roles)
-                continue
-            if "resumes_work" in self.request:
-                job.add_working_folder(parent.id)
-            if not job.add_checkpoints(parent.id):
-                start = "checkpoints that no run record names"
+            elif not job.add_checkpoints(parent.id, with_work="resumes_work" in self.request):
+                start = "the resumed training's files, which the ledger doesn't cover"
         job.add_source(document)
         return start
 

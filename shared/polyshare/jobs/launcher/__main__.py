@@ -18,10 +18,10 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from . import arguments, child, install, notices, package, repeatable
+from . import arguments, checkpoints, child, install, notices, package, repeatable
 from .observation import Observation, Uses
 from .plan import WORK_LIST, Plan
-from .restored import Restored, take_back
+from .restored import Restored
 from .working_folder import WorkingFolder
 
 
@@ -41,9 +41,7 @@ def main(mode: str, *command: str) -> None:
 
 
 def _train(plan: Plan, installed: Path, started: float) -> None:
-    working, model = Path(os.environ["SM_MODULE_DIR"]), Path(os.environ["SM_MODEL_DIR"])
-    earlier = [] if plan.restored is None else plan.restored + take_back(working, model)
-    restored = Restored(working, earlier, installed)
+    model, restored = Path(os.environ["SM_MODEL_DIR"]), Restored(plan.restored, installed)
     line = _source_command(plan.program, installed, plan.arguments, revision=plan.revision)
     _make_repeatable(installed, plan.revision)
     observation = Observation.start(Path(plan.library), installed) if plan.library else None
@@ -63,6 +61,7 @@ def _train(plan: Plan, installed: Path, started: float) -> None:
     if observation is not None:
         elapsed = time.monotonic() - started
         observation.finish(plan.wall_seconds - elapsed, plan.memory_bytes)
+        restored.warn_of_unobserved(checkpoints.observed_networks(model))
     try:
         working_folder.finish_model(model)
         Path(os.environ["SM_OUTPUT_DIR"], WORK_LIST).write_text(json.dumps(working_folder.rest()))

@@ -22,7 +22,7 @@ def spare(model: Path, paths: Sequence[PurePath]) -> list[PurePath]:
     """`paths` are files of the folder `model`, the newest first."""
     if any(path.name == "signature.json" for path in paths) or (model / "signature.json").exists():
         return []  # it can name any of them
-    origins = _origins(model)
+    origins = observed_networks(model)
     series: dict[str, list[PurePath]] = defaultdict(list)
     for checkpoint in dict.fromkeys(map(_checkpoint_of, paths)):
         series[_without_counters(checkpoint)].append(checkpoint)
@@ -30,7 +30,7 @@ def spare(model: Path, paths: Sequence[PurePath]) -> list[PurePath]:
     return [path for path in paths if _checkpoint_of(path) in unneeded]
 
 
-def _origins(model: Path) -> dict[PurePath, frozenset[int]]:
+def observed_networks(model: Path) -> dict[PurePath, frozenset[int]]:
     """The networks that the observer has found in each checkpoint. The chosen checkpoint comes first."""
     found: dict[PurePath, frozenset[int]] = {}
     try:

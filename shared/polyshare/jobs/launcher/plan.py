@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, field
 from pathlib import Path
 
 from . import install
@@ -23,7 +23,7 @@ class Plan:
     wall_seconds: float
     memory_bytes: int
     revision: int
-    restored: list[str] | None = None  # the working folder's state, the oldest file first; None if it has no state
+    restored: list[str] = field(default_factory=list)  # the working folder's state, the oldest file first
 
     def write(self, file: Path) -> None:
         file.write_text(json.dumps(asdict(self)))

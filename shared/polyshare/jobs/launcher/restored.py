@@ -5,9 +5,11 @@ from __future__ import annotations
 import os
 import shutil
 import time
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
-from pathlib import Path
+from pathlib import Path, PurePath
+
+from polyshare.model_files.inventory import inventory
 
 from . import install, notices
 
@@ -23,28 +25,12 @@ sys.excepthook = _note_conflict
 """
 
 
-def take_back(working: Path, model: Path) -> list[str]:
-    """Empty the model folder of a lost attempt. Returns the files that had been moved there from the working folder."""
-    moved = []
-    for file in sorted(filter(Path.is_file, model.rglob("*")), key=os.path.getmtime):
-        path = file.relative_to(model)
-        if (working / path).is_symlink():
-            (working / path).unlink()
-            shutil.move(file, working / path)
-            moved.append(path.as_posix())
-    for entry in model.iterdir():
-        if entry.is_dir() and not entry.is_symlink():
-            shutil.rmtree(entry)
-        else:
-            entry.unlink()
-    return moved
-
-
 class Restored:
     """`paths` has the oldest first."""
 
-    def __init__(self, working: Path, paths: Sequence[str], installed: Path) -> None:
-        self._working, self._paths = working, paths
+    def __init__(self, paths: Sequence[str], installed: Path) -> None:
+        self._working, self._paths = Path(os.environ["SM_MODULE_DIR"]), paths
+        self._model = Path(os.environ["SM_MODEL_DIR"])
         self._conflict = installed / ".conflict"
         if paths:
             install.at_startup(installed, _HOOK.format(mark=str(self._conflict)))
@@ -56,12 +42,23 @@ class Restored:
         notices.say(f"restored {len(self._paths)} of the working folder's files")
         os.environ[SINCE] = str(time.time())
         time.sleep(_TICK)
+        for output in self._model.rglob("*"):
+            os.utime(output, follow_symlinks=False)
         for position, path in enumerate(map(Path, self._paths)):
             if len(self._paths) - position <= _NEWEST:
                 time.sleep(_TICK)
             for touched in (path, *path.parents):
                 with suppress(OSError):
                     os.utime(self._working / touched)
+
+    def warn_of_unobserved(self, observed: Collection[PurePath]) -> None:
+        """Only with PyTorch can the observer describe a model that the program has not saved again."""
+        if not self._paths:
+            return
+        for file in sorted(self._model.rglob("*best*")):
+            path = file.relative_to(self._model)
+            if file.is_file() and path not in observed and inventory(file).models:
+                notices.warn(f"{path} was not observed, so it isn't the default, and needs --signature for its steps")
 
     @property
     def is_in_the_way(self) -> bool:
@@ -75,3 +72,7 @@ class Restored:
         for path in self._paths:
             with suppress(OSError):
                 os.renames(self._working / path, self._working / aside / path)
+        for folder in self._model, Path(os.environ["SM_OUTPUT_DATA_DIR"]):
+            for output in folder.iterdir():
+                (self._working / aside / f".{folder.name}").mkdir(parents=True, exist_ok=True)
+                shutil.move(output, self._working / aside / f".{folder.name}")

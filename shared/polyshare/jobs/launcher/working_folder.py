@@ -98,6 +98,8 @@ class WorkingFolder:
         if self._revision == 3:
             wanted = _wanted_kinds(set(kinds.values()), is_model_folder_empty=is_model_folder_empty)
             return {path for path, kind in kinds.items() if kind in wanted}
+        for path in [path for path in kinds if "wandb" in path.parts and kinds[path] is not Kind.MODEL]:
+            del kinds[path]  # `wandb sync` needs them
         selection = Selection(self._folder, kinds, uses.models, uses.widths | self._inputs().widths())
         chosen = selection.choose(needs_result=is_model_folder_empty)
         for warning in selection.warnings:

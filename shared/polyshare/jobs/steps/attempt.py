@@ -19,7 +19,7 @@ from polyshare.domain.channels import BASE
 from polyshare.domain.job import PLAIN_PROCESS, Job
 from polyshare.domain.manifest import Entry
 from polyshare.errors import Invalid, Mismatch, PolyshareError, TooLarge, Unavailable
-from polyshare.jobs import contract, files, inputs, outputs, saved, sizing
+from polyshare.jobs import contract, files, inputs, outputs, saved, sizing, working_state
 from polyshare.jobs.launcher.plan import TAKEN
 from polyshare.jobs.record import RunRecord
 from polyshare.jobs.remote import Fenced, Remote
@@ -149,7 +149,7 @@ class Attempt:
         if found.is_too_large:
             raise Invalid(f"{found.problems[-1]}. {sizing.advice('disk', self.document, self.limits)}")
         entries = self._upload(folder, found.whole(missing))
-        self._warn(saved.warnings(found))
+        self.warn(saved.warnings(found))
         return entries
 
     def publish_log(self) -> list[Entry]:
@@ -159,11 +159,11 @@ class Attempt:
         """Publish what can be published of a training's folders, for its report."""
         entries = []
         for folder, found in saved.find(self.layout, prefixes, self.limits.disk_bytes):
-            self._warn(saved.warnings(found))
+            self.warn(saved.warnings(found))
             try:
                 entries += self._upload(folder, found.files)
             except (Invalid, Mismatch) as error:
-                self._warn([f"not kept: {error.message}"])
+                self.warn([f"not kept: {error.message}"])
         self.record.checkpoints = saved.checkpoints_root(entries)
         return entries
 
@@ -177,8 +177,11 @@ class Attempt:
 
     def pass_on_state(self) -> None:
         """Upload the checkpoints and the working folder of a lost run, for the next attempt."""
+        working_state.reopen(self.layout)
         checkpoints = self.publish_saved(saved.CHECKPOINTS)
         self.publish_work()
+        if self._work and not checkpoints:
+            checkpoints = self.publish_saved(saved.EVERYTHING)
         if checkpoints or self._work:
             kept = KeepCheckpoints(attempt=self.job.attempt, files=_files(checkpoints), work=_files(self._work))
             self.remote.keep_checkpoints(kept)
@@ -192,7 +195,7 @@ class Attempt:
         except (Invalid, Mismatch, TooLarge) as error:
             found.problems.append(error.message)
         if found.problems or found.lost_links:
-            self._warn(["some files of the working folder could not be kept"])
+            self.warn(["some files of the working folder could not be kept"])
 
     @property
     def work_advice(self) -> str:
@@ -237,6 +240,7 @@ class Attempt:
     def abort(self, reason: str) -> CompleteJob:
         """The completion of a job that can't go on. It keeps what a training has saved on this machine."""
         if self.layout.has_state:
+            working_state.reopen(self.layout)
             self.publish_work()
         return self.failure(reason, self.publish_saved(saved.EVERYTHING))
 
@@ -288,7 +292,7 @@ class Attempt:
         files.publish(self.remote, folder, found, entries, prefix)
         return entries
 
-    def _warn(self, warnings: Iterable[str]) -> None:
+    def warn(self, warnings: Iterable[str]) -> None:
         self.record.warnings = tuple(dict.fromkeys([*self.record.warnings, *warnings]))
 
 

@@ -14,7 +14,8 @@ from msgspec.structs import asdict
 from polyshare.api import CompleteJob, JobDocument
 from polyshare.domain.channels import PACKAGES
 from polyshare.domain.manifest import Entry
-from polyshare.domain.saved import INTERRUPTED, LOST_ATTEMPT, RESUMED, RESUMED_WORK, SAVED_CHECKPOINTS
+from polyshare.domain.saved import INTERRUPTED, LOST_ATTEMPT, RESUMED, RESUMED_WORK
+from polyshare.domain.selection import few
 from polyshare.errors import Invalid, printable
 from polyshare.jobs import contract, files, inputs, packages, results, saved, sizing, working_state
 from polyshare.jobs.growing_log import GrowingLog
@@ -78,14 +79,16 @@ def _prepare_run(attempt: Attempt, log: GrowingLog) -> Run:
     cores = attempt.place.cores_for(attempt.limits.cpus)
     record.wheels = packages.installed(prepared, layout)
     _supply_packages(attempt, prepared)
-    origins = _restore_working_folder(attempt), _restore_checkpoints(attempt)
-    record.resumed_from = LOST_ATTEMPT if LOST_ATTEMPT in origins else max(origins)
+    record.resumed_from = _restore(attempt)
     run = contract.training(
         prepared, layout, invocation, channels, attempt.limits, log.path, cores=cores, devices=attempt.place.gpus
     )
     if not layout.has_packages:
-        record.warnings = packages.not_installed(layout.code, prepared.reference)
-    log.note(sizing.describe(attempt.limits))
+        attempt.warn(packages.not_installed(layout.code, prepared.reference))
+    if log.path.stat().st_size:
+        log.note("the program starts again")
+    for line in (sizing.describe(attempt.limits), *record.warnings):
+        log.note(printable(line))
     return run
 
 
@@ -110,27 +113,23 @@ def _has_code(attempt: Attempt) -> bool:
     return any(imported_code.in_folder(attempt.layout.channel(role)) for role in roles)
 
 
-def _restore_checkpoints(attempt: Attempt) -> str:
-    """Fill the folder of checkpoints. Returns their origin; empty if there are none."""
-    if any(attempt.layout.checkpoints.iterdir()):
-        return LOST_ATTEMPT
-    staged, paths = _download(attempt, RESUMED)
-    if not paths:
-        return ""
-    (staged / SAVED_CHECKPOINTS).rename(attempt.layout.checkpoints)
-    return attempt.document.resumed_from
-
-
-def _restore_working_folder(attempt: Attempt) -> str:
-    """As `_restore_checkpoints`."""
-    layout = attempt.layout
-    if attempt.document.contract < working_state.FIRST_REVISION or not layout.code.is_dir():
-        return ""
+def _restore(attempt: Attempt) -> str:
+    """Fill the job's folders with what an earlier attempt or training has saved. Returns its origin, if any."""
+    layout, document = attempt.layout, attempt.document
     if working_state.take_over(layout):
         return LOST_ATTEMPT
-    staged, paths = _download(attempt, RESUMED_WORK)
-    working_state.begin(layout, staged, paths)
-    return attempt.document.resumed_from if paths else ""
+    origin = document.resumed_from
+    if any(layout.checkpoints.iterdir()):
+        origin = LOST_ATTEMPT
+    else:
+        staged, _ = _download(attempt, RESUMED)
+        working_state.place_saved(layout, staged)
+    has_working_folder = layout.code.is_dir() and attempt.record.environment.startswith("uv:")
+    if has_working_folder and document.contract >= working_state.FIRST_REVISION:
+        replaced = working_state.begin(layout, *_download(attempt, RESUMED_WORK))
+        if replaced and origin != LOST_ATTEMPT:
+            attempt.warn([f"the resumed training had changed {few(replaced, 3)}, so its version replaced the source's"])
+    return origin
 
 
 def _download(attempt: Attempt, channel: str) -> tuple[Path, list[str]]:
@@ -162,6 +161,8 @@ def _supply_packages(attempt: Attempt, environment: Prepared) -> None:
 def _publish(attempt: Attempt, finished: Finished) -> CompleteJob:
     attempt.reporter.stage("publishing")
     results.keep_evaluation(attempt.layout, attempt.log.parent)
+    if finished.status != "done":
+        working_state.reopen(attempt.layout)
     attempt.publish_work()
     if attempt.work_advice:
         with attempt.log.open("a") as log:

@@ -18,7 +18,7 @@ from polyshare.ports import Bucket
 
 
 class Saved(NamedTuple):
-    """The files of /opt/ml/checkpoints, and those of the working folder."""
+    """The files for a report, such as checkpoints, and those of the working folder."""
 
     checkpoints: list[Stored]
     work: list[Stored]

@@ -42,9 +42,8 @@ from polyshare.domain.saved import (
     LOST_ATTEMPT,
     RESUMED,
     RESUMED_WORK,
-    SAVED_CHECKPOINTS,
     STOPPING,
-    was_in_working_folder,
+    restored_files,
 )
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Unauthenticated
 from polyshare.operations.access import check_work_reader, note_reader, requester
@@ -252,11 +251,9 @@ def channels_of(connection: sa.Connection, ports: Ports, row: JobRow, asset: Ass
     request: Mapping[str, Any] = asset.request or {}
     for parent, role in inputs:
         if role == RESUMED:
-            report = _items(connection, parent.id, "report")
-            channels[role] = [item for item in report if item["path"].startswith(SAVED_CHECKPOINTS)]
             if "resumes_work" in request:
                 check_work_reader(connection, requester(row, asset), parent, ports.clock.now())
-                channels[RESUMED_WORK] = _working_folder(connection, parent)
+            channels |= _resumed_state(connection, parent, with_work="resumes_work" in request)
             continue
         if role == "model" and "examples" in request:
             check_work_reader(connection, requester(row, asset), parent, ports.clock.now())
@@ -311,11 +308,16 @@ def _lost_state(ports: Ports, row: JobRow, asset: Asset) -> dict[str, list[dict[
     return channels
 
 
-def _working_folder(connection: sa.Connection, model: Asset) -> list[dict[str, Any]]:
-    """The files that a training has left there, also those that have become its model."""
-    taken = [item for item in _items(connection, model.id, "result") if was_in_working_folder(model.run, item["path"])]
-    work = [item for item in _items(connection, model.id, WORK) if not item["path"].startswith(EXAMPLES)]
-    return list({item["path"]: item for item in (*work, *taken)}.values())
+def _resumed_state(connection: sa.Connection, model: Asset, *, with_work: bool) -> dict[str, list[dict[str, Any]]]:
+    """The channels with the files of a model that the job resumes."""
+    parts = {"main": "result", "report": "report"}
+    if with_work:
+        parts["work"] = WORK
+    items = {name: {one["path"]: one for one in _items(connection, model.id, part)} for name, part in parts.items()}
+    channels: dict[str, list[dict[str, Any]]] = {}
+    for file in restored_files(model.run, items):
+        channels.setdefault(file.channel, []).append({**items[file.part][file.path], "path": file.target})
+    return channels
 
 
 def _items(connection: sa.Connection, asset: str, part: str) -> list[dict[str, Any]]:

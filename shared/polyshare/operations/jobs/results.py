@@ -27,7 +27,7 @@ from polyshare.domain.job_request import inputs_of
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
-from polyshare.domain.saved import SAVED_CHECKPOINTS, SAVED_MODEL, with_fetch_advice
+from polyshare.domain.saved import SAVED, SAVED_CHECKPOINTS, SAVED_MODEL, with_fetch_advice
 from polyshare.errors import Conflict, Forbidden, Invalid
 from polyshare.jobs.record import dependencies_on
 from polyshare.ledger.record import COMPLETED, FAILED
@@ -106,8 +106,8 @@ def keep_checkpoints(ports: Ports, job: str, token: str, body: KeepCheckpoints) 
     with ports.catalogue.reading() as connection:
         row = authorised(connection, ports, job, token, body.attempt)
         asset = get_asset(connection, row.asset)
-    if row.action is not Action.TRAIN or not all(file.path.startswith(SAVED_CHECKPOINTS) for file in body.files):
-        raise Invalid(f"only trainings have checkpoints, and their paths start with {SAVED_CHECKPOINTS}")
+    if row.action is not Action.TRAIN or not all(file.path.startswith(SAVED) for file in body.files):
+        raise Invalid(f"only trainings have checkpoints, and their paths are like {SAVED_CHECKPOINTS}NAME")
     saved = checkpoints.Saved(_collected(ports, row, asset, body.files), _collected_work(ports, row, asset, body))
     checkpoints.write(ports, asset.organisation, upload_of(row), saved)
 

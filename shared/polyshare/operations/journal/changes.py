@@ -30,6 +30,7 @@ from polyshare.catalogue.tables import (
 from polyshare.domain import decoding
 from polyshare.domain.assets import Access, Kind, Visibility
 from polyshare.domain.channels import EXAMPLES
+from polyshare.domain.saved import WORK_PRUNED
 from polyshare.domain.training_log import LOG_FILE
 from polyshare.operations.documents import lasting_fields, own_fields
 
@@ -186,6 +187,7 @@ class WorkPruned(Change, frozen=True, kw_only=True, tag="prune work"):
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
         connection.execute(files.delete().where(files.c.asset == asset.id, PRUNABLE_WORK))
+        connection.execute(stages.insert().values(asset=asset.id, stage=WORK_PRUNED, at=self.at))
 
 
 class Repaired(Change, frozen=True, kw_only=True, tag="repair"):

@@ -11,6 +11,7 @@ import sqlalchemy as sa
 from polyshare.api import Registered, RegisterModel, Uploading
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.files import PRUNABLE_WORK
+from polyshare.catalogue.stages import has_stage
 from polyshare.catalogue.tables import assets, files
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Reference, State
@@ -19,7 +20,7 @@ from polyshare.domain.job_request import TRAINING_SCHEMA, GpuChoice, TrainingReq
 from polyshare.domain.metadata import Scalar, check_fields
 from polyshare.domain.migrated import is_address
 from polyshare.domain.program import check_arguments, check_program, check_seed
-from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS, spare_checkpoints
+from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS, WORK_PRUNED, spare_checkpoints
 from polyshare.errors import Conflict, Invalid, PolyshareError
 from polyshare.operations.access import check_work_reader, is_work_reader, organisation_of
 from polyshare.operations.reading import content
@@ -197,6 +198,8 @@ def _resumes_work(connection: sa.Connection, caller: Caller, model: Asset, now: 
     has_work = has_folder and (has_files(PRUNABLE_WORK) or spare_checkpoints(model.run) is not None)
     if has_files(files.c.part == "report", files.c.path.startswith(SAVED_CHECKPOINTS)):
         return has_work and is_work_reader(connection, caller, model, now)
+    if connection.scalar(sa.select(assets.c.id).where(assets.c.id == model.id, has_stage(assets.c.id, WORK_PRUNED))):
+        raise Conflict(f"the work files of {model.reference} were pruned: train it anew, with --like {model.reference}")
     if not has_work:
         places = "/opt/ml/checkpoints or in its working folder"
         raise Conflict(

@@ -10,7 +10,7 @@ from polyshare.catalogue.tables import files
 from polyshare.cli import main
 from polyshare.disk.progress import Silent
 from polyshare.domain.hashing import SMALLEST_PART
-from polyshare.errors import Forbidden
+from polyshare.errors import Conflict, Forbidden
 from polyshare.operations import journal
 from polyshare.operations.governance.prune import prune
 from polyshare.operations.jobs.cancel import cancel
@@ -194,6 +194,9 @@ def test_a_resumed_training_passes_no_work_files_to_the_readers_of_other_data(ht
     ManualJob(world).complete(MODEL, work=WORK)
     assert readers(http, second) == readers(http, first)
     assert "resumed it" in prune(world.ports, ALICE, "acme/m", Prune(work=True)).kept[0].reason
+    data = world.get("query_status", "/acme/data").id
+    world.govern("erase", data, {"confirm": data})
+    assert prune(world.ports, ALICE, "acme/m", Prune(work=True)).kept == []
 
 
 def test_pruning_the_work_files_keeps_the_model_and_its_examples(http):
@@ -208,3 +211,5 @@ def test_pruning_the_work_files_keeps_the_model_and_its_examples(http):
     rebuild(world.ports)
     assert [file.path for file in world.get("fetch_asset", f"/{model}/work").files] == ["polyshare-examples.csv"]
     assert read(world, model, "model.bin", "main") == b"weights"
+    with pytest.raises(Conflict, match="were pruned"):
+        world.model("acme/data", resume=model, source=SOURCE, image="uv:sklearn")
