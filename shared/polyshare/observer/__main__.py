@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from polyshare.observer import failures
-from polyshare.observer.notes import Model, Notes, Place, Transformer, stamp
+from polyshare.observer.notes import RESTORED_SINCE, Model, Notes, Place, Transformer, stamp
 
 FOLDER = "polyshare-observed"  # as in polyshare.translation.observed
 Saved = TypeVar("Saved", Model, Transformer)
@@ -24,7 +24,7 @@ def main(notes_folder: Path, model_folder: Path) -> None:
     notes = _read(notes_folder)
     failures.found.update(notes.failures)
     files = _Files(model_folder)
-    models = _ranked([moved for model in notes.models for moved in files.moved(model)])
+    models = _ranked([moved for model in notes.models for moved in files.moved(model)], model_folder)
     out = model_folder / FOLDER
     if not models:
         (out / "models.json").unlink(missing_ok=True)  # copied with a base model, and so about another training
@@ -76,14 +76,21 @@ class _Files:
         return [path for path in map(place.path.relative_to, roots) if (self._folder / path).exists()]
 
 
-def _ranked(models: list[Model]) -> list[Model]:
+def _ranked(models: list[Model], folder: Path) -> list[Model]:
     """The default comes first. Inside one file, a model that the program evaluates comes before the others."""
     newest = {(model.place.path, model.place.key): model for model in sorted(models, key=lambda model: model.order)}
     saved_at = {model.place.path: model.order for model in sorted(newest.values(), key=lambda model: model.order)}
 
+    def tie_break(path: Path) -> int:
+        """Of files with the same weights, the smallest. Restored files have no order but that of their times."""
+        if saved_at[path]:
+            return (folder / path).stat().st_size if (folder / path).is_file() else 0
+        return -(folder / path).stat().st_mtime_ns if RESTORED_SINCE in os.environ else 0
+
     def rank(model: Model) -> tuple[Any, ...]:
         preference = not model.is_best, not model.is_named_best, -saved_at[model.place.path]
-        return bool(model.problem), preference, not model.blueprint, model.place.path, not model.received.evaluation
+        place = tie_break(model.place.path), model.place.path
+        return bool(model.problem), preference, not model.blueprint, place, not model.received.evaluation
 
     return sorted(newest.values(), key=rank)
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import time
 from collections.abc import Collection, Sequence
@@ -42,14 +43,10 @@ class Restored:
         notices.say(f"restored {len(self._paths)} of the working folder's files")
         os.environ[SINCE] = str(time.time())
         time.sleep(_TICK)
-        for output in self._model.rglob("*"):
-            os.utime(output, follow_symlinks=False)
-        for position, path in enumerate(map(Path, self._paths)):
-            if len(self._paths) - position <= _NEWEST:
-                time.sleep(_TICK)
-            for touched in (path, *path.parents):
-                with suppress(OSError):
-                    os.utime(self._working / touched)
+        # A report keeps no times, so the numbers in the outputs' names decide.
+        outputs = [str(path.relative_to(self._model)) for path in self._model.rglob("*")]
+        _touch(self._model, sorted(outputs, key=lambda path: [int(number) for number in re.findall("[0-9]+", path)]))
+        _touch(self._working, self._paths)
 
     def warn_of_unobserved(self, observed: Collection[PurePath]) -> None:
         """Only with PyTorch can the observer describe a model that the program has not saved again."""
@@ -76,3 +73,12 @@ class Restored:
             for output in folder.iterdir():
                 (self._working / aside / f".{folder.name}").mkdir(parents=True, exist_ok=True)
                 shutil.move(output, self._working / aside / f".{folder.name}")
+
+
+def _touch(folder: Path, paths: Sequence[str]) -> None:
+    for position, path in enumerate(map(Path, paths)):
+        if len(paths) - position <= _NEWEST:
+            time.sleep(_TICK)
+        for touched in (path, *path.parents):
+            with suppress(OSError):
+                os.utime(folder / touched)

@@ -19,7 +19,7 @@ import torch
 
 from polyshare.model_files.formats import OF_TORCH, PRETRAINED_WEIGHTS, Format, format_of
 from polyshare.observer import failures
-from polyshare.observer.notes import Model, Place, Received, stamp
+from polyshare.observer.notes import RESTORED_SINCE, Model, Place, Received, stamp
 from polyshare.observer.watch import hooks, session, torch_calls, torch_internals, torch_modules
 from polyshare.observer.watch.blueprint import document
 from polyshare.observer.watch.torch_modules import Called, Undescribed
@@ -36,7 +36,7 @@ _onnx_files: list[tuple[Place, int, torch.nn.Module]] = []  # only the newest, w
 def watch_torch(_: ModuleType) -> None:
     torch_calls.watch()
     hooks.after(torch, "save", _saved)
-    started = float(os.environ.get("POLYSHARE_RESTORED_SINCE") or time.time())  # see jobs.launcher.restored
+    started = float(os.environ.get(RESTORED_SINCE) or time.time())
     session.at_end.append(partial(_complete, started))
 
 
