@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from polyshare.errors import Unavailable
+from polyshare.stack.embedded.up import running_trainings
 from tests.support.machine import Machine, wait_until
 from tests.support.parcels import parcels, text, write
 
@@ -211,6 +212,7 @@ def test_a_plain_script_keeps_its_checkpoints_and_its_whole_curve(stack, dataset
         options = {"dataset": dataset, "image": "uv:sklearn", "source": tmp_path / "train.py", "translate": False}
         first = client.add_model(**options, name="plain-script").id
         wait_until(lambda: len(client.metrics(first)) == 2, 180)
+        assert "local/plain-script@1" in running_trainings(stack.layout)
         client.cancel(first)
         list(client.follow(first))
         stack.polyshare("fetch", first, "--part", "report", "-o", str(tmp_path / "report"))

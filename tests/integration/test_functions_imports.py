@@ -142,7 +142,7 @@ def test_prove_reads_the_ledger_without_its_library(tmp_path: Path) -> None:
     )
     environ = {**os.environ, **{f"POLYSHARE_{k.upper()}": v for k, v in SETTINGS.items()}}
     done = subprocess.run(
-        [sys.executable, "-c", program], env=environ, capture_output=True, text=True, timeout=60, check=True
+        [sys.executable, "-E", "-c", program], env=environ, capture_output=True, text=True, timeout=60, check=True
     )
     assert done.stdout.startswith("Unavailable")
     assert not any(f"'{name}'" in done.stdout for name in LEDGER_LIBRARIES)

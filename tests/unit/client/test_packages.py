@@ -11,13 +11,14 @@ import pytest
 from polyshare.api import Environment
 from polyshare.client import Client, Profile
 from polyshare.client.packages.resolve import Resolver, Unresolvable
-from polyshare.client.registration.package_dataset import register_packages
+from polyshare.client.registration.package_dataset import build_packages, register_packages
+from polyshare.disk.progress import Silent
 from polyshare.jobs import requirements
 from tests.support import wheels
 from tests.support.http_server import QuietHandler, listening
 from tests.support.world_server import serving
 
-HAS = {"base": "2.0", "top": "2.0", "torch": "1.0"}
+HAS = {"base": "2.0", "top": "2.0", "torch": "1.0", "trees-cpu": "1.0"}
 
 
 def added(folder: Path, text: str, encoding: str = "utf-8") -> str:
@@ -25,6 +26,7 @@ def added(folder: Path, text: str, encoding: str = "utf-8") -> str:
     for wheel in (
         *("base 1.0", "base 2.0", "base 3.0", "top 1.0 base", "top 2.0 base>=2 plots", "plots 1.0 fonts", "fonts 1.0"),
         *("torch 1.0", "torch 2.0", "audio 1.0 torch==1.0", "audio 2.0 torch==2.0", "own 1.0 base fonts;extra=='more'"),
+        *("trees_cpu 1.0", "trees 1.0 fonts", "trees 2.0 fonts", "forest 1.0 trees"),
     ):
         wheels.make(folder / "my wheels", *wheel.split())
     (folder / "more.txt").write_text("own\n-r requirements.txt", "utf-16")
@@ -45,6 +47,9 @@ def added(folder: Path, text: str, encoding: str = "utf-8") -> str:
         ("top\nplots", "fonts-1.0 plots-1.0"),
         ("base==1.0", "base-1.0 top-1.0"),
         ("own\n-c old.txt", "base-1.0 own-1.0 top-1.0"),
+        ("trees", ""),
+        ("forest", "forest-1.0"),
+        ("trees>1", "fonts-1.0 trees-2.0"),
         ("audio", "audio-1.0"),
         ("audio==2.0", "audio-2.0 torch-2.0"),
         ("own; platform_machine == 'aarch64'\nabsent; python_version < '3.12'", "own-1.0"),
@@ -77,6 +82,18 @@ def test_refusals_run_no_code(tmp_path: Path, line: str, reason: str) -> None:
     with pytest.raises(Unresolvable, match=reason):
         added(tmp_path, line)
     assert not (tmp_path / "ran").exists()
+
+
+def test_unchanged_requirements_are_resolved_once(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    monkeypatch.setattr("polyshare.disk.folder_cache._LEFT_FREE", 0)
+    (tmp_path / "uv.toml").write_text("no-index = true\nfind-links = ['index']")
+    environment = Environment("3.12.1", "aarch64-manylinux_2_28", {}, [])
+    found = []
+    for version, line in ("1.0", "own"), ("2.0", "own"), ("3.0", "own>0"):
+        wheels.make(tmp_path / "index", "own", version)
+        found += build_packages([line], environment, tmp_path, tmp_path / version, Silent())
+    assert [wheel.version for wheel in found] == ["1.0", "1.0", "3.0"]
 
 
 def test_unknown_environment_is_reported_in_the_registrys_words(tmp_path: Path) -> None:
