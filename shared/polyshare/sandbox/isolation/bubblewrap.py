@@ -48,14 +48,19 @@ os.execv(command[0], command)
 """
 
 _INSIDE = """
-import os, resource, sys
+import os, resource, select, sys, time
 uid, alive, info = map(int, sys.argv[1:4])
 limits, home, *command = sys.argv[4:]
-os.close(info)
-os.set_blocking(alive, False)
-try: os.read(alive, 1)
-except BlockingIOError: os.close(alive)
-else: sys.exit("its supervisor was killed")  # before bubblewrap asked the kernel to end with it
+# Each of bubblewrap's two processes asks the kernel to end it with its parent, which may be dead by then.
+# The inner one has asked when it sleeps. Each parent holds a pipe open.
+for _ in range(2000):
+    with open("/proc/1/stat", "rb") as status:
+        if status.read().rpartition(b")")[2].split()[0] == b"S": break
+    time.sleep(0.001)
+parents = select.poll()
+for pipe in alive, info: parents.register(pipe, select.POLLHUP)
+if parents.poll(0): sys.exit("its supervisor was killed")
+for pipe in alive, info: os.close(pipe)
 os.setpgid(0, 0)  # bubblewrap outside is in the same group
 if uid:
     os.setgroups([])
@@ -166,7 +171,12 @@ class Bubblewrap:
                 fds.append(fd)
                 return str(fd)
 
-            arguments = [str(self.binary), "--info-fd", str(info_out), *self._arguments(run, mounts, uid, pass_on)]
+            arguments = [
+                str(self.binary),
+                "--json-status-fd",
+                str(info_out),
+                *self._arguments(run, mounts, uid, pass_on),
+            ]
             limits = ",".join(f"{which}={value}" for which, value in rlimits.of(run.limits, shares_user=not uid))
             prelude = [str(uid), str(alive), str(info), limits, HOME]
             arguments += ["--", interpreter, "-I", "-S", "-c", _INSIDE, *prelude, *command]
@@ -244,7 +254,7 @@ class _First:
                 break
             self._text += data
             try:
-                self._pid = int(json.loads(self._text)["child-pid"])
+                self._pid = int(json.loads(self._text.partition(b"\n")[0])["child-pid"])
             except ValueError:
                 continue
         return self._pid
