@@ -114,12 +114,11 @@ def survey(layout: JobFolders, most_bytes: int, only: Container[str] | None = No
     train on a part of them.
     """
     by_folder: dict[str, set[str]] = {}
-    for file in written(layout):
+    for file in reversed(written(layout)):
         if only is None or file.original in only:
-            top, is_in_folder, _ = file.original.partition("/")
-            by_folder.setdefault(top if is_in_folder else "", set()).update(
-                {file.original, file.path}
-            )  # a link becomes a copy
+            top = file.original.partition("/")[0]
+            names = file.original, file.path  # they differ for a link, which becomes a copy
+            by_folder.setdefault(top, set()).update(names)
     kept: set[str] = set()
     problems = []
     for paths in sorted(by_folder.values(), key=len):
