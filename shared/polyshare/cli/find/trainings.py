@@ -44,7 +44,7 @@ def print_lines(lines: Iterable[str]) -> None:
 
 
 def _log(client: Client, asset: str) -> str:
-    """A job's log. The user is told if it lacks lines."""
+    """A job's log. Prints a warning if it is incomplete."""
     status, log = client.status(asset), client.log(asset)
     size = len(log.encode())
     is_whole = status.finished and status.report

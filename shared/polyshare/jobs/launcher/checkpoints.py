@@ -1,7 +1,7 @@
 """Finds the spare checkpoints among the files that were taken from the working folder for the model.
 
 A *series* consists of files or folders whose names differ only in a counter. It keeps one of them, or none if the
-chosen model is another save of the same network. Names alone never merge models that the observer has told apart.
+chosen model is another save of the same network. A series of different observed networks keeps all its files.
 """
 
 from __future__ import annotations

@@ -14,7 +14,7 @@ from polyshare.model_files.inventory import inventory
 
 from . import install, notices
 
-SINCE = "POLYSHARE_RESTORED_SINCE"  # tells the observer that files since this time belong to the training
+SINCE = "POLYSHARE_RESTORED_SINCE"  # Unix seconds; the observer describes the files that are newer
 _NEWEST = 100  # files whose times are kept apart, although the clock of a file system ticks slowly
 _TICK = 0.011  # seconds
 _HOOK = """\
