@@ -77,7 +77,10 @@ locals {
             serviceAccountName   = local.names[name]
             enableServiceLinks   = false
             containerConcurrency = f.concurrency
-            timeoutSeconds       = f.seconds
+            # Knative takes a limit that is not set from its own defaults. Each of the three would end a long upload.
+            timeoutSeconds              = f.seconds
+            responseStartTimeoutSeconds = f.seconds
+            idleTimeoutSeconds          = f.seconds
             containers = [merge({
               name  = "function"
               image = coalesce(var.images[f.image], var.images.functions)

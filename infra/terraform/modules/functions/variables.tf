@@ -69,10 +69,10 @@ variable "functions" {
       reaches = ["broker", "database", "ledger", "keys"], secrets = ["events", "database", "ledger"], image = "ledger"
       public  = false, min_scale = 1, max_scale = 1, concurrency = 500
     }
-    # Only one sweep at a time.
+    # A single instance, which runs one sweep at a time. Meanwhile, it answers scrapes and passes on notifications.
     sweep = {
       reaches   = ["broker", "database", "store", "kubernetes", "inbox"], public = false, jobs = "runner"
-      max_scale = 1, concurrency = 1, seconds = 600
+      max_scale = 1, seconds = 600
     }
   }
 

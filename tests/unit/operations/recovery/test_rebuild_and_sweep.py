@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import msgspec
 import pytest
 
@@ -50,3 +52,18 @@ def test_sweep_recovers_lost_events(world: World) -> None:
         connection.execute(outbox.delete())
     world.settle(sweeps=4)
     assert world.row(assets, model.id).result_anchored is not None
+
+
+def test_a_tick_during_a_sweep_neither_waits_nor_starts_another(world: World) -> None:
+    sweeps = []
+
+    def tick_once_more(_: object) -> None:
+        sweeps.append(world.clock.time)
+        if len(sweeps) == 1:
+            world.sweep()
+
+    world.ports = replace(world.ports, keep_upload_keys=tick_once_more)
+    world.sweep()
+    assert len(sweeps) == 1
+    world.sweep()
+    assert len(sweeps) == 2

@@ -124,6 +124,20 @@ run "waiting_requests_leave_room_for_others" {
   }
 }
 
+run "no_default_of_knative_ends_a_request_early" {
+  command = plan
+
+  assert {
+    condition = alltrue([
+      for name, f in var.functions : alltrue([
+        for limit in ["timeoutSeconds", "responseStartTimeoutSeconds", "idleTimeoutSeconds"] :
+        lookup(output.manifests["service/${name}"].spec.template.spec, limit, null) == f.seconds
+      ])
+    ])
+    error_message = "A function leaves one of Knative's time limits at its default."
+  }
+}
+
 run "anchor_is_one_instance_for_many_requests" {
   command = plan
 
@@ -138,9 +152,9 @@ run "anchor_is_one_instance_for_many_requests" {
   assert {
     condition = (
       output.manifests["service/sweep"].spec.template.metadata.annotations["autoscaling.knative.dev/max-scale"] == "1" &&
-      output.manifests["service/sweep"].spec.template.spec.containerConcurrency == 1
+      output.manifests["service/sweep"].spec.template.spec.containerConcurrency > 1
     )
-    error_message = "sweep can run more than once at a time."
+    error_message = "sweep must have one instance, which answers scrapes during a sweep."
   }
 }
 
