@@ -40,7 +40,8 @@ jobs:
       - name: The base of all images
         run: |
           base=$(infra/images/build.sh base "$REGISTRY/base:${GITHUB_REF_NAME#v}")
-          echo "BASE=$base" >> "$GITHUB_ENV"
+          job_base=$(infra/images/build.sh job-base "$REGISTRY/job-base:${GITHUB_REF_NAME#v}")
+          printf '%s\n' "BASE=$base" "JOB_BASE=$job_base" >> "$GITHUB_ENV"
       - name: Job environments  # publish.sh would leave an unchanged environment on the base of an earlier release
         run: |
           for environment in $ENVIRONMENTS; do
@@ -70,7 +71,8 @@ jobs:
           \`\`\`
 
           - The server of one model: \`$SERVE\`
-          - The base of polyshare's images: \`$BASE\`
+          - The base of the functions' images: \`$BASE\`
+          - The base of the environments' images: \`$JOB_BASE\`
           NOTES
       - uses: actions/upload-artifact@v7
         with:

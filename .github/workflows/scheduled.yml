@@ -52,6 +52,8 @@ jobs:
   kind:  # with the makers' own files and images, which no other test has
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    env:
+      ENGINE: docker  # the runner has podman too, which the other jobs use
     steps:
       - uses: actions/checkout@v7
       - uses: ./.github/actions/runner

@@ -8,27 +8,37 @@
 #   build.sh serve registry.example.org/polyshare/serve:1
 #   build.sh uv:sklearn registry.example.org/polyshare/env-    # a prefix: the name and the environment's digest follow
 #   build.sh base registry.example.org/polyshare/base:1        # prints a value for BASE
+#   build.sh job-base registry.example.org/polyshare/job-base:1    # prints a value for JOB_BASE
 #
 # The Containerfile describes the images. Those of the functions run as user 65532, support a read-only root, and need a
 # writable /tmp. They have no shell or pip: to run another program, pass its module, as in `polyshare.catalogue upgrade`.
-# The base lacks Python's modules tkinter, dbm.gnu, nis, lib2to3 and ensurepip. Its file /packages lists Debian's packages.
+# The environments' images have a base of their own, with a shell and its usual commands.
+# Both bases lack Python's modules tkinter, dbm.gnu, nis, lib2to3 and ensurepip. Their file /packages lists Debian's packages.
 #
 # Needs podman 4.3, buildah 1.28, or docker with buildx, and builds for this machine's processor. To pull no image at all,
 # see debian-base.sh. UV_NO_CACHE=1 saves 5 GB of disk for uv:torch.
 #
 # The same sources and the same base give the same digest. Variables:
 #   BASE        the base image, by digest (the Containerfile says what it must have) [a new one, from Debian's newest packages]
+#   JOB_BASE    the same for the environments' images; shell programs need a shell in it [BASE, or else a new one]
 #   DEBIAN      the image of Debian 12 that downloads those packages [docker.io/library/debian:12-slim]
 #   ENGINE      podman, buildah or docker [the first one installed]; may include global options
 #   BUILD_ARGS  further options for the engine's build, PUSH_ARGS for its push
 set -euo pipefail
-image=${1:?which image: functions, page, ledger, serve, base or an environment such as uv:sklearn} name=${2:-}
+image=${1:?which image: functions, page, ledger, serve, base, job-base or an environment such as uv:sklearn} name=${2:-}
 cd "$(dirname "$0")/../.."
 export SOURCE_DATE_EPOCH=0 PATH=$PWD/.venv/bin:$PATH
-[[ $image =~ ^(functions|page|ledger|serve|base|uv:.+)$ ]] || { echo "the images are functions, page, ledger, serve, base and uv:<name>" >&2; exit 64; }
+[[ $image =~ ^(functions|page|ledger|serve|base|job-base|uv:.+)$ ]] || { echo "the images are functions, page, ledger, serve, base, job-base and uv:<name>" >&2; exit 64; }
 [ -x .venv/bin/uv ] || { echo "run make setup first" >&2; exit 1; }
 engine=${ENGINE:-$(basename "$(command -v podman || command -v buildah || command -v docker)")}
 [ -n "$engine" ] || { echo "install podman, buildah or docker" >&2; exit 1; }
+
+base_kind=base
+[[ $image != uv:* && $image != job-base ]] || base_kind=job-base
+if [[ $image == uv:* ]]; then
+  [[ -z ${BASE:-} || -n ${JOB_BASE:-} ]] || echo "JOB_BASE is not set, so shell programs run only if BASE has a shell" >&2
+  BASE=${JOB_BASE:-${BASE:-}}
+fi
 
 context=.make/images/${image/:/-} lock=requirements/$image.txt target=functions
 rm -rf "$context" && mkdir -p "$context"
@@ -78,7 +88,7 @@ END
 
 recipe() {  # recipe TARGET
   arguments=(-f infra/images/Containerfile --target "$1" ${BASE:+--build-arg "BASE=$BASE"} ${DEBIAN:+--build-arg "DEBIAN=$DEBIAN"}
-    ${BUILD_ARGS:-})
+    --build-arg "BASE_KIND=$base_kind" ${BUILD_ARGS:-})
 }
 
 build() {  # build TARGET CONTEXT [OPTION…]: with podman or buildah; prints the image's ID
@@ -109,8 +119,8 @@ add_layer() {  # add_layer PATTERN…: moves these paths from app/ into a new la
 
 add_layers() {  # makes BASE the image that the last build starts from
   if [ -z "${BASE:-}" ]; then
-    build base "$context" -t polyshare-base:built >/dev/null
-    BASE=localhost/polyshare-base:built  # an image records the name of its base, so the name affects the digest
+    build base "$context" -t polyshare-$base_kind:built >/dev/null
+    BASE=localhost/polyshare-$base_kind:built  # an image records the name of its base, so the name affects the digest
   fi
   add_layer nvidia/cu13/lib/lib{cublas,cufft,curand,cusparse,nvJitLink,nvrtc}'*'
   add_layer nvidia/{cudnn,cusparselt,nccl,nvshmem}
@@ -119,16 +129,29 @@ add_layers() {  # makes BASE the image that the last build starts from
   add_layer triton
 }
 
+# BuildKit can't rewrite the times of an image that it unpacks. With the containerd image store, Docker unpacks by default,
+# and older versions even ignore unpack=false (moby/moby#51493).
+always_unpacks() {
+  local server
+  server=$($engine info --format '{{.ServerVersion}} {{.DriverStatus}}')
+  [[ $server == *io.containerd.snapshotter* && $server =~ ^(2[0-8]|29\.0)\. ]]
+}
+
 echo "building the image $image" >&2
-if [ "$image" = base ]; then target=base; else lay_out; fi
+if [[ $image == "$base_kind" ]]; then target=base; else lay_out; fi
 if [[ $engine == *docker* ]]; then  # BuildKit pushes the image itself, or writes an archive
-  output=type=oci,dest=$context/image.tar,rewrite-timestamp=true
-  [ -z "$name" ] || output=type=image,name=$name,push=true,rewrite-timestamp=true
+  output=type=oci,dest=$context/image.tar
+  [ -z "$name" ] || output=type=image,name=$name,push=true,unpack=false
+  if [ -n "$name" ] && always_unpacks; then
+    echo "this Docker keeps the files' times, so each build has another digest: Docker 29.1 avoids that" >&2
+  else
+    output+=,rewrite-timestamp=true
+  fi
   recipe "$target"
   $engine buildx build --no-cache --provenance=false "${arguments[@]}" --metadata-file "$context/metadata" -o "$output" "$context" >&2
   digest=$(python -c 'import json,sys; print(json.load(open(sys.argv[1]))["containerimage.digest"])' "$context/metadata")
 else
-  [ "$image" = base ] || add_layers
+  [ $target = base ] || add_layers
   tag=polyshare-${image/:/-}:built to=${name:+docker://$name}
   build "$target" "$context" -t "$tag" >/dev/null
   $engine push -q ${PUSH_ARGS:-} --digestfile "$context/digest" "$tag" "${to:-oci:$context/oci}"

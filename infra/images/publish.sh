@@ -10,7 +10,7 @@
 # source, or "" for none: POSTGRES, SEAWEEDFS, VALIDATOR, GATEWAY. The variables of build.sh apply too.
 # A release on GitHub has this script's output as images.tfvars.json, which you can use instead of building the images.
 #
-# To get Debian's newer security fixes, build again, without BASE or with a new one:
+# To get Debian's newer security fixes, build again, without BASE and JOB_BASE or with new ones:
 #   1. Run this script, and apply Terraform with the new digests.
 #   2. Run `build.sh uv:NAME PREFIX/env-` for each published environment, including the translators and uv:gate, because
 #      their tags don't depend on the base. The image registry must allow a tag to be replaced.

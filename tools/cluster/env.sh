@@ -9,7 +9,8 @@ export KUBECONFIG=$RUN/super-admin.conf REGISTRY=$CLUSTER_IP:5000
 # For infra/images/publish.sh. images.py has put stand-ins for the makers' images into the registry.
 export ENGINE=buildah PUSH_ARGS=--tls-verify=false PULL_ARGS=--tls-verify=false
 export BUILD_ARGS="--isolation chroot --network host --tls-verify=false"
-export BASE=$REGISTRY/base:1 POSTGRES=$REGISTRY/test/postgres:1 SEAWEEDFS=$REGISTRY/test/seaweedfs:1
+export BASE=$REGISTRY/base:1 JOB_BASE=$REGISTRY/job-base:1
+export POSTGRES=$REGISTRY/test/postgres:1 SEAWEEDFS=$REGISTRY/test/seaweedfs:1
 export VALIDATOR=$REGISTRY/test/validator:1 GATEWAY=$REGISTRY/test/gateway:1
 
 # For Terraform: the providers of `make test-terraform`, and mirrors of the controllers' files and images.

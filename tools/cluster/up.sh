@@ -41,7 +41,8 @@ push_images() {
   container=$(buildah from scratch)
   buildah copy --quiet "$container" "$RUN/python3" /
   buildah commit --quiet --rm --disable-compression=false $PUSH_ARGS "$container" "docker://$REGISTRY/python3:base"
-  (unset BASE && infra/images/debian-base.sh "$REGISTRY/base:1")
+  env -u BASE infra/images/debian-base.sh "$BASE"
+  env -u BASE infra/images/debian-base.sh --jobs "$JOB_BASE"
   .venv/bin/python -m tools.cluster.images "$CLUSTER"
 } >/dev/null
 
