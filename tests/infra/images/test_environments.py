@@ -16,6 +16,7 @@ from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.sandbox import definitions, environment
 from polyshare.sandbox.isolation import container
 from polyshare.sandbox.run import Prepared
+from tests.support import contract
 from tests.support.paths import ROOT
 
 TRAINERS = [name for name in environment.names() if not name.startswith(("gate", "translator"))]
@@ -37,6 +38,11 @@ def test_a_gate_and_the_translator_of_onnx(gate, jobs):
     jobs.gate = gate
     model = (ROOT / "tests/vectors/translation-format-2/model.onnx").read_bytes()
     jobs.translate({"model": {"model.onnx": model}}, "translator-onnx", opset=22)  # older runtimes lack the newest
+
+
+def test_an_image_keeps_the_training_contract(jobs):
+    model = jobs.perform("train", contract.CHANNELS, environment=pinned("sklearn"), **contract.REQUEST)
+    assert contract.failures(model) == {}
 
 
 def test_no_environment_is_left_out():

@@ -6,10 +6,10 @@ import ssl
 import subprocess
 from pathlib import Path
 
-from tests.infra.platform.deployment import Deployment
+from tests.infra.platform.deployment import JOBS, Deployment
 from tests.infra.platform.user import User
-from tests.support import wheels
-from tests.support.cluster.world import wait
+from tests.support import contract, wheels
+from tests.support.cluster.world import kubectl, wait
 from tests.support.paths import BIN, ROOT
 
 ENVIRON = dict(os.environ)  # the fixture `user` later trusts only the certificate of the deployment
@@ -43,6 +43,33 @@ def test_a_plain_pytorch_program_is_trained_translated_and_repeated(user, deploy
     authorities.write_text(Path(AUTHORITIES).read_text() + deployment.certificate.read_text())
     repeated = user.polyshare("reproduce", model, timeout=1800, environ={"SSL_CERT_FILE": str(authorities)})
     assert "MATCH" in repeated.stdout
+
+
+def test_the_cluster_keeps_the_training_contract(user):
+    (user.home / "rows.csv").write_bytes(contract.ROWS)
+    dataset = user.json("dataset", "add", str(user.home / "rows.csv"))["id"]
+    program = "--source", str(contract.SOURCE), "--program", "run.sh", "--param", "epochs=3", "--no-translate"
+    model = user.json("model", "add", "--dataset", dataset, "--image", "uv:sklearn", *program)["id"]
+    user.finished(model, "trained")
+    results = {file.name: file.read_bytes() for file in (user.home / f"fetched-{model}").iterdir() if file.is_file()}
+    assert contract.failures(results) == {}
+
+
+def test_torchrun_keeps_its_checkpoint_and_its_curve_when_its_pod_is_deleted(user):
+    epochs = 400
+    dataset = user.json("dataset", "add", str(ROOT / "examples/digits"))["id"]
+    program = "--source", str(ROOT / "examples/torchrun"), "--program", "run.sh", "--param", f"epochs={epochs}"
+    model = user.json("model", "add", "--dataset", dataset, "--image", "uv:torch", *program)["id"]
+    wait(lambda: '"loss"' in (user.status(model).get("log_tail") or ""), 900)
+    kubectl("-n", JOBS, "delete", "pod", "-l", "polyshare.network=none", "--field-selector=status.phase=Running")
+    user.finished(model, "trained")
+
+    assert user.polyshare("logs", model).stdout.count("in 2 processes") == 2
+    with user.client() as client:
+        curve = [step["epoch"] for step in client.metrics(model)]
+    assert set(curve) == set(range(1, epochs + 1))
+    assert len(curve) <= epochs + 1, "only the epoch that was not saved is repeated"
+    user.finished(wait(lambda: user.status(model).get("translation"), 120), "translated")
 
 
 def test_imported_onnx_file_is_translated(user: User) -> None:

@@ -79,6 +79,9 @@ def manifest(run: Run, name: str, cluster: Cluster, volume: Volume) -> dict[str,
         "automountServiceAccountToken": False,
         "enableServiceLinks": False,
         "hostname": "algo-1",
+        # The policy drops queries to the cluster's resolver, so each lookup would wait. This way it fails at once.
+        "dnsPolicy": "None",
+        "dnsConfig": {"nameservers": ["127.0.0.1"]},
         "securityContext": {
             "runAsNonRoot": True,
             "runAsUser": UID,
