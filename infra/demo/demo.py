@@ -134,6 +134,9 @@ def check_requirements(cluster: KubernetesApi) -> dict[str, Any]:
     problems = [f"{one['what']}: {one['found']}\n  → {one['mend']}" for one in report["findings"] if not one["well"]]
     if problems:
         raise Misconfigured("the cluster doesn't meet the requirements:\n" + "\n".join(problems))
+    for note in report["findings"]:
+        if note["warning"]:
+            print(f"note: {note['what']}: {note['found']}")
     variables: dict[str, Any] = report["variables"]
     if "controllers" in variables and (theirs := installed_products(cluster)):
         raise Conflict(f"the trial would replace the cluster's {' and '.join(sorted(theirs))}: follow docs/deploy.md")

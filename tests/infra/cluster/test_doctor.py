@@ -53,6 +53,7 @@ def test_the_cluster_meets_the_requirements(machine: Machine, base_image: str) -
     report = machine.json(*DOCTOR, "--probe-image", base_image)
     found, variables = by_name(report), report["variables"]
     assert found["NetworkPolicy"]["found"] == "enforced for ingress and egress"
+    assert found["network of jobs"]["well"]
     assert "answers, also under a policy" in found["DNS"]["found"]
     assert get("-n", "default", "service", "kubernetes")["spec"]["clusterIP"] in found["API server"]["found"]
     assert found["volume"]["found"].startswith("binds")
@@ -120,6 +121,16 @@ def test_the_probes_notice_a_blocked_resolver_and_api_server(probes: Probes) -> 
     results = network.run_pods(probes, api_server.cluster_ip(probes.api))
     assert "does not answer a pod whose policy" in network.judge_dns(*results, "the resolver").found
     assert "can't connect under a policy" in network.judge_api_server(*results, "its addresses").found
+
+
+def test_the_probes_notice_a_closed_pod_that_reaches_its_own_node(probes):
+    """As on kind 0.31, where policies between pods work."""
+    own_node = [{"ipBlock": {"cidr": f"{address.ip}/32"}} for address in api_server.endpoints(probes.api)]
+    spec = {"podSelector": {}, "policyTypes": ["Egress"], "egress": [{"to": own_node}]}
+    probes.create(api_server.POLICIES, "NetworkPolicy", "own-node", spec)
+    finding = network.check_closed_pod(probes, api_server.cluster_ip(probes.api))
+    assert not finding.well
+    assert "every job would fail" in finding.found
 
 
 def test_the_policy_of_the_steps_must_cover_the_endpoints(probes: Probes) -> None:

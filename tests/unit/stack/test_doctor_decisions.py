@@ -15,6 +15,7 @@ from polyshare.stack.doctor.cluster_gpus import describe_gpus, gpu_types
 from polyshare.stack.doctor.diagnosis import check_version
 from polyshare.stack.doctor.preflight.checks import gpu_setting
 from polyshare.stack.doctor.preflight.controllers import check_controllers
+from polyshare.stack.doctor.preflight.cores import check_cores
 from polyshare.stack.doctor.preflight.load_balancer import judge_without_probe
 from polyshare.stack.doctor.preflight.network import judge_policies
 from polyshare.stack.doctor.preflight.storage import choose_class, judge_class, judge_volume
@@ -162,7 +163,7 @@ def test_the_cores_of_a_gpu_node_are_no_room_for_the_controllers(tmp_path, monke
     answers = {path: answer for path, answer in cluster_api.read("whole").items() if "argoproj.io" not in path}
     taint = {"key": "nvidia.com/gpu", "effect": "NoSchedule"}
     answers["/api/v1/nodes"]["items"] = [
-        {"spec": {}, "status": {"allocatable": {"cpu": "1930m"}}},
+        {"metadata": {"name": "small"}, "spec": {}, "status": {"allocatable": {"cpu": "1930m"}}},
         {"spec": {"taints": [taint]}, "status": {"allocatable": {"cpu": "16"}}},
     ]
     variables = {}
@@ -170,6 +171,26 @@ def test_the_cores_of_a_gpu_node_are_no_room_for_the_controllers(tmp_path, monke
         monkeypatch.setenv("KUBECONFIG", str(kubeconfig))
         list(check_controllers(KubernetesApi.of_kubeconfig("unused"), variables))
     assert variables == {"controllers": {"small": True}}
+
+
+@pytest.mark.parametrize(("has_worker", "free", "warning"), [(False, "1.05", True), (True, "1.90", False)])
+def test_kind_on_two_cores_has_room_only_with_a_worker(has_worker, free, warning, tmp_path, monkeypatch):
+    def node_of_two_cores(name, **spec):
+        return {"metadata": {"name": name}, "spec": spec, "status": {"allocatable": {"cpu": "2"}}}
+
+    def pod(node, cpu):
+        return {"spec": {"nodeName": node, "containers": [{"resources": {"requests": {"cpu": cpu}}}, {}]}}
+
+    nodes = [node_of_two_cores("first")]
+    if has_worker:
+        nodes = [node_of_two_cores("first", taints=[{"effect": "NoSchedule"}]), node_of_two_cores("worker")]
+    answers = cluster_api.read("whole")
+    answers["/api/v1/nodes"]["items"] = nodes
+    answers["/api/v1/pods"] = {"metadata": {}, "items": [pod("first", "950m"), pod("worker", "100m")]}
+    with cluster_api.api_server(answers, tmp_path) as kubeconfig:
+        monkeypatch.setenv("KUBECONFIG", str(kubeconfig))
+        (finding,) = check_cores(KubernetesApi.of_kubeconfig("unused"))
+    assert (finding.found.split()[0], finding.warning) == (free, warning)
 
 
 def test_variables_as_hcl() -> None:

@@ -13,6 +13,7 @@ from polyshare.stack.doctor.cluster_gpus import NODES, GpuType, describe_gpus, g
 from polyshare.stack.doctor.cluster_processors import compare_with_this_machine
 from polyshare.stack.doctor.machine import Finding
 from polyshare.stack.doctor.preflight.controllers import check_controllers
+from polyshare.stack.doctor.preflight.cores import check_cores
 from polyshare.stack.doctor.preflight.load_balancer import check_load_balancer
 from polyshare.stack.doctor.preflight.network import check_network
 from polyshare.stack.doctor.preflight.probes import Probes
@@ -35,6 +36,7 @@ def examine_requirements(
         "storage": check_storage(cluster, probes, variables),
         "load balancer": check_load_balancer(cluster, probes, variables),
         "GPUs": _check_gpus(cluster, variables),
+        "free cores": check_cores(cluster),
         "processors": _check_processors(cluster),
     }
     findings: list[Finding] = []

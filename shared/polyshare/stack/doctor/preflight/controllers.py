@@ -4,14 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from kubernetes.utils import parse_quantity
-
 from polyshare.jobs.argo.kubernetes import KubernetesApi, kind
 from polyshare.stack.doctor.cluster_access import EarlierResults
 from polyshare.stack.doctor.cluster_controllers import DEPLOYMENTS, PRODUCTS, controllers, installed_products, kinds
-from polyshare.stack.doctor.cluster_gpus import NODES
-from polyshare.stack.doctor.cluster_processors import is_reserved
 from polyshare.stack.doctor.machine import Finding
+from polyshare.stack.doctor.preflight.cores import usable_cores
 from polyshare.stack.doctor.preflight.variables import Variables, assign
 
 _DAEMON_SETS = kind("apps/v1", "daemonsets")
@@ -34,8 +31,7 @@ def check_controllers(cluster: KubernetesApi, variables: Variables) -> Iterator[
         yield from controllers(EarlierResults(cluster))
         yield _check_ingress(cluster, variables)
         return
-    usable = [node for node in cluster.list(NODES) if not is_reserved(node)]
-    cores = sum(parse_quantity(node["status"]["allocatable"]["cpu"]) for node in usable)
+    cores = sum(usable_cores(cluster).values())
     assign(variables, "controllers", {"small": True} if 0 < cores < _SMALL_CORES else {})
     what = "Knative and Argo"
     if is_terraforms:

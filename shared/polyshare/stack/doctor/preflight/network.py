@@ -6,6 +6,7 @@
 | guarded | no ingress | listens |
 | open | none | connects to both servers and the API server, and resolves a name |
 | limited | egress to the API server and port 53, like Argo's pods | the same, except for `guarded` |
+| closed | no ingress and no egress, like a job's pod | waits until it can't reach the API server |
 """
 
 from __future__ import annotations
@@ -44,6 +45,9 @@ report server connects "$SERVER" 8080
 report blocked blocked "$GUARDED" 8080
 """
 _LIMITED = 'report blocked blocked "$SERVER" 8080\n'
+_CLOSED = 'report blocked blocked "$API_IP" "$API_PORT"\n'
+# Some network plugins never block a pod's connections to its own node, so the API server's node is the hardest case.
+_CONTROL_PLANE = "node-role.kubernetes.io/control-plane"
 _BOTH = """
 report dns resolves
 report api connects "$API_IP" "$API_PORT"
@@ -59,6 +63,7 @@ def check_network(cluster: KubernetesApi, probes: Probes, variables: Variables) 
     _create_policies(probes, [service, *endpoints], has_cilium)
     unlimited, limited = run_pods(probes, service)
     yield judge_policies(unlimited, limited)
+    yield check_closed_pod(probes, service)
     yield judge_dns(unlimited, limited, _describe_resolver(cluster, unlimited["resolver"]))
     yield judge_api_server(unlimited, limited, f"ClusterIP {service}, endpoints {listed(endpoints)}")
 
@@ -74,6 +79,20 @@ def judge_policies(unlimited: Results, limited: Results) -> Finding:
         advice = "enable NetworkPolicy in the network plugin, or install one that enforces it, such as Calico or Cilium"
         return Finding(what, False, found, advice)
     return Finding(what, True, "enforced for ingress and egress")
+
+
+def check_closed_pod(probes: Probes, service: SocketAddress) -> Finding:
+    """Whether the guard in `jobs.argo.offline` would let a job start."""
+    what = "network of jobs"
+    spec = {"podSelector": {"matchLabels": {"probe": "closed"}}, "policyTypes": ["Ingress", "Egress"]}
+    probes.create(POLICIES, "NetworkPolicy", "closed", spec)
+    environ = {"API_IP": service.ip, "API_PORT": service.port}
+    probes.start("closed", _FUNCTIONS + _CLOSED, environ, preferred_label=_CONTROL_PLANE)
+    if probes.results("closed")["blocked"] == "yes":
+        return Finding(what, True, "a pod whose policy denies everything can't reach the API server")
+    found = "a pod reaches the API server although its policy denies everything, so every job would fail"
+    advice = "use a network plugin that also blocks a pod's own node, such as kind 0.32's, or taint the control plane"
+    return Finding(what, False, found, advice)
 
 
 def judge_dns(unlimited: Results, limited: Results, resolver: str) -> Finding:

@@ -45,8 +45,13 @@ class Probes:
             advice = "use an account that can create a namespace, and objects in it"
             raise ProbeFailed(error.message, advice) from error
 
-    def start(self, name: str, script: str, environ: Mapping[str, object] = {}, claim: str = "") -> None:
-        """Start a pod with the label `probe: NAME`. The claim's volume is at /data."""
+    def start(
+        self, name: str, script: str, environ: Mapping[str, object] = {}, claim: str = "", preferred_label: str = ""
+    ) -> None:
+        """Start a pod with the label `probe: NAME`, if possible on a node that has the preferred label.
+
+        The claim's volume is at /data.
+        """
         container: Object = {
             "name": "probe",
             "image": self._image,
@@ -73,6 +78,10 @@ class Probes:
         if claim:
             container["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
             spec["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": claim}}]
+        if preferred_label:
+            has_label = {"matchExpressions": [{"key": preferred_label, "operator": "Exists"}]}
+            preferences = [{"weight": 100, "preference": has_label}]
+            spec["affinity"] = {"nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferences}}
         self.create(PODS, "Pod", name, spec)
 
     def address(self, name: str) -> str:
