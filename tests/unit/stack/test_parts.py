@@ -36,7 +36,7 @@ def test_terraform_and_the_images_install_these_versions():
     newest = list(pinned["knative"].values())[-1]
     assert {release["version"] for release in newest["releases"]} == {f"v{installed['Knative']}"}
     assert pinned["argo"]["version"] == f"v{installed['Argo Workflows']}"
-    assert f"traefik:v{installed['Traefik']}\n" in (CONTROLLERS / "ingress.yaml").read_text()
+    assert pinned["traefik"]["version"] == f"v{installed['Traefik']}"
     assert f"debian:{installed['Debian']}-slim" in (ROOT / "infra/images/Containerfile").read_text()
 
 

@@ -28,6 +28,12 @@ variable "controllers" {
   default     = null
 }
 
+variable "controller_releases" {
+  description = "Newer releases of Knative, Argo Workflows and Traefik, as infra/terraform/pin_release.py writes them."
+  type        = any
+  default     = {}
+}
+
 variable "address" {
   description = "One HTTPS address for functions, page and store: see the module gateway."
   type = object({

@@ -33,7 +33,7 @@ spec:
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:
       - name: traefik
-        image: docker.io/library/traefik:v3.8.3
+        image: docker.io/library/traefik:latest  # main.tf sets the version
         command: [traefik]
         args:
         - --global.checknewversion=false

@@ -1,6 +1,5 @@
 # Knative Serving and Eventing, an ingress for Knative, and Argo's workflow controller, from their makers' files.
 locals {
-  pinned = jsondecode(file("${path.module}/releases.json"))
   files = merge([for release in concat(local.pinned.knative["1.${local.knative}"].releases, [local.pinned.argo]) : {
     for path, sha256 in release.files : "${release.folder}/${path}" => { sha256 = sha256, namespace = try(release.namespace, null) }
   }]...)
@@ -10,8 +9,9 @@ locals {
 
   image = "/(?P<registry>gcr.io/knative-releases|quay.io|docker.io)/(?P<name>[a-z0-9._/-]+)(?P<version>[:@][\\w.:@-]+)/"
   texts = [for source in concat(local.downloaded, local.own) : merge(source, {
-    text = replace(replace(replace(
+    text = replace(replace(replace(replace(
       source.text,
+      "library/traefik:latest", "library/traefik:${local.pinned.traefik.version}"),
       "/(argoproj/[a-z-]+):latest/", "$1:${local.pinned.argo.version}"),
       local.image, replace(var.images, "{", "$${")),
     "/(requests:\\s+cpu:) (\\w+)/", var.small ? "$1 10m" : "$1 $2")
@@ -69,11 +69,11 @@ data "http" "file" {
   lifecycle {
     precondition {
       condition     = length(local.possible) > 0
-      error_message = "No Knative in releases.json fits this cluster (${jsonencode(local.cluster)}). Upgrade Kubernetes, or manage Knative yourself."
+      error_message = "No pinned Knative fits this cluster (${jsonencode(local.cluster)}). Upgrade Kubernetes, add a release with pin_release.py, or manage Knative yourself."
     }
     postcondition {
       condition     = sha256(self.response_body) == each.value.sha256
-      error_message = "${self.url} is not the pinned file: its status is ${self.status_code}, and its SHA-256 is not that in releases.json."
+      error_message = "${self.url} is not the pinned file: its status is ${self.status_code}, and its SHA-256 is not the pinned one."
     }
   }
 }

@@ -29,3 +29,17 @@ variable "small" {
   default     = false
   nullable    = false
 }
+
+variable "releases" {
+  description = "Releases that releases.json lacks, in the same form. infra/terraform/pin_release.py writes them."
+  type = object({
+    knative = optional(map(object({
+      kubernetes = string
+      releases   = list(object({ version = string, folder = string, files = map(string) }))
+    })), {})
+    argo    = optional(object({ version = string, folder = string, files = map(string) }))
+    traefik = optional(object({ version = string }))
+  })
+  default  = {}
+  nullable = false
+}

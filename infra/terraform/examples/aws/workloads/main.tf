@@ -13,6 +13,7 @@ module "controllers" {
   manifests  = var.controllers.manifests
   images     = var.controllers.images
   small      = var.controllers.small
+  releases   = var.controller_releases
 }
 
 module "api_server" {

@@ -49,6 +49,12 @@ variable "controllers" {
   default     = null
 }
 
+variable "controller_releases" {
+  description = "Newer releases of Knative, Argo Workflows and Traefik, as infra/terraform/pin_release.py writes them."
+  type        = any
+  default     = {}
+}
+
 variable "address" {
   description = "One HTTPS address for functions and page: see the module gateway."
   type = object({

@@ -101,3 +101,46 @@ run "a_newer_knative_is_never_replaced" {
     error_message = "It would downgrade Knative."
   }
 }
+
+# The hashes are those of the mock's file.
+run "an_added_release_is_the_next_step" {
+  command = plan
+
+  variables {
+    releases = {
+      knative = { "1.24" = { kubernetes = "1.35", releases = [{ version = "v1.24.0", folder = "knative", files = { "core.yaml" = sha256("kind: Namespace\nmetadata: {name: other}") } }] } }
+      argo    = { version = "v4.1.2", folder = "argo", files = { "all.yaml" = sha256("kind: Namespace\nmetadata: {name: other}") } }
+      traefik = { version = "v3.10.0" }
+    }
+  }
+
+  override_data {
+    target = data.external.installed[0]
+    values = { result = { kubernetes = "v1.35.0", knative = "1.23.0 1.23.0 " } }
+  }
+
+  assert {
+    condition     = join(" ", keys(data.http.file)) == "argo/all.yaml knative/core.yaml"
+    error_message = "It downloads other files."
+  }
+
+  assert {
+    condition     = strcontains(jsonencode(output.manifests), "traefik:v3.10.0") && strcontains(jsonencode(output.manifests), "argoexec:v4.1.2")
+    error_message = "The images have other versions."
+  }
+}
+
+run "an_added_release_that_is_outdated_gets_a_warning" {
+  command = plan
+
+  variables {
+    releases = { traefik = { version = "v3.7.23" } }
+  }
+
+  override_data {
+    target = data.external.installed[0]
+    values = { result = { kubernetes = "v1.35.0", knative = "" } }
+  }
+
+  expect_failures = [data.http.file, check.added_releases]
+}
