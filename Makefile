@@ -184,7 +184,7 @@ LOCK := $(BIN)/uv pip compile -q --universal --generate-hashes --no-emit-index-u
 
 # From conda-forge, for the tests. `make setup` installs bubblewrap alone, where the system has no recent one.
 PROGRAMS := bubblewrap caddy rclone 'nodejs 24.*' postgresql $(if $(filter x86_64,$(shell uname -m)),minio-server prometheus)
-TERRAFORM_PROGRAMS := terraform tflint go-terraform-docs 'terraform-provider-aws 5.100.*' terraform-provider-external terraform-provider-http go-nocgo
+TERRAFORM_PROGRAMS := terraform tflint go-terraform-docs 'terraform-provider-aws 6.*' terraform-provider-external terraform-provider-http go-nocgo
 CI_PYTHON := 'python 3.11.*'
 NEWEST_PYTHON := 'python $(lastword $(shell sed -n 's/.*"Programming Language :: Python :: \(3\.[0-9]*\)".*/\1/p' pyproject.toml)).*'
 TERRAFORM := $(CURDIR)/.make/terraform

@@ -57,6 +57,7 @@ build knative.dev/serving@v0.50.0 h1:9XUQq2yqUPN1YZUuGH6nF8IMvuumNvGXzCrSTYu44bA
 build knative.dev/eventing@v0.50.0 h1:4GSn7yyMLgpGUqU0vZjcyFKK0vSi3TtZXPVzb7HW7Ds= \
   broker/filter broker/ingress controller in_memory/channel_controller in_memory/channel_dispatcher mtchannel_broker mtping webhook
 build github.com/cloudnativelabs/kube-router/v2@v2.10.0 h1:If41Vyh/+JrRy0fkwUAIAvHEq1CQiVUnH+rBOTrqO3Y= kube-router
+build github.com/caddyserver/caddy/v2@v2.11.9 h1:bhZtcRKQOq0fuLvEgCdPYvUxXyGn9kzjG4lh2332DTE= caddy  # conda-forge has an older one
 build "${argo[@]}" argoexec workflow-controller
 
 # Terraform checks the files' hashes, so it installs from here what it would install from GitHub.

@@ -49,7 +49,7 @@ def push_servers(cluster: Path) -> None:
     push("test/postgres", {_POSTGRES: postgres, locale: Path(locale)})
     push("test/validator", {"/usr/local/bin/geth": (ROOT / ".make/geth-quorum").read_bytes()})
     push_program("test/seaweedfs", BIN / "weed")
-    push_program("test/gateway", BIN / "caddy")
+    push_program("test/gateway", cluster / "programs/github.com/caddyserver/caddy/v2/cmd/caddy")
 
 
 def main(cluster: Path) -> None:
