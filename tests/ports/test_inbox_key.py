@@ -148,6 +148,7 @@ def refused(act: Callable[[], Any]) -> bool:
 
 
 def test_an_inbox_key_works_below_its_prefix(mine: Any) -> None:
+    mine.get_bucket_location(Bucket=INBOX)  # MinIO's clients ask before their first upload
     mine.put_object(Bucket=INBOX, Key="mine/a/b", Body=b"x")
     assert mine.get_object(Bucket=INBOX, Key="mine/a/b")["Body"].read() == b"x"
     assert "mine/a/b" in [found["Key"] for found in mine.list_objects_v2(Bucket=INBOX, Prefix="mine/a/")["Contents"]]
@@ -255,6 +256,7 @@ def test_session_on_minio_has_only_its_prefix(server: Seaweed, minio: Minio) -> 
     settings = replace(server.settings, s3_endpoint=minio.endpoint, sts_endpoint=minio.endpoint, bucket_inbox=bucket)
     found = inbox_session(settings, StaticCredentials(*ROOT_KEY), "mine")
     mine = Mine(found.access_key, found.secret_key, found.session_token).client("s3", minio.endpoint)
+    mine.get_bucket_location(Bucket=bucket)
     mine.put_object(Bucket=bucket, Key="mine/a", Body=b"x")
     assert mine.list_objects_v2(Bucket=bucket, Prefix="mine/")["KeyCount"] == 1
     assert refused(lambda: mine.put_object(Bucket=bucket, Key="yours/a", Body=b"x"))

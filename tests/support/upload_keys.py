@@ -13,6 +13,7 @@ def assert_only_uploads(key, prefix):
     assert (key.prefix, key.upload_only) == (prefix, True)
     client, bucket = s3(key), key.bucket
     own = {"Bucket": bucket, "Key": f"{prefix}day/1.csv"}
+    client.get_bucket_location(Bucket=bucket)  # MinIO's clients ask before their first upload
     client.put_object(**own, Body=b"a\n1\n")
     in_parts = TransferConfig(multipart_threshold=1)
     client.upload_fileobj(io.BytesIO(b"a\n2\n"), bucket, f"{prefix}2.csv", Config=in_parts)

@@ -69,10 +69,11 @@ def inbox_session(
 
 
 def policy(settings: Settings, organisation: str, uploader: Uploader | None = None) -> dict[str, Any]:
-    """The session policy: access to one prefix, and on AWS to the role's KMS keys. MinIO refuses those."""
+    """The session policy: one prefix, the bucket's region, and on AWS the role's KMS keys. MinIO refuses those."""
     is_aws = not settings.sts_endpoint or ".amazonaws." in settings.sts_endpoint
     bucket = f"arn:{settings.inbox_role.split(':')[1] if is_aws else 'aws'}:s3:::{settings.bucket_inbox}"
     statements = [may_upload(bucket, uploader.prefix)] if uploader else _may_use(bucket, f"{organisation}/")
+    statements.append({"Effect": "Allow", "Action": ["s3:GetBucketLocation"], "Resource": [bucket]})
     if is_aws:
         statements.append({"Effect": "Allow", "Action": ["kms:Decrypt", "kms:GenerateDataKey"], "Resource": ["*"]})
     return {"Version": "2012-10-17", "Statement": statements}

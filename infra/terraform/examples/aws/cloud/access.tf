@@ -112,7 +112,7 @@ data "aws_iam_policy_document" "drops" {
   }
 
   statement {
-    actions   = ["s3:ListBucket"]
+    actions   = ["s3:ListBucket", "s3:GetBucketLocation"]
     resources = [aws_s3_bucket.this["inbox"].arn]
   }
 
