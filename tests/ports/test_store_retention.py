@@ -63,3 +63,17 @@ def test_clean_up_hides_files_and_erasure_ends_with_their_retention(minio: Minio
     world.sweep()
     assert not store.all_keys(Bucket.BLOBS, "")
     assert world.row(assets, asset).erase_again is None
+
+
+@pytest.mark.parametrize(("doomed", "listings"), [(range(1, 9), 1), ((1, 8), 3)])
+def test_the_versions_of_neighbouring_keys_are_listed_together(minio: Minio, doomed: range, listings: int) -> None:
+    """`sweep` deletes one mark for each change."""
+    buckets = minio.buckets(f"versioned-{os.urandom(4).hex()}")
+    minio.root().put_bucket_versioning(Bucket=buckets[Bucket.JOURNAL], VersioningConfiguration={"Status": "Enabled"})
+    store, sent = minio.store(buckets), []
+    for number in (*range(10), 1):
+        store.put(Bucket.JOURNAL, f"marks/{number}", b"{}")
+    store._client().meta.events.register("before-send.s3.ListObjectVersions", lambda **_: sent.append(1))
+    store.delete(Bucket.JOURNAL, [f"marks/{number}" for number in doomed])
+    assert len(sent) == listings
+    assert store.all_keys(Bucket.JOURNAL, "") == {f"marks/{number}" for number in range(10) if number not in doomed}

@@ -8,6 +8,8 @@ import threading
 from base64 import b64encode
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
+from itertools import islice
+from os.path import commonprefix
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -33,6 +35,7 @@ _REFUSED = {
     "403",
     "Forbidden",
 }
+_LISTED_PER_KEY = 4  # versions, up to which one listing replaces a listing for each key
 _THIS_MACHINE = {"127.0.0.1", "localhost", "::1"}  # never reached through a proxy
 
 
@@ -145,10 +148,9 @@ class S3Store:
         name, todo = self._buckets[bucket], list(keys)
         if todo and self._is_versioned(name):
             versions = [
-                {"Key": key, "VersionId": found["VersionId"]}
-                for key in todo
-                for found in self._versions(name, key)
-                if found["Key"] == key and not (older and found["IsLatest"])
+                {"Key": found["Key"], "VersionId": found["VersionId"]}
+                for found in self._versions_of(name, todo)
+                if not (older and found["IsLatest"])
             ]
             retained = self._delete(name, versions)
             if retained and (older or bucket is not Bucket.BLOBS):
@@ -192,6 +194,15 @@ class S3Store:
 
     def _is_versioned(self, name: str) -> bool:
         return "Status" in self._call("get_bucket_versioning", Bucket=name)
+
+    def _versions_of(self, name: str, keys: Sequence[str]) -> Sequence[dict[str, Any]]:
+        """One listing serves all keys, unless most objects with their common prefix are others."""
+        limit = _LISTED_PER_KEY * len(keys)
+        nearby = list(islice(self._versions(name, commonprefix(keys)), limit))  # noqa: RUF071 - keys are no paths
+        if len(nearby) == limit:
+            return [found for key in keys for found in self._versions(name, key) if found["Key"] == key]
+        wanted = set(keys)
+        return [found for found in nearby if found["Key"] in wanted]
 
     def _versions(self, name: str, prefix: str) -> Iterator[dict[str, Any]]:
         request: dict[str, Any] = {"Bucket": name, "Prefix": prefix}
