@@ -19,6 +19,7 @@ _PORT = 8080
 _TRUST, _STATE = "/etc/polyshare", "/var/lib/polyshare"
 _LONGEST_NAME = 50  # Knative appends to it
 _CONCURRENCY = 100  # requests for one pod. It is below the server's own limit, so a burst waits in Knative's queue.
+_STARTUP_SECONDS = 3600  # for the model's download. Knative's progress deadline usually ends it earlier.
 _REQUESTS = {"cpu": "100m", "memory": "256Mi"}  # enough for a small model. There are no limits: models differ.
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----")
 
@@ -45,6 +46,12 @@ def objects(ref: str, image: str, profile: Profile, options: Sequence[str]) -> l
         "ports": [{"containerPort": _PORT}],
         "env": variables,
         "resources": {"requests": _REQUESTS},
+        # A pod must get its model before it counts as ready. Knative doesn't fill in this probe's port.
+        "startupProbe": {
+            "httpGet": {"path": "/readyz", "port": _PORT},
+            "periodSeconds": 1,
+            "failureThreshold": _STARTUP_SECONDS,
+        },
         "readinessProbe": {"httpGet": {"path": "/healthz"}},  # after a recall, callers get the reason at once
         "volumeMounts": [
             {"name": "trust", "mountPath": _TRUST, "readOnly": True},
@@ -58,8 +65,10 @@ def objects(ref: str, image: str, profile: Profile, options: Sequence[str]) -> l
             "seccompProfile": {"type": "RuntimeDefault"},
         },
     }
+    # With a cluster's initial scale of 0, a revision would be ready without ever starting a pod.
+    scale = {"autoscaling.knative.dev/min-scale": "0", "autoscaling.knative.dev/initial-scale": "1"}
     template = {
-        "metadata": {"annotations": {"autoscaling.knative.dev/min-scale": "0"}},
+        "metadata": {"annotations": scale},
         "spec": {
             "automountServiceAccountToken": False,
             "containerConcurrency": _CONCURRENCY,

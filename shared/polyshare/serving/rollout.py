@@ -6,8 +6,10 @@ Kubernetes's official client, because cloudcoil's own has no server-side apply, 
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
@@ -29,6 +31,8 @@ _APPLIED_AT = "polyshare/applied-at"
 _WAIT_SECONDS = 660  # by default, Knative itself gives up after 600
 _PAUSE_SECONDS = 0.5
 _RESTARTS = 2  # of a container, after which it counts as failed
+_LOG_LINES = 20  # the last ones of a pod
+_NO_MODEL = b"can't get the current version"  # in the server's log
 _SETTLING_SECONDS = 2  # a condition can be false for a moment while Knative's controllers catch up with each other
 
 
@@ -51,6 +55,7 @@ def apply(
 ) -> ReadyService:
     """Apply the objects of `knative.objects` to the kubeconfig's cluster; by default in its context's namespace.
 
+    The revision is ready once a pod has downloaded and verified the model.
     Raises Conflict with Knative's reason if the revision fails, and Unavailable if it is not ready in time.
     """
     cluster = KubernetesApi.of_kubeconfig(namespace)
@@ -76,19 +81,23 @@ def _with_new_revision(described: Object) -> Service:
 
 def _wait(cluster: KubernetesApi, name: str, say: Callable[[str], None], seconds: float) -> ReadyService:
     state = ""
+    problem = ""  # Knative removes the pods of a failed revision, and so their logs
     last_without_failure = time.monotonic()
     for _ in polls(seconds, _PAUSE_SECONDS):
         status = _current_status(cluster, name)
         ready = _condition(status, "Ready")
         if ready.status == "True":
             return ReadyService(name, cluster.namespace, str(status.latest_ready_revision_name), str(status.url))
-        failure = _failure(status) or _crash(cluster, status.latest_created_revision_name)
+        pods = _pods(cluster, status.latest_created_revision_name)
+        problem = _why_no_model(cluster, pods) or problem
+        failure = _failure(status) or _crash(pods)
         if failure is None:
             last_without_failure = time.monotonic()
         elif time.monotonic() - last_without_failure >= _SETTLING_SECONDS:
-            raise _failed(name, status, failure)
-        if ready.message and ready.status == "Unknown" and ready.message != state:
-            state = ready.message
+            raise _failed(name, status, failure, problem)
+        reason = problem or ready.message
+        if reason and ready.status == "Unknown" and reason != state:
+            state = reason
             say(f"waiting: {state}")
     raise Unavailable(f"the Service {name} is not ready after {seconds:g} s: {state or 'Knative reports no reason'}")
 
@@ -119,14 +128,28 @@ def _failure(status: ServiceStatus) -> Condition | None:
     return None
 
 
-def _crash(cluster: KubernetesApi, revision: str | None) -> Condition | None:
-    """A server that keeps exiting. Knative reports one that ran for some seconds only after ten minutes."""
+def _pods(cluster: KubernetesApi, revision: str | None) -> list[Object]:
     if revision is None:
-        return None
+        return []
     try:
-        pods = cluster.list(PODS, f"serving.knative.dev/revision={revision}")
+        return cluster.list(PODS, f"serving.knative.dev/revision={revision}")
     except Unavailable:  # the account need not be allowed to list pods
-        return None
+        return []
+
+
+def _why_no_model(cluster: KubernetesApi, pods: list[Object]) -> str:
+    """A server that can't reach the registry keeps trying, and only its log has the reason."""
+    for pod in pods:
+        server = pod["spec"]["containers"][0]["name"]
+        with suppress(Unavailable, ValueError):  # the log is unreadable, or the line is no JSON
+            log = b"".join(cluster.log(pod["metadata"]["name"], server, tailLines=_LOG_LINES))
+            if failures := [line for line in log.splitlines() if _NO_MODEL in line]:
+                return f"the pod {json.loads(failures[-1])['message']}"
+    return ""
+
+
+def _crash(pods: list[Object]) -> Condition | None:
+    """A server that keeps exiting. Knative reports one that ran for some seconds only after ten minutes."""
     for pod in pods:
         for container in pod["status"].get("containerStatuses", ()):
             ended = container["lastState"].get("terminated")
@@ -135,9 +158,11 @@ def _crash(cluster: KubernetesApi, revision: str | None) -> Condition | None:
     return None
 
 
-def _failed(name: str, status: ServiceStatus, failure: Condition) -> Conflict:
+def _failed(name: str, status: ServiceStatus, failure: Condition, problem: str) -> Conflict:
     """Knative's message ends with the last lines of the server's log, if the server has exited."""
     lines = (failure.message or "").strip().splitlines()
+    if problem:
+        lines.append(problem)
     earlier = status.latest_ready_revision_name
     if earlier and earlier != status.latest_created_revision_name:
         lines.append(f"the earlier revision {earlier} keeps the traffic")

@@ -94,13 +94,15 @@ def test_model_is_served_from_zero_until_its_recall(user, deployment, serve_imag
 def test_apply_creates_and_updates_the_service_and_reports_a_failed_revision(user, deployment, serve_image):
     release(user, deployment, "sorter")
     apply = ["serve", "acme/sorter@production", "--knative", serve_image, "--apply", "--namespace", SERVING]
-    url = user.polyshare(*apply, timeout=700).stdout.strip()
-    assert url == f"http://sorter-production.{SERVING}.svc.cluster.local"
+    unreachable = user.polyshare(*apply, expect=1, timeout=700)  # after Knative's progress deadline
+    assert "the pod can't get the current version" in unreachable.stderr
 
     # Only with this field can the pods reach the test's registry. The second apply must keep it.
     patch = json.dumps({"spec": {"template": {"spec": {"hostAliases": host_aliases()}}}})
     kubectl("-n", SERVING, "patch", "ksvc", "sorter-production", "--type=merge", "-p", patch)
     updated = json.loads(user.polyshare(*apply, "--max-age", "5min", "--json", timeout=700).stdout)
+    url = updated["url"]
+    assert url == f"http://sorter-production.{SERVING}.svc.cluster.local"
     revision = get("-n", SERVING, "revisions.serving.knative.dev", updated["revision"])
     assert "--max-age=300" in revision["spec"]["containers"][0]["args"]
     wait(lambda: predict(url).get("model") == "acme/sorter@1", 60)  # the gateway may still know the first revision

@@ -3,6 +3,7 @@ import json
 import yaml
 
 from polyshare.cli import main
+from polyshare.serving import knative
 from polyshare.serving.commands.serve import serve
 from polyshare.serving.server.call import MOST_REQUESTS
 from tests.support.served_model import REF
@@ -35,3 +36,11 @@ def test_service_trusts_the_certificates_in_ssl_cert_file_and_gets_no_key(late, 
     assert trust["data"]["authority.pem"] == certificate
     (container,) = service["spec"]["template"]["spec"]["containers"]
     assert {"name": "SSL_CERT_FILE", "value": "/etc/polyshare/authority.pem"} in container["env"]
+
+
+def test_a_revision_is_ready_only_after_a_pod_has_the_model(late):
+    _, service = knative.objects(REF, "example.org/serve:1", late.profile, [])
+    template = service["spec"]["template"]
+    (container,) = template["spec"]["containers"]
+    assert container["startupProbe"]["httpGet"] == {"path": "/readyz", "port": container["ports"][0]["containerPort"]}
+    assert template["metadata"]["annotations"]["autoscaling.knative.dev/initial-scale"] == "1"

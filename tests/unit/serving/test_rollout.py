@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from polyshare.cli import main
+from polyshare.client.profile import save_profile
 from polyshare.errors import Unavailable
 from polyshare.serving import knative
 from tests.support.http_server import QuietHandler, listening, reply
@@ -18,6 +19,7 @@ APPLY = [*PRINT, "--apply"]
 GROUP = "/apis/serving.knative.dev/v1"
 URL = "http://late-production.team.svc.cluster.local"
 GENERATION = 2
+POD = {"metadata": {"name": "pod"}, "spec": {"containers": [{"name": "user-container"}]}, "status": {}}
 
 
 def status(revision, route, *, generation=GENERATION, ready_revision=2, **details):
@@ -40,6 +42,7 @@ class Cluster:
         self.has_knative = True
         self.applied = {}
         self.pods = []
+        self.log = {}  # the only line of each pod
         self.statuses = [status("True", "True")]
 
     def answer(self, request):
@@ -54,6 +57,8 @@ class Cluster:
         if url.path.endswith("/pods"):
             assert parse_qs(url.query)["labelSelector"] == ["serving.knative.dev/revision=late-production-00002"]
             return (403, {"message": "forbidden"}) if self.pods is None else (200, {"metadata": {}, "items": self.pods})
+        if url.path.endswith("/log"):
+            return 200, self.log
         if url.path not in self.applied:
             return 404, {"message": "not found"}
         reported = self.statuses.pop(0) if len(self.statuses) > 1 else self.statuses[0]
@@ -61,7 +66,9 @@ class Cluster:
 
 
 @pytest.fixture
-def cluster(tmp_path, monkeypatch):
+def cluster(late, tmp_path, monkeypatch):
+    """Also gives the profile an address for pods. The command never connects to it."""
+    save_profile(late.home / "profile.json", {"url": "https://models.example.org", "ledger": late.profile.ledger})
     made = Cluster()
 
     class Handler(QuietHandler):
@@ -120,9 +127,28 @@ def test_a_server_that_keeps_exiting_is_reported_before_knatives_deadline(late, 
     cluster.statuses = [status("Unknown", "True", ready_revision=1)] * 20 + [status("True", "True")]
     ended = {"reason": "Error", "message": "error: there is no provider 'abacus'"}
     containers = [{"restartCount": 0, "lastState": {}}, {"restartCount": 2, "lastState": {"terminated": ended}}]
-    cluster.pods = [{"status": {}}, {"status": {"containerStatuses": containers}}]
+    cluster.pods = [POD, {**POD, "status": {"containerStatuses": containers}}]
     assert main(APPLY) == 1
     assert "no provider 'abacus'" in capsys.readouterr().err
+
+
+def test_the_reason_why_a_pod_gets_no_model_is_shown_at_once_and_in_the_failure(late, cluster, capsys):
+    reason = "can't get the current version: certificate verify failed"
+    cluster.statuses = [status("Unknown", "Unknown"), status("False", "Unknown", reason="RevisionFailed")]
+    cluster.pods = [POD]
+    cluster.log = {"severity": "WARNING", "message": reason}
+    assert main(APPLY) == 1
+    progress, failure = capsys.readouterr().err.split("failed (RevisionFailed)")
+    assert reason in progress
+    assert reason in failure
+
+
+def test_a_local_address_of_the_registry_is_refused_before_any_change(late, cluster, capsys):
+    save_profile(late.home / "profile.json", {"url": late.profile.url, "ledger": late.profile.ledger})
+    assert main(PRINT) == 0
+    assert main(APPLY) == 2
+    assert capsys.readouterr().err.count("pods can't reach") == 2
+    assert not cluster.applied
 
 
 def test_an_account_that_cant_list_pods_can_apply(late, cluster):

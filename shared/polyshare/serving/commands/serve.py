@@ -16,6 +16,7 @@ import click
 from polyshare.cli.output import Output, echo, with_json
 from polyshare.cli.register.add import pairs
 from polyshare.cli.units import max_age_option
+from polyshare.errors import Misconfigured
 from polyshare.serving.commands.follow import Follow, configure_logs, given, refuse_given, with_follow
 
 if TYPE_CHECKING:
@@ -24,6 +25,10 @@ if TYPE_CHECKING:
     from polyshare.serving.runtime import RuntimeOptions
 
 _ON_A_CLUSTER = ("max_age", "interval", "fall_back", "allow_revoked", "provider", "options", "allow_cpu", "threads")
+_LOCAL_REGISTRY = (
+    "pods can't reach a registry at a local address or a forwarded port:"
+    " log in at an address that they can reach (docs/serving.md#on-kubernetes)"
+)
 
 
 @click.command()
@@ -73,7 +78,7 @@ def serve(
     if not apply:
         refuse_given(("namespace",), "needs --apply")
     if image is not None:
-        objects = _knative_objects(model, image, follow)
+        objects = _knative_objects(model, image, follow, apply=apply)
         if apply:
             _apply_service(out, objects, namespace)
         else:
@@ -129,13 +134,15 @@ def _tried(copy: Copy, hardware: RuntimeOptions) -> Model:
     return model
 
 
-def _knative_objects(ref: str, image: str, follow: Follow) -> list[dict[str, Any]]:
+def _knative_objects(ref: str, image: str, follow: Follow, *, apply: bool) -> list[dict[str, Any]]:
     from polyshare.serving import knative
     from polyshare.transport.connections import LOCAL
 
     profile = follow.profile()
     if LOCAL.fullmatch(urlsplit(profile.url).hostname or ""):
-        echo("warning: pods can't reach a registry that has only a local address: see polyshare up --host", err=True)
+        if apply:
+            raise Misconfigured(_LOCAL_REGISTRY)
+        echo(f"warning: {_LOCAL_REGISTRY}", err=True)
     return knative.objects(ref, image, profile, _options_on_a_cluster())
 
 
