@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import logging
 import math
+import time
 from collections.abc import Collection
 from typing import Any
 
@@ -23,6 +24,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.errors import Misconfigured, PolyshareError, Unavailable
 from polyshare.operations.inbox import ingest
+from polyshare.operations.inbox.fingerprints import Fingerprints
 from polyshare.operations.inbox.known import drops_of, known_drop, note_repetition, same_drop
 from polyshare.operations.inbox.sources import (
     MARKER,
@@ -53,10 +55,14 @@ def look(ports: Ports, only: str = "") -> int:
     started = listed = 0
     failed: Exception | None = None
     since = start_time(ports)
+    settled = _await_markers(ports, only)
     for marker, objects in sources(ports.inbox(), only):
         listed += objects.count + objects.skipped + len(objects.left_out) + len(objects.later)
         try:
-            started += _look_at(ports, marker, objects, since)
+            if not _is_too_recent(marker, objects, settled):
+                started += _look_at(ports, marker, objects, since)
+            elif not only:  # otherwise, the newer marker has its own notification
+                started += look(ports, objects.source)
         except Unavailable:
             raise
         except Exception as error:
@@ -126,6 +132,27 @@ def start_time(ports: Ports) -> float:
     return math.inf if found is None else found.modified
 
 
+def _await_markers(ports: Ports, source: str) -> float:
+    """Wait until the second of a folder's markers is over. Returns the time up to which markers can be handled.
+
+    Most stores count whole seconds, so two uploads of a marker within one second look the same. A version must
+    therefore have all the files of that second. Stores follow the real time, not `ports.clock`.
+    """
+    keys = (source + MARKER, source + SUCCESS) if source.endswith("/") else ()
+    written = max((marker.modified for marker in map(ports.inbox().find, keys) if marker), default=0.0)
+    remaining = math.floor(written) + 1 - time.time()
+    if remaining > 0:
+        time.sleep(min(remaining, 1))  # the store's clock can be ahead
+    return max(written, time.time() - 1)
+
+
+def _is_too_recent(marker: StoredObject | None, objects: Objects, settled: float) -> bool:
+    """Whether a folder was listed within its marker's second. The uploads of a single file differ by their ETags."""
+    if marker is None or objects.is_single:
+        return False
+    return math.floor(marker.modified) > settled
+
+
 def _look_at(ports: Ports, marker: StoredObject | None, objects: Objects, since: float) -> int:
     """Start the ingest of a source if it is complete and new, or else update its status. Returns 1 if it started."""
     if marker is None:
@@ -145,7 +172,7 @@ def _look_at(ports: Ports, marker: StoredObject | None, objects: Objects, since:
         is_return = known is None and same_drop(connection, marker, objects) is not None
         is_outdated = known is None and _is_outdated(connection, marker, objects, max(since, oldest))
     if known is not None:
-        _show_outcome(ports, marker, objects, known, since)
+        _show_outcome(ports, marker, objects, known)
     elif is_outdated:
         _wait(ports, objects, later_files_reason(marker), marker)
     elif marker.modified < since and (is_return or _is_new_kind(marker, objects)):
@@ -205,23 +232,26 @@ def _is_outdated(connection: sa.Connection, marker: StoredObject, objects: Objec
     return any(MarkerVersion.parse(drop.etag).uploaded > marker.modified for drop in handled)
 
 
-def _has_later_files(marker: StoredObject, objects: Objects, known: sa.Row[Any], since: float) -> bool:
-    """Whether files were uploaded after a marker that was handled as the drop `known`."""
+def _has_later_files(ports: Ports, objects: Objects, known: sa.Row[Any]) -> bool:
+    """Whether files appeared after a marker that was handled as the drop `known`.
+
+    Their times are not enough: S3 dates a multipart upload by its start, which can be before the marker.
+    """
     if objects.later:
         return True
-    # Stores count whole seconds. Within the marker's second, only a changed list of files reveals a later upload.
-    is_same_second = objects.newest is not None and objects.newest.modified == marker.modified
-    if not is_same_second or objects.is_reserved or marker.modified < since:
+    if not known.asset or objects.are_files_of(known.etag, known.listing):
         return False
-    return bool(known.listing != objects.identity(marker)["listing"])
+    organisation = objects.folder.partition("/")[0]
+    ingested = Fingerprints.load(ports, organisation, known.asset)
+    return ingested is not None and any(file not in ingested for file in objects)
 
 
 def _has_outcome(known: sa.Row[Any]) -> bool:
     return known.erased is None and bool(known.asset or known.problem)
 
 
-def _show_outcome(ports: Ports, marker: StoredObject, objects: Objects, known: sa.Row[Any], since: float) -> None:
-    reason = later_files_reason(marker) if _has_later_files(marker, objects, known, since) else None
+def _show_outcome(ports: Ports, marker: StoredObject, objects: Objects, known: sa.Row[Any]) -> None:
+    reason = later_files_reason(marker) if _has_later_files(ports, objects, known) else None
     if not _has_outcome(known):
         if reason:
             _wait(ports, objects, reason, marker)

@@ -54,8 +54,7 @@ def begin(ports: Ports, marker: StoredObject, objects: Objects) -> int:
     job = ports.new_id()
     asset = ports.new_id()  # unless the dataset was reserved
     inbox = _save_list(ports, arrival, job, document)
-    if arrival.reserved is None:
-        _save_fingerprints(ports, arrival, asset)
+    _save_fingerprints(ports, arrival, asset if arrival.reserved is None else arrival.reserved.id)
     queued = _queue(ports, arrival, drop, asset, job, inbox)
     if queued is None:
         ports.store().delete(Bucket.BLOBS, [inbox.key, key_of(arrival.organisation, asset)])

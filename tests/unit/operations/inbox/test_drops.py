@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import time
+
 import msgspec
 import pytest
 import sqlalchemy as sa
@@ -58,6 +60,40 @@ def test_changed_files_become_a_new_version_when_the_marker_is_rewritten(world: 
     world.drop("acme/iris/", {})
     world.settle(sweeps=2)
     assert dropped(world) == [("registered", 1), ("registered", 2)]
+
+
+@pytest.mark.parametrize("path", ["a.csv", "large.bin"])
+def test_a_file_that_is_dated_before_the_marker_but_appears_after_it_is_reported(world: World, path: str) -> None:
+    """S3 dates a multipart upload by its start."""
+    began = world.clock.time
+    world.drop("acme/iris/", {"a.csv": b"1"})
+    world.settle(sweeps=2)
+    now, world.clock.time = world.clock.time, began
+    world.drop("acme/iris/", {path: b"late"}, marker=None)
+    world.clock.time = now
+    world.settle(sweeps=2)
+    assert status(world)["state"] == "waiting"
+    assert "later files" in world.stages_of(status(world)["id"])
+    world.drop("acme/iris/", {})
+    world.settle(sweeps=2)
+    assert (status(world)["state"], status(world)["version"]) == ("registered", 2)
+
+
+def test_deleted_and_hidden_files_are_no_later_files(world: World) -> None:
+    world.drop("acme/iris/", {"a.csv": b"1", "b.csv": b"2"}, marker=None)
+    world.store.put(Bucket.INBOX, "acme/iris/dataset.json", b"{}")
+    world.settle(sweeps=2)
+    world.store.delete(Bucket.INBOX, ["acme/iris/b.csv"])
+    world.drop("acme/iris/", {".DS_Store": b""}, marker=None)
+    world.settle(sweeps=2)
+    assert status(world)["state"] == "registered"
+
+
+def test_a_marker_that_follows_another_at_once_makes_a_version(world: World) -> None:
+    for only, path in (("", "a.csv"), ("acme/iris/", "b.csv")):  # a sweep, and then a notification
+        world.clock.time = time.time() // 1  # as a store dates its objects
+        world.drop("acme/iris/", {path: b"1", "dataset.json": b"{}"}, marker=None)
+        assert look(world.ports, only) == 1
 
 
 def test_older_drop_never_becomes_the_newest_version(world: World) -> None:
