@@ -4,6 +4,7 @@ import os
 import subprocess
 import sys
 from dataclasses import replace
+from pathlib import Path
 
 import psutil
 import pytest
@@ -99,9 +100,22 @@ def test_processes_end_when_the_runner_is_killed(tmp_path):
 
 @pytest.mark.parametrize("family", ["AF_INET", "AF_INET6"])
 def test_network_is_closed(tmp_path, family):
-    assert (
-        "Address family not supported" in PlainProcess().run(run_of(tmp_path, f"socket.socket(socket.{family})")).reason
-    )
+    reason = PlainProcess().run(run_of(tmp_path, f"socket.socket(socket.{family})")).reason
+    assert "Address family not supported" in reason
+    assert "torch.distributed" in reason
+
+
+@pytest.mark.parametrize("sandbox", [PlainProcess, bubblewrap.probe])
+def test_the_calls_of_nccl_and_cuda_succeed(tmp_path, sandbox):
+    code = """
+own = os.sched_getaffinity(0)
+os.sched_setaffinity(0, range(64))
+assert os.sched_getaffinity(0) == own
+open(f"/proc/self/task/{os.getpid()}/comm", "w").write("cuda")
+"""
+    run = replace(run_of(tmp_path, code), cores=frozenset([min(os.sched_getaffinity(0))]), devices=(Path("/dev/zero"),))
+    finished = sandbox().run(run)
+    assert finished.status == "done", finished.reason
 
 
 @pytest.mark.skipif(not landlock.version(), reason="this machine has no Landlock")

@@ -11,13 +11,14 @@ from polyshare.sandbox.isolation.container import Container
 from polyshare.sandbox.run import Prepared, Run
 
 
-def test_environment_variables_can_have_several_lines(tmp_path: Path) -> None:
+def test_a_run_gets_variables_with_several_lines_and_a_name_that_resolves(tmp_path: Path) -> None:
     engine = tmp_path / "engine"
     engine.write_text('#!/bin/sh\n[ "$1" != run ] || printf "%s|" "$@"\n[ "$1" != inspect ]\n')
     engine.chmod(0o755)
     run = Run(Prepared("oci:image", image="image"), ("train",), environ={"A": "1\n2"}, log=tmp_path / "log")
     Container((str(engine),), "1", capped=False).run(run)
     assert "|--env|A=1\n2|" in run.log.read_text()
+    assert "|--hostname|localhost|" in run.log.read_text()
 
 
 def test_run_closes_each_descriptor_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

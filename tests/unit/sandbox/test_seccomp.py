@@ -40,6 +40,7 @@ def test_ordinary_system_calls_are_allowed_and_dangerous_ones_blocked(machine: s
     assert run(machine, number["unshare"]) == 0x50001
     assert run(machine, number["memfd_create"]) == 0x50001
     assert run(machine, {"x86_64": 206, "aarch64": 0}[machine]) == 0x50001, "io_setup"
+    assert run(machine, {"x86_64": 203, "aarch64": 122}[machine]) == 0x50000, "sched_setaffinity succeeds, unexecuted"
     assert run(machine, number["clone3"]) == 0x50026
     assert run(machine, number["clone"], 0x3D0F00) == ALLOW  # a thread
     assert run(machine, number["clone"], 0x1200011) == ALLOW  # fork

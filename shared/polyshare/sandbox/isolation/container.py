@@ -221,6 +221,7 @@ class Container:
         limits = run.limits
         arguments = _started(self.engine, limits, run.cores if self.pinned else (), uid, capped=self.capped)
         arguments += ["--name", name, "--ipc=private"]
+        arguments += ["--hostname", "localhost"]  # torchrun must resolve it, which fails for an engine's random name
         arguments += ["--label", f"{LABEL}={self.owner.partition('/')[0]}", "--label", f"{_JOB_LABEL}={self.owner}"]
         arguments += ["--workdir", HOME]
         for key, value in {**run.environ, "HOME": HOME}.items():

@@ -6,6 +6,7 @@ mistakes, not against an attacker, so `choose` offers it only for trusted code.
 
 from __future__ import annotations
 
+import errno
 import json
 import os
 import subprocess
@@ -33,6 +34,10 @@ _SEARCHED_LOG = 4096  # bytes at its end
 _NO_MOUNTS = (
     "This machine has no namespaces, so a program can't spell out /opt/ml. Use the variables SM_CHANNEL_TRAIN, "
     "SM_MODEL_DIR, SM_OUTPUT_DIR and POLYSHARE_CHECKPOINT_DIR, or pass the path as an argument"
+)
+NO_LOOPBACK = (
+    "This machine has no namespaces, so a job has no network, not even 127.0.0.1, which torch.distributed and NCCL "
+    "need. Train in one process, or allow namespaces: see polyshare doctor"
 )
 
 
@@ -86,6 +91,8 @@ def _start(run: Run, own: Path, group: Cgroup, stack: ExitStack) -> Watched:
         readable = [mount.host for mount in (*mounts, *host.system_mounts())]
         readable += [links.root, *links.targets.values(), *map(Path, _READABLE)]
         devices = [*run.devices, *(Path("/dev", name) for name in _DEVICES)]
+        if run.devices:  # CUDA fails to start unless it can name its threads in /proc/PID/task/TID/comm
+            devices.append(Path("/proc"))
         rules = stack.enter_context(landlock.ruleset(readable, [*writable, *devices]))
     calls = seccomp.filter_for(has_own_network=False) if seccomp.is_supported() else None
     settings = {
@@ -117,10 +124,17 @@ def _start(run: Run, own: Path, group: Cgroup, stack: ExitStack) -> Watched:
 
 
 def _explained(finished: Finished, run: Run, started: float) -> Finished:
-    """Say so if a program has spelt out the path of a mount. As root without Landlock, it can even create that path."""
+    """Say so if a program has opened a socket, or spelt out the path of a mount.
+
+    As root without Landlock, it can even create that path.
+    """
     if finished.status == "failed":
         end = run.log.read_bytes()[-_SEARCHED_LOG:].decode(errors="replace")
-        return replace(finished, reason=f"{finished.reason}. {_NO_MOUNTS}") if SANDBOX_PATH.search(end) else finished
+        if SANDBOX_PATH.search(end):
+            return replace(finished, reason=f"{finished.reason}. {_NO_MOUNTS}")
+    may_lack_network = finished.status in ("failed", "time")  # torchrun keeps trying to connect
+    if may_lack_network and os.strerror(errno.EAFNOSUPPORT).encode() in run.log.read_bytes():
+        return replace(finished, reason=f"{finished.reason}. {NO_LOOPBACK}")
     if finished.status == "done" and not landlock.version():
         for mount in run.mounts:
             if mount.writable and _was_bypassed(mount, started):

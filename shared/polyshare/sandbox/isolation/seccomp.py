@@ -34,9 +34,8 @@ _DENIED = {
     "semget": (64, 190),
     # limited for the whole machine, not per process
     "io_setup": (206, 0),
-    # leaving the job's cores
-    "sched_setaffinity": (203, 122),
 }  # fmt: skip
+_SET_AFFINITY = (203, 122)
 _CLONE, _CLONE3, _SOCKET = (56, 220), (435, 435), (41, 198)
 _ARCHITECTURES = {"x86_64": (0, 0xC000003E), "aarch64": (1, 0xC00000B7)}
 
@@ -68,6 +67,8 @@ def filter_for(machine: str | None = None, *, has_own_network: bool = True) -> b
     ]  # fmt: skip
     for numbers in _DENIED.values():
         program += [_op(_EQUAL, numbers[column], 0, 1), _op(_RETURN, _ERRNO | errno.EPERM)]
+    # A job must stay on its cores, but NCCL stops if this call fails. With errno 0, it succeeds and has no effect.
+    program += [_op(_EQUAL, _SET_AFFINITY[column], 0, 1), _op(_RETURN, _ERRNO)]
     # a filter can't read clone3's flags, which are behind a pointer; libc falls back to clone
     program += [_op(_EQUAL, _CLONE3[column], 0, 1), _op(_RETURN, _ERRNO | errno.ENOSYS)]
     program += [_op(_EQUAL, _CLONE[column], 0, 4), _op(_LOAD, _ARGUMENT), _op(_ANY_BIT, _CLONE_NEW, 0, 1)]
