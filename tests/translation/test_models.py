@@ -15,7 +15,7 @@ import pytest
 from polyshare.translation import certificate
 from polyshare.translation.pipeline import Translated, TranslationFailed
 from tests.support.paths import TRANSLATION
-from tests.support.translation import declared
+from tests.support.translation import declared, from_gpu
 from tests.support.translation.measurement import measuring
 from tests.support.translation.workshop import Workshop, run, train
 
@@ -36,6 +36,8 @@ def test_ci_covers_every_translator() -> None:
 def test_translation_agrees(name: str, tmp_path: Path) -> None:
     """In CI, only test_sklearn.py translates a model twice."""
     trained = train(name, tmp_path / "trained")
+    if name == "pt2_dense":
+        from_gpu.retag(trained / "model" / "model.pt2")
     _check(trained, Workshop(tmp_path / "w").translate(trained))
 
 

@@ -26,7 +26,7 @@ from polyshare.model_files.formats import Format, format_of
 from polyshare.pickles import blueprint, left_out, torch_weights
 from polyshare.programs.translators.common import harness
 from polyshare.programs.translators.networks import graph, purity, training_source
-from polyshare.programs.translators.torch import module_from_source, skeleton
+from polyshare.programs.translators.torch import module_from_source, on_cpu, skeleton
 
 warnings.filterwarnings("ignore")
 torch.set_num_threads(1)
@@ -112,7 +112,7 @@ def examples(inputs: list[dict[str, Any]]) -> list[torch.Tensor]:
 
 
 def _exported(path: Path) -> Loaded:
-    program = torch.export.load(path)
+    program = on_cpu.exported(path)
     names = program.graph_signature.user_inputs
     nodes = {node.name: node.meta.get("val") for node in program.graph.nodes if node.op == "placeholder"}
     inputs = []
@@ -157,7 +157,7 @@ def sizes(limits: Any) -> list[int]:
 
 
 def _script(path: Path, stated: dict[str, Any]) -> Loaded:
-    module = torch.jit.load(path, map_location="cpu")
+    module = on_cpu.script(path)
     name = getattr(module, "original_name", "module")
     loaded = _module(module, f"TorchScript {name}", "torch.jit.load", ["any: TorchScript is a program"], stated)
     operators = str(module.inlined_graph)
