@@ -39,7 +39,10 @@ _UNIT = 64 * 1024**2  # of unpacked inputs
 _DISK_PER_FILE = 256 * 1024
 _PROCESSES_PER_CORE = 128
 _TRANSLATION_PROCESSES = 1024
-_CLUSTER_MAXIMA = {"memory_bytes": 8 * _GIB, "disk_bytes": 64 * _GIB}  # of defaults: a pod has to fit a usual node
+_CLUSTER_MEMORY = 8 * _GIB  # the largest default: a pod has to fit a usual node
+_CLUSTER_DISK = 64 * _GIB
+_MEMORY_PER_GPU = 8 * _GIB  # the clouds' usual smallest nodes with a GPU have 16 GiB and 4 cores
+_CORES_PER_GPU = 2  # one drives the GPU, and one loads its data
 _SMALLEST = Limits()
 
 
@@ -86,8 +89,13 @@ def for_translation(limits: Limits) -> Limits:
     return replace(limits, processes=_TRANSLATION_PROCESSES)
 
 
+def useful_cores(requested: Mapping[str, float], estimates: Mapping[str, int]) -> int:
+    """As many as suit a training's inputs and its GPUs."""
+    return max(estimates["cpus"], _CORES_PER_GPU * int(requested.get("gpus", 0)))
+
+
 def default_cores(useful: int, available: int) -> int:
-    """As many as suit the inputs, up to half of the machine."""
+    """The useful cores, up to half of the machine."""
     return min(useful, max(1, available // 2))
 
 
@@ -98,15 +106,19 @@ def fit(
     capacity: Capacity | None = None,
     cores: int = 1,
 ) -> Limits:
-    """Complete the requested limits with defaults that suit the inputs and the machine. Raises Invalid.
+    """Complete the requested limits with defaults that suit the inputs, the GPUs and the machine. Raises Invalid.
 
     On one machine, a limit reserves nothing, so defaults are generous. A cluster, which has no `capacity`, reserves
     what a job may use. `cores` is the number that the runner gave the job.
     """
     estimates = {**estimate(0), **estimates}
     memory, disk = estimates["memory_bytes"], estimates["disk_bytes"]
+    gpus = int(requested.get("gpus", 0))
+    memory = max(memory, _MEMORY_PER_GPU * gpus)
     if capacity is None:
-        maxima = {**_CLUSTER_MAXIMA, **maxima}
+        cores = max(cores, _CORES_PER_GPU * gpus)
+        most_memory = max(_CLUSTER_MEMORY, _MEMORY_PER_GPU * gpus)
+        maxima = {"memory_bytes": most_memory, "disk_bytes": _CLUSTER_DISK, **maxima}
     else:
         memory = max(_SMALLEST.memory_bytes, _share(capacity.memory, memory))
         disk = max(_SMALLEST.disk_bytes, _share(capacity.disk, disk))

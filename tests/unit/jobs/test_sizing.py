@@ -58,6 +58,29 @@ def test_defaults_follow_the_machine() -> None:
     assert fit({"cpus": 64}, {}, {}, SERVER).processes > 64 * 64
 
 
+@pytest.mark.parametrize(
+    ("requested", "maxima", "gib", "cores"),
+    [
+        ({"gpus": 1}, {}, 8, 2),
+        ({"gpus": 4}, {}, 32, 8),
+        ({"gpus": 4}, {"memory_bytes": 5 * GIB, "cpus": 3}, 5, 3),
+        ({"gpus": 4, "memory_bytes": GIB, "cpus": 1}, {}, 1, 1),
+    ],
+)
+def test_a_clusters_defaults_follow_the_gpus(requested: dict, maxima: dict, gib: int, cores: int) -> None:
+    limits = fit(requested, {}, maxima)
+    assert (limits.memory_bytes, limits.cpus) == (gib * GIB, cores)
+
+
+def test_a_machines_defaults_follow_the_gpus() -> None:
+    world = World("gpus")
+    world.model(world.dataset({"a.csv": b"1"}).id, gpus=6)
+    world.deliver()
+    (job,) = world.runner.queue.values()
+    limits = limits_of(begin(world.ports, job.id, job.token, job.attempt), SERVER, cores=5)
+    assert (job.requires["useful_cpus"], limits.cpus, limits.memory_bytes) == ("12", 5, 48 * GIB)
+
+
 def test_the_operators_settings_bound_the_defaults() -> None:
     settings = {"job_seconds": 60, "job_limits": {"disk_bytes": GIB}, "job_maxima": {"memory_bytes": 3 * GIB}}
     document = document_for(".parquet", 512 * MIB, "train", **settings)

@@ -20,7 +20,7 @@ from polyshare.domain.channels import PACKAGES
 from polyshare.domain.job import Job as Attempt
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Erased, Forbidden, Unavailable
-from polyshare.jobs.sizing import fit
+from polyshare.jobs.sizing import fit, useful_cores
 from polyshare.operations.evaluation_rule import partner_of_evaluation
 from polyshare.operations.jobs import checkpoints
 from polyshare.operations.jobs.requests import readable_inputs, uploads_of
@@ -154,7 +154,7 @@ def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset
     chosen, estimates = _chosen_limits(asset), job_limits.estimates(connection, asset.id)
     maxima = job_limits.maxima(ports.settings, row.action)
     limits = fit(chosen, estimates, maxima)
-    useful = min(estimates["cpus"], maxima.get("cpus", estimates["cpus"])) if row.action is Action.TRAIN else 1
+    useful = useful_cores(chosen, estimates) if row.action is Action.TRAIN else 1
     linked = sa.select(parents.c.parent).where(parents.c.asset == asset.id)
     read = sa.or_(files.c.asset == asset.id, files.c.asset.in_(linked)) & files.c.part.not_in(("report", WORK))
     inputs = int(connection.scalar(sa.select(sa.func.sum(files.c.size)).where(read)) or 0)
@@ -170,7 +170,7 @@ def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset
     if "cpus" in chosen:
         needs["cpus"] = str(limits.cpus)
     else:
-        needs["useful_cpus"] = str(useful)
+        needs["useful_cpus"] = str(min(useful, maxima.get("cpus", useful)))
     if limits.gpus and _needs_cuda_13(connection, asset):
         needs["cuda"] = "13"
     if ports.settings.personal_user:
