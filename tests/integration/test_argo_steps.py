@@ -381,6 +381,17 @@ def test_a_run_that_no_node_could_ever_take_fails_soon_unless_the_cluster_grows(
         kube.objects.clear()
 
 
+@pytest.mark.parametrize(("patience", "status"), [(60, "done"), (0, "failed")])
+def test_a_run_waits_for_the_gpu_of_a_node_that_another_pod_got(kube, tmp_path, monkeypatch, patience, status) -> None:
+    monkeypatch.setattr(following, "_GROWTH", 0.0)
+    no_driver = f"{NO_ROOM} preemption: 0/1 nodes are available: 1 Preemption is not helpful for scheduling."
+    run(kube, {"phase": "Pending", **condition("PodScheduled", "False", no_driver)})
+    about = {"involvedObject": {"kind": "Pod", "name": "w-0-place-1"}, "reason": "TriggeredScaleUp"}
+    kube.objects["events", "e"] = {"metadata": {"name": "e"}, "message": "pod triggered scale-up", **about}
+    options = {"cancelled": lambda: False, "on_wait": lambda _: run(kube, ended(0)), "is_bound": False}
+    assert follow(kube.api(tmp_path), "w-1-run", LIMITS, patience, **options).finished.status == status
+
+
 def test_a_later_attempt_waits_for_the_node_that_it_fitted(kube, platform, tmp_path, monkeypatch) -> None:
     monkeypatch.setattr(following, "_GROWTH", 0.0)
     lost = f"{NO_ROOM} preemption: 0/1 nodes are available: 1 Preemption is not helpful for scheduling."

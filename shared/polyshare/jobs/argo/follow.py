@@ -88,8 +88,9 @@ def follow(
     When its time is up or it is `stopping`, it gets SIGTERM and its grace. When it is `cancelled`, it is deleted.
 
     While it can't start, `on_wait` gets the reason. After `patience` seconds it fails with that reason, or after a
-    minute if no node could ever take it. It waits without limit for its turn in the cluster's queue, and for the image
-    of an earlier release's environment. `images` is the prefix of such images. `on_stage` gets "waiting" and "running".
+    minute if no node could ever take it and the cluster has not grown. It waits without limit for its turn in the
+    cluster's queue, and for the image of an earlier release's environment. `images` is the prefix of such images.
+    `on_stage` gets "waiting" and "running".
 
     A run that `is_bound` to the zone of its volume is disrupted instead if it gets no node: another zone may have room.
     A run that `has_fitted` a node in an earlier attempt is never too large: that node may return.
@@ -188,7 +189,13 @@ class _Watch:
         node_may_return = self.has_fitted or _CORDONED in problem.text
         is_too_large = not node_may_return and _TOO_LARGE.search(problem.text)
         if pod is not None and is_too_large and self.seconds() > _GROWTH:
-            return not any(_event(self.api, "Pod", pod["metadata"]["name"], event) for event in _GROWS)
+            # A node that was added for another pod, such as the step `place`, may still be installing its GPU's
+            # driver. The autoscaler counts on that node, so it reports nothing for this pod.
+            with_new_node = _pods_with_new_node(self.api)
+            if not with_new_node:
+                return True
+            if pod["metadata"]["name"] in with_new_node:
+                return False
         return self.seconds() > self.patience
 
 
@@ -367,6 +374,12 @@ def _first_container(api: KubernetesApi, pod: Object) -> dict[str, str] | str:
 def _tail(api: KubernetesApi, pod: str, most_bytes: int = 262_144) -> str:
     output = b"".join(api.log(pod, RUN, tailLines=200, limitBytes=most_bytes))
     return collapse(output)[-_TAIL_BYTES:].decode(errors="replace")
+
+
+def _pods_with_new_node(api: KubernetesApi) -> set[str]:
+    """The pods of the namespace for which an autoscaler has added a node. Kubernetes keeps events for an hour."""
+    events = (event for reason in _GROWS for event in api.list(EVENTS, fields=f"reason={reason}"))
+    return {event["involvedObject"]["name"] for event in events}
 
 
 def _event(api: KubernetesApi, kind: str, name: str, reason: str) -> str:
