@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
 
 from polyshare.hardware.providers import PROVIDERS, Target
 from polyshare.sandbox.gpus import gpus
-from polyshare.stack.doctor.gpu import try_inference, try_training
+from polyshare.stack.doctor.gpu import try_chain, try_inference
 from tests.support.machine import Machine
 from tests.support.paths import CACHE
 from tests.support.translation import workshop
@@ -28,12 +29,20 @@ def test_inference_has_the_right_answer() -> None:
 
 
 @pytest.mark.exhaustive
-def test_training_learns_and_never_falls_back_to_the_cpu() -> None:
-    finding = try_training((), CACHE, print)
-    assert finding.well, finding
-    finding = try_training((Path("/dev/null"),), CACHE, print)
-    assert not finding.well
-    assert "NVIDIA" in finding.found or "CUDA" in finding.found
+def test_the_chain_from_training_to_prediction_runs_on_the_cpu() -> None:
+    findings = try_chain((), Target(PROVIDERS["cpu"]), CACHE, print)
+    assert all(finding.well for finding in findings), findings
+    steps = ["training on the CPU", "all-reduce on the CPU", "translation", "prediction with cpu"]
+    assert [finding.what for finding in findings] == steps
+    assert findings[1].found == "gloo with a world size of 2"
+
+
+@pytest.mark.exhaustive
+def test_the_chain_never_falls_back_to_the_cpu() -> None:
+    training, all_reduce = try_chain((Path("/dev/null"),), Target(PROVIDERS["cpu"]), CACHE, print)
+    for finding in training, all_reduce:
+        assert not finding.well
+        assert re.search("NVIDIA|CUDA|cuda", finding.found)
 
 
 @pytest.mark.exhaustive

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import signal
 import sys
 import time
@@ -37,7 +38,7 @@ _PROBE_IMAGE = "docker.io/library/busybox:1.37"
     "--probe-image", metavar="IMAGE", help=f"The image of those pods, with busybox.  [default: {_PROBE_IMAGE}]"
 )
 @click.option("--end-to-end", is_flag=True, help="With --cluster: also run and verify small jobs, with your profile.")
-@click.option("--gpu", is_flag=True, help="Train and run a tiny model on the GPUs instead (installs several GB).")
+@click.option("--gpu", is_flag=True, help="Test the GPUs instead, from training to prediction (installs several GB).")
 @click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 def doctor(
     data: str | None,
@@ -72,6 +73,7 @@ def doctor(
     elif gpu:
         from polyshare.stack.doctor.gpu import examine_gpus
 
+        os.umask(0o022)  # sandboxes read mounted files with another uid
         findings = examine_gpus(Layout.find(data).environments, say)
     else:
         findings = examine(Layout.find(data))
