@@ -48,7 +48,8 @@ class Kube:
         return b"".join(lines[self.rotated.get((pod, query.get("container")), 0) :])
 
     def api(self, folder: Path, token: str = TOKEN) -> KubernetesApi:
-        (folder / "token").write_text(token)
+        (folder / "new-token").write_text(token)
+        (folder / "new-token").replace(folder / "token")  # as a kubelet does: another thread may be reading it
         return KubernetesApi.of_service_account(self.url, str(folder / "token"), namespace=self.namespace)
 
     def of(self, resource: str) -> list[dict[str, Any]]:
