@@ -113,10 +113,11 @@ def test_job_without_its_image_reports_it_and_fails(
 
 def test_jobs_take_turns_with_the_only_gpu(cluster_stack: ClusterStack, image: str, dataset: str) -> None:
     with gpus(1):
-        too_many = train(cluster_stack, image, dataset, "--gpus", "2")
-        first = train(cluster_stack, image, dataset, "--gpus", "1", seconds=300)
+        small = "--cpus", "1", "--memory", "1G"  # the defaults of two jobs would not fit a test cluster
+        too_many = train(cluster_stack, image, dataset, *small, "--gpus", "2")
+        first = train(cluster_stack, image, dataset, *small, "--gpus", "1", seconds=300)
         wait(lambda: "epoch at" in cluster_stack.status(first)["log_tail"], 300)
-        second = train(cluster_stack, image, dataset, "--gpus", "1")
+        second = train(cluster_stack, image, dataset, *small, "--gpus", "1")
         wait(lambda: "Insufficient nvidia.com/gpu" in cluster_stack.status(second)["log_tail"], 300)
         assert cluster_stack.status(second)["position"], "it waits in the queue"
         cluster_stack.polyshare("cancel", first)

@@ -9,7 +9,7 @@ from contextlib import ExitStack
 import pytest
 
 from tests.infra.platform.deployment import JOBS
-from tests.infra.platform.node import GPU_LABEL
+from tests.infra.platform.node import GPU_LABEL, SMALL_GPU
 from tests.support.cluster.world import get, gpus, kubectl, wait
 
 SPARE, KUBELET = os.environ.get("POLYSHARE_TEST_SPARE_NODE"), os.environ.get("POLYSHARE_TEST_KUBELET")
@@ -65,7 +65,7 @@ def test_a_training_waits_for_the_disk_of_a_drained_node(user, deployment, train
     with ExitStack() as undone:
         undone.enter_context(deployment.node.volumes_of(SPARE, is_shared=False))
         offer_gpu(undone, SPARE)
-        model = train("--gpus", "1", "--gpu-type", "labelled")
+        model = train(*SMALL_GPU, "--gpu-type", "labelled")
         undone.callback(kubectl, "uncordon", SPARE)
         kubectl("drain", SPARE, "--ignore-daemonsets", "--delete-emptydir-data")
         wait(lambda: "volume with its checkpoints" in user.status(model)["log_tail"], 400)
@@ -81,7 +81,7 @@ def test_a_training_leaves_a_dead_node_with_its_checkpoints(user, deployment, tr
     with ExitStack() as undone:
         undone.enter_context(deployment.node.volumes_of(SPARE, is_shared=True))
         offer_gpu(undone, SPARE)
-        model = train("--gpus", "1", "--gpu-type", "labelled")
+        model = train(*SMALL_GPU, "--gpu-type", "labelled")
         running = get("-n", JOBS, "pods", "--field-selector=status.phase=Running")["items"]
         assert {pod["spec"]["nodeName"] for pod in running} == {SPARE}, "the steps die with the run"
         undone.callback(subprocess.run, [KUBELET, "start"], check=True, timeout=120)

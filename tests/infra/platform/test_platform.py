@@ -23,6 +23,7 @@ from polyshare.api import InboxCredentials
 from polyshare.errors import Unavailable
 from tests.infra.platform.deployment import HOST, JOBS, NAMESPACE, RECEIVER, Deployment, kill, pods
 from tests.infra.platform.figures import Figures
+from tests.infra.platform.node import SMALL_GPU
 from tests.infra.platform.user import User
 from tests.support.cluster.world import get, gpus, kubectl, wait
 from tests.support.machine import s3
@@ -151,7 +152,7 @@ def test_third_party_image_runs_unless_it_requires_root(user: User, image: str) 
 
 
 def test_gpus_several_inputs_and_cancelling(user: User, image: str) -> None:
-    train = ("model", "add", "--image", image, "--no-translate", "--gpus", "1", "--input", "train=acme/dropped")
+    train = ("model", "add", "--image", image, "--no-translate", *SMALL_GPU, "--input", "train=acme/dropped")
     with gpus(1):
         first = user.json(*train, "--param", "seconds=600")["id"]
         wait(lambda: "epoch at" in user.status(first)["log_tail"], 300)
@@ -166,7 +167,7 @@ def test_gpus_several_inputs_and_cancelling(user: User, image: str) -> None:
 
 def test_a_volume_is_made_where_the_gpu_is(user: User, deployment: Deployment, image: str) -> None:
     """The job's small pods can run on the first node, but its GPU is on another."""
-    train = ("model", "add", "--image", image, "--no-translate", "--gpus", "1", "--dataset", "acme/dropped")
+    train = ("model", "add", "--image", image, "--no-translate", *SMALL_GPU, "--dataset", "acme/dropped")
     before = {claim["metadata"]["name"] for claim in get("-n", JOBS, "pvc")["items"]}
     model = user.json(*train)["id"]
     wait(lambda: "Insufficient nvidia.com/gpu" in user.status(model)["log_tail"], 300)

@@ -72,7 +72,8 @@ def run_trial(
         )
         training = {"environment": request.image, "parameters": request.parameters, "inputs": inputs, **code}
         document = _document(request, job)
-        cores = sizing.default_cores(document.estimates["cpus"], len(os.sched_getaffinity(0)))
+        useful = sizing.useful_cores(document.limits, document.estimates)
+        cores = sizing.default_cores(useful, len(os.sched_getaffinity(0)))
         limits = sizing.limits_of(document, job.capacity(), cores)
         folder = _make_folder(folder)
         progress.note(sizing.describe(limits))
