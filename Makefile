@@ -80,7 +80,7 @@ coverage: setup-dev  ## the lines that the quick and the slow tests reach, also 
 
 # The modules that a client on Windows never runs. In all others, mypy finds the names that Windows lacks.
 NOT_ON_WINDOWS := ^functions/ polyshare/(operations|observer|page|programs|ledger/embedded|client/local)/ stack/(?!layout). \
-  jobs/(local/|argo/offline|launcher/(child|repeatable)|files|outputs) sandbox/(isolation/|supervision/|environment|install) data/preview isolated_find serving/hook web/waiting
+  jobs/(local/|argo/offline|launcher/(child|repeatable)|files|outputs) sandbox/(isolation/|supervision/|environment|install) data/preview isolated_find serving/hook web/process
 
 lint: setup-dev  ## style, types for Linux and for Windows, and the layers of imports
 	$(BIN)/ruff check .

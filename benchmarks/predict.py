@@ -17,7 +17,7 @@ import onnxruntime
 import pandas as pd
 
 from benchmarks.measure import Row, row
-from polyshare.hardware.run import read_certificate
+from polyshare.hardware.model_folder import read_certificate
 from polyshare.inference import Predictor
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.pipeline import Translated

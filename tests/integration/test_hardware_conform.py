@@ -15,10 +15,12 @@ import pytest
 from polyshare.errors import Invalid, Mismatch
 from polyshare.hardware.conform import Conformance, conform
 from polyshare.hardware.providers import PROVIDERS, Target
-from polyshare.hardware.run import NotRun
+from polyshare.hardware.workbench import NotRun
 from polyshare.sandbox.run import Prepared
 from polyshare.translation import certificate
-from polyshare.translation.translators import NativeModel, Signature, Translator
+from polyshare.translation.description import Signature
+from polyshare.translation.model_search import NativeModel
+from polyshare.translation.translators import Translator
 from tests.support.paths import CACHE
 from tests.support.translation.workshop import Workshop, handmade_translator, prepare
 

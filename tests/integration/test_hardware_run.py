@@ -13,8 +13,9 @@ import pytest
 from polyshare.cli import main
 from polyshare.errors import Invalid, Unavailable
 from polyshare.hardware.providers import PROVIDERS, Target, named
-from polyshare.hardware.run import InputPath, NotRun, RunResult
+from polyshare.hardware.run import InputPath, RunResult
 from polyshare.hardware.run import run as run_model
+from polyshare.hardware.workbench import NotRun
 from polyshare.sandbox import definitions
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.gpus import gpu_devices

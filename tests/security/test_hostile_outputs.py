@@ -19,7 +19,7 @@ from polyshare.jobs import steps
 from polyshare.jobs.remote import read_document
 from polyshare.jobs.steps import Place
 from polyshare.sandbox.run import Finished
-from polyshare.translation import isolated_find, translators
+from polyshare.translation import isolated_find, model_search
 from tests.support.job_platform import Platform, serving
 from tests.support.machine import Machine, wait_until
 
@@ -138,7 +138,7 @@ def test_corrupt_archives_raise_only_the_expected_error(tmp_path: Path) -> None:
     for seed in range(400):
         (tmp_path / "model").write_bytes(corrupt(wholes[seed % 4], seed))
         try:
-            translators.find(tmp_path)
+            model_search.find(tmp_path)
         except Invalid:
             continue
 

@@ -17,7 +17,7 @@ import pytest
 from polyshare.domain.job import Job
 from polyshare.jobs.local import MOST_FAILURES, LocalRunner
 from polyshare.sandbox import environment
-from polyshare.translation import translators
+from polyshare.translation import model_search
 from tests.support.job_platform import Platform
 from tests.support.local_runner import daemon
 from tests.support.machine import wait_until
@@ -113,5 +113,5 @@ def tries(platform: Platform, job: Job) -> int:
 def test_framework_detection_is_fast_for_many_empty_lines(tmp_path: Path) -> None:
     (tmp_path / "model.py").write_bytes(b"\n" * 240_000)
     started = time.process_time()
-    assert translators.framework_of(tmp_path) is None
+    assert model_search.framework_of(tmp_path) is None
     assert time.process_time() - started < 2, "it took 190 s"

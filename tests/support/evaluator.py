@@ -5,7 +5,7 @@ import json
 import numpy as np
 import pytest
 
-from polyshare.hardware.run import read_certificate
+from polyshare.hardware.model_folder import read_certificate
 from polyshare.inference.evaluation.evaluating import evaluate
 from polyshare.inference.evaluation.failure import Failure
 from polyshare.inference.evaluation.request import ScoringRequest

@@ -12,9 +12,11 @@ import pytest
 from polyshare.sandbox.run import Prepared
 from polyshare.translation import agreement, certificate
 from polyshare.translation.certificate import Certificate
+from polyshare.translation.description import Signature
+from polyshare.translation.model_search import NativeModel
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.pipeline import TranslationFailed
-from polyshare.translation.translators import NativeModel, Signature, Translator
+from polyshare.translation.translators import Translator
 from tests.support.translation.workshop import Workshop, handmade_translator, prepare
 
 pytestmark = pytest.mark.slow

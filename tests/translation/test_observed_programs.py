@@ -8,7 +8,7 @@ import pytest
 
 from polyshare.inference import Refused
 from polyshare.inference.evaluation.failure import Failure
-from polyshare.translation import translators
+from polyshare.translation import model_search
 from polyshare.translation.answers import OtherAnswers
 from polyshare.translation.runs import TranslationFailed
 from tests.support.predictions.doors import Doors, Refusal
@@ -323,6 +323,6 @@ def test_xgboost_after_a_sparse_step(trainings, tmp_path, form):
 def test_paths_can_start_inside_a_folder_named_model_as_in_release_6(trainings, tmp_path):
     program = final_answers.sklearn_program("classes", folder="model") + "save(StandardScaler().fit(X), 'step')"
     folder = trainings.train("sklearn", program, tmp_path, write=final_answers.write_measures).root / "model"
-    assert translators.find(folder, "model.pkl").file == "model/model.pkl"
-    found = translators.find(folder, described={"model": "model.pkl", "steps": [{"file": "step.pkl"}]})
+    assert model_search.find(folder, "model.pkl").file == "model/model.pkl"
+    found = model_search.find(folder, described={"model": "model.pkl", "steps": [{"file": "step.pkl"}]})
     assert (found.file, found.signature.steps[0].file) == ("model/model.pkl", "model/step.pkl")

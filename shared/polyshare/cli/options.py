@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import Any
+
 import click
 
-from polyshare.domain.values import read_pairs
+from polyshare.domain.metadata import Scalar
+from polyshare.domain.values import read_metadata, read_pairs
 from polyshare.errors import Invalid
 
 
@@ -23,3 +27,11 @@ reading_parameters = click.option(
     callback=_read_parameters,
     help="How to read the dataset, such as target=COLUMN for its labels; repeatable.",
 )
+
+
+def pairs(arguments: tuple[str, ...], option: str, read: Callable[[str], Scalar] = read_metadata) -> dict[str, Any]:
+    """Read KEY=VALUE options."""
+    try:
+        return read_pairs(arguments, read)
+    except Invalid as error:
+        raise click.BadParameter(error.message, param_hint=option) from error

@@ -28,12 +28,12 @@ COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
         "doctor": ("cli.start.doctor:doctor", "diagnose this machine and its registry"),
     },
     "Register": {
-        "dataset": ("cli.register.add:dataset", "register a dataset"),
-        "model": ("cli.register.add:model", "train a model on the platform, or register a finished one"),
+        "dataset": ("cli.register.dataset:dataset", "register a dataset"),
+        "model": ("cli.register.model:model", "train a model on the platform, or register a finished one"),
         "edit": ("cli.register.edit:edit", "correct the metadata of an asset, as a new version"),
         "cancel": ("cli.register.cancel:cancel", "cancel an upload, a training or a translation"),
         "translate": ("cli.register.translate:translate", "translate a model to ONNX"),
-        "inbox": ("cli.register.add:inbox", "register datasets with any S3 client"),
+        "inbox": ("cli.register.inbox:inbox", "register datasets with any S3 client"),
     },
     "Find": {
         "list": ("cli.find.assets:list_", "list and search assets"),

@@ -17,18 +17,10 @@ from polyshare.api import Repeated
 from polyshare.disk.hashing import hash_file
 from polyshare.domain.migrated import former_digest
 from polyshare.errors import Invalid, Mismatch
+from polyshare.hardware.model_folder import read_certificate
 from polyshare.hardware.providers import Target, named
-from polyshare.hardware.run import (
-    LIMITS,
-    Node,
-    NotRun,
-    RunReport,
-    Workbench,
-    limits_for,
-    plain,
-    program_options,
-    read_certificate,
-)
+from polyshare.hardware.run import LIMITS, Node, RunReport, limits_for, plain, program_options
+from polyshare.hardware.workbench import NotRun, Workbench
 from polyshare.sandbox import environment
 from polyshare.sandbox import run as sandbox
 from polyshare.sandbox.limits import Limits

@@ -12,7 +12,8 @@ from polyshare.advice.installing import install_extra
 from polyshare.domain import decoding
 from polyshare.errors import Unavailable
 from polyshare.hardware.providers import Target
-from polyshare.hardware.run import InputPath, NotRun, RunResult, deliver, request
+from polyshare.hardware.run import InputPath, RunResult, deliver, request
+from polyshare.hardware.workbench import NotRun
 from polyshare.sandbox.run import Overloaded
 
 

@@ -1,4 +1,4 @@
-"""The name of polyshare.sandbox.environment in programs for 298dfcf."""
+"""The name of polyshare.sandbox.environment in programs for release 0.1.0."""
 
 from polyshare.sandbox.definitions import environment_folder, folder_digest, names
 from polyshare.sandbox.environment import digest_of, machine_class, prepare, resolve

@@ -16,7 +16,7 @@ from polyshare.domain.metadata import Scalar
 from polyshare.domain.metrics import as_field
 from polyshare.domain.scores import CLASS, FIELDS, INHERITED, POSITIVE, SEEN_ROWS
 from polyshare.errors import Invalid, printable
-from polyshare.hardware.run import read_certificate
+from polyshare.hardware.model_folder import read_certificate
 from polyshare.jobs.contract import JobFolders
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import PROGRAMS, Finished, Mount, Prepared, Run

@@ -5,7 +5,7 @@ Without read access, an asset appears not to exist: both cases raise the same No
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from functools import cache
 from typing import Any, TypeAlias
 
@@ -14,7 +14,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.assets import Asset, find_asset, get_asset, read_asset
 from polyshare.catalogue.jobs import JobRow
 from polyshare.catalogue.statements import in_list, one_of
-from polyshare.catalogue.tables import aliases, assets, audit, field_values, grants, parents
+from polyshare.catalogue.tables import aliases, assets, field_values, grants, parents
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, Role, State, check_name
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
 from polyshare.domain.saved import RESUMED
@@ -206,34 +206,6 @@ def organisation_of(caller: Caller, organisation: str | None, *, role: Role = Ro
     if actual is None or actual < role:
         raise Forbidden(f"this needs the role {role.name.lower()} in {organisation}")
     return organisation
-
-
-def note(
-    connection: sa.Connection,
-    caller: Caller,
-    action: str,
-    asset: Asset | None,
-    now: float,
-    *,
-    organisation: str | None = None,
-    detail: Mapping[str, Any] | None = None,
-) -> None:
-    """Write to the audit log of the asset's organisation."""
-    entry = {
-        "at": now,
-        "organisation": organisation or (asset.organisation if asset is not None else ""),
-        "subject": caller.subject or "anonymous",
-        "action": action,
-        "asset": asset.id if asset is not None else None,
-        "detail": dict(detail) if detail else None,
-    }
-    connection.execute(audit.insert(), entry)
-
-
-def note_reader(connection: sa.Connection, caller: Caller, asset: Asset, now: float, **detail: Any) -> None:
-    """Write a read to the audit log, with the organisation through which the caller has access."""
-    through = asset.organisation if caller.role(asset.organisation) else partner_of(connection, caller, asset, now)
-    note(connection, caller, "read", asset, now, detail={**detail, "organisation": through})
 
 
 @cache

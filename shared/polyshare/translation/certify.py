@@ -14,7 +14,7 @@ from polyshare.disk.hashing import hash_file
 from polyshare.domain import decoding
 from polyshare.errors import printable
 from polyshare.programs.signature import HINTS, Conversion
-from polyshare.translation import agreement, certificate, translators
+from polyshare.translation import agreement, certificate, model_search
 from polyshare.translation.options import ConversionOptions
 
 
@@ -25,7 +25,7 @@ class Converted(Conversion):
     texts: dict[str, list[certificate.TextRule]] = field(default_factory=dict)
     processing: certificate.Processing | None = None
 
-    def encoding(self, native: translators.NativeModel) -> list[certificate.Feature]:
+    def encoding(self, native: model_search.NativeModel) -> list[certificate.Feature]:
         """The stated encoding, else one that finds the numbers of the only input by their names."""
         described = native.signature
         names = described.column_names if described.window else self.features or described.column_names
@@ -67,7 +67,7 @@ class Results:
     """The files and environments of the runs, and their results apart from the measures."""
 
     folder: Path  # the native model's
-    native: translators.NativeModel
+    native: model_search.NativeModel
     model: Path  # the ONNX file
     data: Path | None  # its external data
     inputs: Path

@@ -11,9 +11,9 @@ from polyshare.domain.selection import few
 from polyshare.programs.signature import Conversion
 from polyshare.translation.answers import Checked
 from polyshare.translation.certificate import Answers, Preprocessing, Series
+from polyshare.translation.model_search import NativeModel
 from polyshare.translation.observed import Target
 from polyshare.translation.options import ConversionOptions
-from polyshare.translation.translators import NativeModel
 
 _NOT_CHECKED = "preprocessing was not checked, because "
 _UNSEEN = _NOT_CHECKED + "this model was not seen in the training"

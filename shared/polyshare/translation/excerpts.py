@@ -1,4 +1,4 @@
-"""Local excerpts of a stored model's files, in which `translators.find` can search without a whole download."""
+"""Local excerpts of a stored model's files, in which `model_search.find` can search without a whole download."""
 
 from __future__ import annotations
 

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import PurePosixPath
 
-from polyshare.translation.translators import DEFAULT
+from polyshare.translation.model_search import DEFAULT
 
 _PART = re.compile(r"-\d+-of-\d+|(?<=\.onnx)[._]data.*")  # in the names of shards and of external data
 _WEIGHTS = ("model.safetensors", "pytorch_model.bin", "model.onnx")

@@ -17,7 +17,7 @@ import msgspec
 
 from polyshare.domain import decoding
 from polyshare.errors import Invalid, Unavailable
-from polyshare.translation import translators
+from polyshare.translation import model_search, translators
 from polyshare.translation.description import Signature
 from polyshare.translation.observed import ObservedModel
 
@@ -28,7 +28,7 @@ _MAX_RECURSION = 400  # lower than the caller's, which encodes the result
 
 
 class _Found(msgspec.Struct):
-    """The result of `translators.find`, or its error message."""
+    """The result of `model_search.find`, or its error message."""
 
     translator: str = ""
     file: str = ""
@@ -45,8 +45,8 @@ class _Found(msgspec.Struct):
 _SHARED_FIELDS = set(_Found.__struct_fields__) - {"translator", "refused"}  # with NativeModel
 
 
-def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | None = None) -> translators.NativeModel:
-    """Like translators.find, but raises Invalid also if the search exceeds its limits."""
+def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | None = None) -> model_search.NativeModel:
+    """Like model_search.find, but raises Invalid also if the search exceeds its limits."""
     command = [sys.executable, "-P", "-m", "polyshare.translation.isolated_find", str(folder), file or ""]
     given = msgspec.json.encode(described)
     try:
@@ -61,7 +61,7 @@ def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | N
     if found.refused:
         raise Invalid(found.refused)
     translator = next(one for one in translators.TRANSLATORS if one.name == found.translator)
-    return translators.NativeModel(translator, **{name: getattr(found, name) for name in _SHARED_FIELDS})
+    return model_search.NativeModel(translator, **{name: getattr(found, name) for name in _SHARED_FIELDS})
 
 
 def main() -> None:
@@ -72,7 +72,7 @@ def main() -> None:
         resource.setrlimit(kind, (limit, limit))
     sys.setrecursionlimit(_MAX_RECURSION)
     try:
-        native = translators.find(Path(sys.argv[1]), sys.argv[2], json.load(sys.stdin.buffer))
+        native = model_search.find(Path(sys.argv[1]), sys.argv[2], json.load(sys.stdin.buffer))
         found = _Found(native.translator.name, **{name: getattr(native, name) for name in _SHARED_FIELDS})
     except Invalid as error:
         found = _Found(refused=error.message)

@@ -26,6 +26,7 @@ from polyshare.translation import (
     certificate,
     certify,
     isolated_find,
+    model_search,
     preprocessing,
     translators,
     untrusted_files,
@@ -64,7 +65,7 @@ def translate(
     prepare: Callable[[str], Prepared],
     limits: Limits | None = None,
     concurrent: bool = True,
-    find: Callable[..., translators.NativeModel] = isolated_find.find,
+    find: Callable[..., model_search.NativeModel] = isolated_find.find,
 ) -> Translated:
     """Translate the model in folder `model` and certify the translation; `work` is an empty folder.
 

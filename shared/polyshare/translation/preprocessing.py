@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from polyshare.data import preprocessing
-from polyshare.translation.translators import NativeModel
+from polyshare.translation.model_search import NativeModel
 
 
 def takes_registered_rows(native: NativeModel) -> bool:

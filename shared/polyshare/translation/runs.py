@@ -13,7 +13,7 @@ import msgspec
 from polyshare.errors import Invalid, PolyshareError
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import NO_TELEMETRY, PROGRAMS, Finished, Mount, Prepared, Run, never
-from polyshare.translation import certify, translators, untrusted_files
+from polyshare.translation import certify, model_search, untrusted_files
 from polyshare.translation.dialogue import Dialogue
 
 T = TypeVar("T")
@@ -64,7 +64,7 @@ class Runs:
     work: Path
     model: Path
     data: Path | None
-    native: translators.NativeModel
+    native: model_search.NativeModel
     framework: Prepared
     gate_environment: Prepared
     limits: Limits

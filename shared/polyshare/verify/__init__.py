@@ -45,7 +45,7 @@ from polyshare.verify.report import Outcome as Outcome
 from polyshare.verify.report import Report as Report
 from polyshare.verify.steps import Steps
 
-Found = LocalFiles  # its name in 298dfcf
+Found = LocalFiles  # its name in release 0.1.0
 _WORST_FIRST = ("mismatch", "revoked", "undecided", "verified")
 
 

@@ -28,7 +28,7 @@ class Outcome(enum.StrEnum):
     PROVEN = "proven"
     REFUTED = "refuted"
     OPEN = "open"
-    ESTABLISHED = PROVEN  # the names in 298dfcf
+    ESTABLISHED = PROVEN  # the names in release 0.1.0
     FAILED = REFUTED
 
 

@@ -24,9 +24,11 @@ with lasting_imports():  # every function's process starts here, and this saves 
     from polyshare import bootstrap
     from polyshare.errors import Misconfigured, PolyshareError
     from polyshare.telemetry import logs
+    from polyshare.web import process
     from polyshare.web.connection import LimitedProtocol
 
 _SHUTDOWN_SECONDS = 25  # for requests in flight: by default, Kubernetes kills a container after 30
+_WITH_FLEETS = ("prove", "query_status")  # the functions at which thousands of requests can wait
 
 
 def main() -> int:
@@ -62,6 +64,8 @@ def main() -> int:
 
 def application(function: str) -> Starlette:
     """Import a function's handler, and return its ASGI application. Call it only when a process starts."""
+    if function in _WITH_FLEETS:
+        process.prepare()
     create: Callable[[str, str, str], Starlette] = create_asgi_app  # it has no annotations
     with lasting_imports():
         return create(function, str(source(function)), "http")

@@ -8,9 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
-import gc
 import logging
-import resource
 from collections import defaultdict
 from collections.abc import Callable, Collection
 from contextlib import suppress
@@ -24,15 +22,14 @@ from polyshare.domain.assets import ANONYMOUS, Caller, Reference, Role
 from polyshare.domain.migrated import is_address
 from polyshare.errors import PolyshareError, Unauthenticated, Unavailable
 from polyshare.web.access.callers import caller_of
+from polyshare.web.process import file_limit
 from polyshare.web.route import Call
 from polyshare.web.threads import in_thread, together
 
 _T = TypeVar("_T")
 _TICK_SECONDS = 0.2
 _REST_SECONDS = 0.1  # between two equal looks, so that more requests share each
-_YOUNG_OBJECTS = 50_000  # at which the garbage collector runs
 _OUTAGE_SECONDS = 2.0
-_OPEN_FILES = 65_536  # some systems refuse an unlimited number
 _log = logging.getLogger("polyshare")
 _rooms: dict[asyncio.AbstractEventLoop, _Room] = {}
 
@@ -119,10 +116,9 @@ class _Room:
         self._ports, self._changes = ports, RecentChanges()
         self._waiters: set[Waiter] = set()
         self._by_reference: defaultdict[str, set[Waiter]] = defaultdict(set)
-        self._most = min(ports.settings.waiting_limit, _raise_file_limit() * 3 // 4)  # other requests need files too
+        self._most = min(ports.settings.waiting_limit, file_limit() * 3 // 4)  # other requests need files too
         self._task = asyncio.create_task(self._watch(), context=contextvars.Context())  # not in one request's trace
         _rooms[asyncio.get_running_loop()] = self
-        gc.set_threshold(_YOUNG_OBJECTS)  # or a quarter of the time goes into searching the waiting requests
 
     def add(self, waiter: Waiter) -> None:
         if len(self._waiters) >= self._most:
@@ -172,14 +168,3 @@ class _Room:
 def _spelled(reference: str) -> str:
     """The reference as `RecentChanges` writes it."""
     return reference.lower() if is_address(reference) else str(Reference.parse(reference))
-
-
-def _raise_file_limit() -> int:
-    """Each connection is an open file, and processes usually start with a limit of 1,024. Returns the new limit."""
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    wanted = _OPEN_FILES if hard == resource.RLIM_INFINITY else min(hard, _OPEN_FILES)
-    if soft == resource.RLIM_INFINITY or soft >= wanted:
-        return max(soft, wanted)
-    with suppress(OSError, ValueError):
-        resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
-    return resource.getrlimit(resource.RLIMIT_NOFILE)[0]

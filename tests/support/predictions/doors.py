@@ -12,8 +12,10 @@ import pandas as pd
 from polyshare.client.mlflow_model import OnnxModel
 from polyshare.errors import Invalid
 from polyshare.hardware import unsandboxed
+from polyshare.hardware.model_folder import read_certificate
 from polyshare.hardware.providers import PROVIDERS, Target
-from polyshare.hardware.run import InputPath, NotRun, read_certificate
+from polyshare.hardware.run import InputPath
+from polyshare.hardware.workbench import NotRun
 from polyshare.inference import Predictor, Refused
 from polyshare.inference.evaluation.evaluating import evaluate
 from polyshare.inference.evaluation.request import ScoringRequest

@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from polyshare.hardware.run import read_certificate
+from polyshare.hardware.model_folder import read_certificate
 from polyshare.translation.pipeline import Translated
 from tests.support.translation import workshop
 

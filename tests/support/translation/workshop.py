@@ -13,7 +13,7 @@ from polyshare.sandbox import environment
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import NO_TELEMETRY, PROGRAMS, Finished, Mount, Prepared, Run, never
-from polyshare.translation import pipeline, translators
+from polyshare.translation import model_search, pipeline
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.pipeline import Translated
 from tests.support.paths import CACHE, ROOT, TRANSLATION
@@ -61,7 +61,7 @@ class Workshop:
     converted: Path | None = None  # an earlier conversion to reuse
     limits: Limits = LIMITS
     beside: bool = True
-    find: Callable[..., translators.NativeModel] = translators.find
+    find: Callable[..., model_search.NativeModel] = model_search.find
     prepare: Callable[[str], Prepared] = prepare
 
     def translate(self, trained: Path, options: ConversionOptions | None = None, *, test: bool = True) -> Translated:

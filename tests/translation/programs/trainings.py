@@ -11,7 +11,7 @@ import numpy as np
 import pandas as pd
 from PIL import Image
 
-from polyshare.hardware.run import read_certificate
+from polyshare.hardware.model_folder import read_certificate
 from polyshare.inference import Predictor
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.runs import REPEATABLE

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from polyshare.sandbox.run import PROGRAMS, Finished, Prepared, Run, never
-from polyshare.translation import pipeline, translators
+from polyshare.translation import model_search, pipeline
 from polyshare.translation.runs import REPEATABLE
 from tests.support.translation import workshop
 
@@ -43,7 +43,7 @@ class Residents:
         """Translate a model as a job does. Raises TranslationFailed."""
         work.mkdir()
         return pipeline.translate(
-            self._execute, work=work, model=model, data=data, prepare=self.prepare, find=translators.find, **more
+            self._execute, work=work, model=model, data=data, prepare=self.prepare, find=model_search.find, **more
         )
 
     def run(

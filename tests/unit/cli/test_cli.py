@@ -15,8 +15,8 @@ import pytest
 from polyshare.api import Status
 from polyshare.cli import _missing_extra, main, polyshare
 from polyshare.cli.find.follow import follow_asset
+from polyshare.cli.options import pairs
 from polyshare.cli.output import Output
-from polyshare.cli.register.add import pairs
 from polyshare.cli.start.access import _link_in
 from polyshare.client import Client, Profile
 from polyshare.transport.connections import Connections

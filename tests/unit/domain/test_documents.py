@@ -11,7 +11,7 @@ from polyshare.domain.card import Card
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid
 from polyshare.operations.reading.listing import listing
-from polyshare.translation.translators import framework_of
+from polyshare.translation.model_search import framework_of
 from tests.support.world import ALICE, World
 
 CARD = "---\nlicense: mit\nlanguage: no\nversion: 1.10\ntags:\n- tabular\n- café\nconfigs:\n- name: a\n---\n# Parcels\n"

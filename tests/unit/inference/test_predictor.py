@@ -18,7 +18,7 @@ from PIL import Image
 
 from polyshare.client.mlflow_model import OnnxModel
 from polyshare.errors import Invalid
-from polyshare.hardware.run import read_certificate
+from polyshare.hardware.model_folder import read_certificate
 from polyshare.inference import Predictor, Refused, Tensor
 from tests.support.echo_model import echo_model
 from tests.support.parcels import HEADER, from_german_excel, parcels, parquet, saved, text, xlsx, zipped

@@ -14,7 +14,8 @@ from polyshare.cli import main
 from polyshare.errors import Invalid
 from polyshare.hardware import unsandboxed
 from polyshare.hardware.providers import PROVIDERS, Target
-from polyshare.hardware.run import InputPath, NotRun
+from polyshare.hardware.run import InputPath
+from polyshare.hardware.workbench import NotRun
 from tests.support.echo_model import echo_model
 from tests.support.parcels import HEADER, changed, parcels, text, write
 from tests.support.paths import VECTORS

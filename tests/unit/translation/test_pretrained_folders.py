@@ -6,7 +6,7 @@ from polyshare.api import JobDocument
 from polyshare.errors import Invalid
 from polyshare.jobs.sizing import Capacity, check_translation
 from polyshare.sandbox.limits import Limits
-from polyshare.translation import translators
+from polyshare.translation import model_search
 
 GIB = 1024**3
 WEIGHTS, ONNX = (2).to_bytes(8, "little") + b"{}", b"\x08\x08\x3a\x00"
@@ -23,7 +23,7 @@ def find(folder, files, file):
     for name, data in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_bytes(data)
-    native = translators.find(folder, file)
+    native = model_search.find(folder, file)
     return f"{native.translator.name} {native.file}"
 
 

@@ -6,8 +6,10 @@ from pathlib import Path
 
 import click
 
+from polyshare.cli.options import pairs
 from polyshare.cli.output import Output, with_json
-from polyshare.cli.register.add import META, SIGN, UNSET, pairs, print_registered
+from polyshare.cli.register.options import META, SIGN, UNSET
+from polyshare.cli.register.registered import print_registered
 from polyshare.domain.assets import reference_of
 
 

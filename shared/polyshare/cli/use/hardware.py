@@ -17,8 +17,8 @@ import click
 from polyshare.api import AssetDocument
 from polyshare.cli.attestations import COLOURS, AttestOptions, print_attestation, with_attest
 from polyshare.cli.document import print_data_report
+from polyshare.cli.options import pairs
 from polyshare.cli.output import Output, echo, fields, style, table, with_json
-from polyshare.cli.register.add import pairs
 from polyshare.cli.units import duration, size
 from polyshare.cli.use.trust_root import pinned
 from polyshare.data.report import Line

@@ -66,7 +66,7 @@ def import_model(
     trained_on: Sequence[str],
 ) -> api.Registered:
     """See `Client.import_model`."""
-    from polyshare.translation.translators import framework_of  # late: datasets don't need the readers of models
+    from polyshare.translation.model_search import framework_of
 
     edited = Edited.read(origin.path)
     sources = folder.hash_sources(origin.path, progress, edited.selection(selection), links=follow_links)

@@ -19,7 +19,7 @@ from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, PolyshareError
 from polyshare.jobs import requested_signature, requirements
 from polyshare.pickles import versions
-from polyshare.translation import excerpts, translators
+from polyshare.translation import excerpts, model_search, translators
 from polyshare.verify.document import job_request_of
 
 
@@ -84,7 +84,7 @@ def of_pickle(
 
 def _find(
     connection: Connection, model: AssetDocument, file: str | None, signature: Mapping[str, Any]
-) -> translators.NativeModel:
+) -> model_search.NativeModel:
     files = {one.path: one for one in list_files(connection, model)}
     wanted = [path for path in files if excerpts.is_within(path, file) or path in excerpts.DESCRIPTIONS]
 
@@ -96,7 +96,7 @@ def _find(
     sizes = {path: files[path].size for path in wanted}
     file = file or signature.get("model") or None
     with excerpts.folder(*requested_signature.laid_over(signature, sizes, read), file) as folder:
-        return translators.find(folder, file)
+        return model_search.find(folder, file)
 
 
 def _register(

@@ -17,12 +17,12 @@ from polyshare.client.repetition.files import Difference, Folder, Pair
 from polyshare.data.preprocessing import is_prepared
 from polyshare.data.rules import Rules
 from polyshare.errors import Invalid
-from polyshare.hardware.run import read_certificate
+from polyshare.hardware.model_folder import read_certificate
 from polyshare.model_files.formats import PRETRAINED_WEIGHTS
 from polyshare.translation import isolated_find, observed
 from polyshare.translation.certificate import Certificate
+from polyshare.translation.model_search import NativeModel
 from polyshare.translation.runs import LimitExceeded, TranslationFailed
-from polyshare.translation.translators import NativeModel
 
 Translate = Callable[[Path, str | None, Mapping[str, Any] | None], Path]  # from a folder, a file and a signature
 Distance = Callable[[Path, Path], str]  # of two translations' answers, as a sentence

@@ -8,8 +8,8 @@ from typing import Any
 import click
 
 from polyshare.cli.extension import Plain
+from polyshare.cli.options import pairs
 from polyshare.cli.output import Output, echo, with_json
-from polyshare.cli.register.add import pairs
 from polyshare.domain.assets import reference_of
 
 

@@ -14,7 +14,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Role, State, alias_reference
 from polyshare.domain.channels import TRANSLATION
 from polyshare.errors import Conflict, Forbidden
-from polyshare.operations.access import note
+from polyshare.operations.audit import note
 from polyshare.operations.evaluations import pins
 from polyshare.operations.evaluations.evidence import Candidate, is_usable, shortfall
 from polyshare.operations.evaluations.requirements import guarded_aliases, requirements_for

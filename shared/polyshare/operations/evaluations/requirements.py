@@ -23,7 +23,8 @@ from polyshare.domain.foreign_aliases import STAGE_PREFIX
 from polyshare.domain.scores import PARTNER_METRICS, check_metric
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.operations import journal
-from polyshare.operations.access import hold_source, note
+from polyshare.operations.access import hold_source
+from polyshare.operations.audit import note
 from polyshare.operations.evaluations.grants import find_evaluable
 from polyshare.operations.evaluations.required_classes import check_classes, scored_classes
 from polyshare.operations.journal.changes import RequirementSet

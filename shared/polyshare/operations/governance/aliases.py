@@ -16,7 +16,8 @@ from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Reference, Role, check_alias
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.operations import journal
-from polyshare.operations.access import find, find_to_govern, note, organisation_of
+from polyshare.operations.access import find, find_to_govern, organisation_of
+from polyshare.operations.audit import note
 from polyshare.operations.evaluations import admission, pins, requirements
 from polyshare.operations.evaluations.parameters import check_parameters
 from polyshare.operations.governance import certificates

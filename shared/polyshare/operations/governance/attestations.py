@@ -23,7 +23,8 @@ from polyshare.domain.assets import COMPLETE, Caller, Role
 from polyshare.errors import Conflict, Erased, Invalid
 from polyshare.ledger.record import MOST_ATTESTATIONS
 from polyshare.operations import journal
-from polyshare.operations.access import find, note, organisation_of
+from polyshare.operations.access import find, organisation_of
+from polyshare.operations.audit import note
 from polyshare.operations.journal.changes import Attested
 
 _MOST_OF_ONE = 20  # per organisation and asset

@@ -17,7 +17,8 @@ from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Role, Visibility, check_name
 from polyshare.errors import Conflict, Erased, Invalid
 from polyshare.operations import journal
-from polyshare.operations.access import find_to_govern, note, organisation_of
+from polyshare.operations.access import find_to_govern, organisation_of
+from polyshare.operations.audit import note
 from polyshare.operations.evaluations.grants import grants_of
 from polyshare.operations.evaluations.parameters import check_parameters
 from polyshare.operations.evaluations.pins import pin_before_change

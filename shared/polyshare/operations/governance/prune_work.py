@@ -13,7 +13,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Caller
 from polyshare.domain.saved import RESUMED
 from polyshare.operations import journal
-from polyshare.operations.access import note
+from polyshare.operations.audit import note
 from polyshare.operations.journal.changes import WorkPruned
 from polyshare.operations.uploads.blobs import parts_key
 from polyshare.ports import Bucket

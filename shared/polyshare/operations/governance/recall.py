@@ -18,7 +18,7 @@ from polyshare.domain.migrated import is_address
 from polyshare.errors import Conflict, Invalid, Unavailable
 from polyshare.ledger.record import revocation_digest
 from polyshare.operations import journal
-from polyshare.operations.access import note
+from polyshare.operations.audit import note
 from polyshare.operations.evaluation_rule import GOVERNABLE_WITH_EVALUATIONS
 from polyshare.operations.evaluations.pins import pin_before_change
 from polyshare.operations.governance.erasure import finish_erasing, require_purge

@@ -18,7 +18,8 @@ from polyshare.catalogue.tables import tokens
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Login, Role, Uploader, check_name
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound, Unauthenticated
-from polyshare.operations.access import note, organisation_of
+from polyshare.operations.access import organisation_of
+from polyshare.operations.audit import note
 from polyshare.operations.webhooks.subscribers import follow_login
 
 PREFIX = "polyshare_"  # recognised by tools that search for leaked secrets

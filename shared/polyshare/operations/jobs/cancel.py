@@ -13,7 +13,8 @@ from polyshare.catalogue.tables import jobs, uploads
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Caller, State
 from polyshare.errors import Conflict
-from polyshare.operations.access import find_to_govern, note
+from polyshare.operations.access import find_to_govern
+from polyshare.operations.audit import note
 from polyshare.operations.jobs.results import fail
 from polyshare.operations.jobs.stopping import has_work_to_save, request_stop, stop_reason
 from polyshare.operations.uploads.lifecycle import drop

@@ -46,7 +46,8 @@ from polyshare.domain.saved import (
     restored_files,
 )
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Unauthenticated
-from polyshare.operations.access import check_work_reader, note_reader, requester
+from polyshare.operations.access import check_work_reader, requester
+from polyshare.operations.audit import note_reader
 from polyshare.operations.evaluation_rule import evaluable_by, partner_of_evaluation
 from polyshare.operations.inbox.earlier import is_still_usable
 from polyshare.operations.jobs import checkpoints

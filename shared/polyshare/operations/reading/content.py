@@ -16,7 +16,8 @@ from polyshare.domain.hashing import Digest
 from polyshare.domain.listing import ListedFile
 from polyshare.domain.manifest import LIST, Entry, is_pack, pack_path
 from polyshare.errors import Conflict, NotFound
-from polyshare.operations.access import find_content, note_reader
+from polyshare.operations.access import find_content
+from polyshare.operations.audit import note_reader
 from polyshare.operations.reading.fetch_asset import PARTS, find_part, is_audited, locate
 from polyshare.operations.uploads.blobs import opened_list
 from polyshare.ports import Bucket

@@ -32,7 +32,8 @@ from polyshare.domain.hashing import part_count
 from polyshare.domain.listing import ListedFile
 from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Invalid, NotFound
-from polyshare.operations.access import check_work_reader, find_content, note_reader
+from polyshare.operations.access import check_work_reader, find_content
+from polyshare.operations.audit import note_reader
 from polyshare.operations.reading.lineage import ancestry
 from polyshare.operations.uploads.blobs import opened_list, part_digests
 from polyshare.ports import Bucket

@@ -41,7 +41,7 @@ from polyshare.domain.migrated import FORMER_ADDRESS
 from polyshare.errors import Conflict
 from polyshare.ledger.record import FAILED, result_digest
 from polyshare.operations import journal
-from polyshare.operations.access import note
+from polyshare.operations.audit import note
 from polyshare.operations.documents import PERMANENT, own_fields
 from polyshare.operations.governance import attestations, moves
 from polyshare.operations.governance.following import restore_visibilities

@@ -24,7 +24,8 @@ from polyshare.domain.job_request import EVALUATION_SCHEMA, EvaluationRequest
 from polyshare.domain.manifest import Manifest
 from polyshare.domain.scores import OVERLAP, RELATED
 from polyshare.errors import Conflict, Forbidden, Invalid
-from polyshare.operations.access import note, organisation_of
+from polyshare.operations.access import organisation_of
+from polyshare.operations.audit import note
 from polyshare.operations.evaluation_rule import READABLE_EVALUATION, has_input, requested_by
 from polyshare.operations.evaluations.grants import count_used, find_evaluable
 from polyshare.operations.evaluations.parameters import check_parameters

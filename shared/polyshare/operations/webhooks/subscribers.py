@@ -9,7 +9,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.tables import deliveries, tokens, webhooks
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Login, Role
-from polyshare.operations.access import note
+from polyshare.operations.audit import note
 
 _NOW: sa.BindParameter[float] = sa.bindparam("now")
 _TOKEN_EXPIRES = sa.select(tokens.c.expires).where(tokens.c.digest == webhooks.c.token).scalar_subquery()

@@ -18,7 +18,8 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Role, check_name
 from polyshare.errors import Conflict, Invalid, NotFound, Unauthenticated
 from polyshare.events import Event
-from polyshare.operations.access import note, organisation_of
+from polyshare.operations.access import organisation_of
+from polyshare.operations.audit import note
 from polyshare.operations.webhooks import queue
 from polyshare.operations.webhooks.subscribers import WEBHOOKS
 from polyshare.transport.destinations import Destinations, parse_url

@@ -13,8 +13,8 @@ from urllib.parse import urlsplit
 
 import click
 
+from polyshare.cli.options import pairs
 from polyshare.cli.output import Output, echo, with_json
-from polyshare.cli.register.add import pairs
 from polyshare.cli.units import max_age_option
 from polyshare.errors import Misconfigured
 from polyshare.serving.commands.follow import Follow, configure_logs, given, refuse_given, with_follow

@@ -11,7 +11,7 @@ import pytest
 
 from polyshare.catalogue.tables import assets
 from polyshare.errors import Invalid, NotFound
-from polyshare.translation import excerpts, translators
+from polyshare.translation import excerpts, model_search
 from tests.support.world import CAROL, World
 
 ONNX, LIGHTGBM = b"\x08\x08\x3a\x00", b"tree\nversion=v4"
@@ -65,5 +65,5 @@ def test_excerpts_of_many_large_files_are_small() -> None:
     data = stream.getvalue()
     sizes = {f"{number}.pt": len(data) for number in range(1000)}
     with excerpts.folder(sizes, lambda _, start, length: data[start : start + length], "999.pt") as folder:
-        assert translators.find(folder, "999.pt").framework == "pytorch"
+        assert model_search.find(folder, "999.pt").framework == "pytorch"
         assert sum(path.stat().st_blocks * 512 for path in folder.iterdir()) < 1.2 * excerpts.MAX_BYTES

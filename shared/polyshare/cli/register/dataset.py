@@ -1,0 +1,77 @@
+"""`polyshare dataset add`."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from polyshare.cli.options import pairs
+from polyshare.cli.output import (
+    Output,
+    with_json,
+)
+from polyshare.cli.register.options import (
+    META,
+    NAME,
+    ORGANISATION,
+    PATH_OR_URL,
+    SIGN,
+    UNSET,
+    VISIBILITY,
+    selecting,
+)
+from polyshare.cli.register.registered import print_registered
+from polyshare.domain.assets import Visibility, reference_of
+
+
+@click.group()
+def dataset() -> None:
+    """Register datasets."""
+
+
+@dataset.command("add")
+@click.argument("path", type=PATH_OR_URL)
+@NAME
+@ORGANISATION
+@META
+@UNSET
+@VISIBILITY
+@SIGN
+@selecting
+@click.option("--split", metavar="0.2|test=GLOB", help="Sort the files into train/ and test/, by fraction or pattern.")
+@with_json
+def add_dataset(
+    out: Output,
+    path: Path | str,
+    name: str | None,
+    organisation: str | None,
+    metadata: tuple[str, ...],
+    unset: tuple[str, ...],
+    visibility: Visibility | None,
+    sign: Path | None,
+    split: str | None,
+    **selection: Any,
+) -> None:
+    """Register a file or a folder as a dataset.
+
+    PATH can be a URL: hf://datasets/ORG/NAME, s3://BUCKET/FOLDER, or https://…#sha256=HEX.
+    After an interruption, run the same command to resume. Hidden files are left out, unless they are data.
+    """
+    values = pairs(metadata, "--meta")
+    with out.client() as client:
+        registered = client.add_dataset(
+            path,
+            name=name,
+            organisation=organisation,
+            metadata=values,
+            unset=unset,
+            visibility=visibility,
+            split=split,
+            sign=sign,
+            progress=out.progress,
+            **selection,
+        )
+    train = f"polyshare model add --dataset {reference_of(registered)} --image uv:sklearn --name NAME --follow"
+    out.answer(registered, lambda: print_registered(registered, train))

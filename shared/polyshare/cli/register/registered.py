@@ -1,0 +1,23 @@
+"""Prints the answer to a registration."""
+
+from __future__ import annotations
+
+from polyshare.api import Registered
+from polyshare.cli.output import (
+    echo,
+    fields,
+    following,
+    label,
+    style,
+)
+
+
+def print_registered(registered: Registered, then: str | None = None) -> None:
+    name = label(registered.organisation, registered.name, registered.version, "without a name")
+    echo(f"{style('registered', fg='green', bold=True)} {registered.kind.replace('_', ' ')} {name}")
+    contract = registered.address
+    if not registered.anchored:
+        contract += "  (not on the ledger yet)"
+    fields([("id", registered.id), ("contract", contract)])
+    if then is not None:
+        following(then)

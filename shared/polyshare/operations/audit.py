@@ -1,0 +1,41 @@
+"""Writes the audit log. No decision may depend on it, because a rebuild can't restore it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+import sqlalchemy as sa
+
+from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.tables import audit
+from polyshare.domain.assets import Caller
+from polyshare.operations.access import partner_of
+
+
+def note(
+    connection: sa.Connection,
+    caller: Caller,
+    action: str,
+    asset: Asset | None,
+    now: float,
+    *,
+    organisation: str | None = None,
+    detail: Mapping[str, Any] | None = None,
+) -> None:
+    """Write to the audit log of the asset's organisation."""
+    entry = {
+        "at": now,
+        "organisation": organisation or (asset.organisation if asset is not None else ""),
+        "subject": caller.subject or "anonymous",
+        "action": action,
+        "asset": asset.id if asset is not None else None,
+        "detail": dict(detail) if detail else None,
+    }
+    connection.execute(audit.insert(), entry)
+
+
+def note_reader(connection: sa.Connection, caller: Caller, asset: Asset, now: float, **detail: Any) -> None:
+    """Write a read to the audit log, with the organisation through which the caller has access."""
+    through = asset.organisation if caller.role(asset.organisation) else partner_of(connection, caller, asset, now)
+    note(connection, caller, "read", asset, now, detail={**detail, "organisation": through})
