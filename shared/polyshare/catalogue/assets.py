@@ -14,8 +14,9 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
+from polyshare.catalogue.stages import add_stage
 from polyshare.catalogue.statements import in_list
-from polyshare.catalogue.tables import assets, stages
+from polyshare.catalogue.tables import assets
 from polyshare.domain import decoding
 from polyshare.domain.assets import COMPLETE, Access, Kind, State, Visibility, reference_of
 from polyshare.domain.job_request import (
@@ -218,7 +219,7 @@ def move_asset(
 def fail_asset(connection: sa.Connection, asset: str, reason: str, now: float) -> None:
     """End an asset that has no job result."""
     move_asset(connection, asset, State.FAILED, reason=reason)
-    connection.execute(stages.insert().values(asset=asset, stage=State.FAILED, at=now, detail=reason))
+    add_stage(connection, asset, State.FAILED, now, reason)
 
 
 _BY_ID = sa.select(assets).where(assets.c.id == sa.bindparam("asset"))

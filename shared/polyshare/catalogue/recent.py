@@ -11,12 +11,12 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from polyshare.catalogue.stages import REVOKED, REVOKED_ON_LEDGER
+from polyshare.catalogue.stages import REVOKED, REVOKED_ON_LEDGER, newest_stages
 from polyshare.catalogue.statements import in_list, written
-from polyshare.catalogue.tables import aliases, assets, parents, stages
+from polyshare.catalogue.tables import aliases, assets, parents
 
 _WINDOW = 100  # rows of each table
-_STAGES = sa.select(stages.c.row, stages.c.asset, stages.c.stage).order_by(stages.c.row.desc()).limit(_WINDOW)
+_STAGES = newest_stages(_WINDOW)
 _MOVES = sa.select(aliases.c.row, aliases.c.asset).order_by(aliases.c.row.desc()).limit(_WINDOW)
 _MODELS = sa.select(parents.c.parent).where(in_list(parents.c.asset, "ids"), parents.c.role == written("model"))
 _BELOW = sa.select(parents.c.asset).where(in_list(parents.c.parent, "ids")).cte(recursive=True)
@@ -42,15 +42,15 @@ class RecentChanges:
 
         A translation's change concerns its model, and a revocation concerns all that was made from the asset.
         """
-        newest_stages, newest_moves = set(connection.execute(_STAGES)), set(connection.execute(_MOVES))
-        added, moved = newest_stages - self._stages, newest_moves - self._moves
+        stages, moves = set(connection.execute(_STAGES)), set(connection.execute(_MOVES))
+        added, moved = stages - self._stages, moves - self._moves
         found = None
         if not self._is_first and max(len(added), len(moved)) < _WINDOW:
             changed = {row.asset for row in added | moved}
             revoked = {row.asset for row in added if row.stage in (REVOKED, REVOKED_ON_LEDGER)}
             changed |= _related(connection, _MODELS, changed) | _related(connection, _BELOW.select(), revoked)
             found = set(_references(connection, changed))
-        self._is_first, self._stages, self._moves = False, newest_stages, newest_moves
+        self._is_first, self._stages, self._moves = False, stages, moves
         return found
 
 

@@ -18,7 +18,8 @@ from pathlib import Path
 import sqlalchemy as sa
 
 from polyshare.catalogue.jobs import UNFINISHED
-from polyshare.catalogue.tables import deliveries, jobs, outbox, stages, webhooks, writes
+from polyshare.catalogue.stages import newest_stages
+from polyshare.catalogue.tables import deliveries, jobs, outbox, webhooks, writes
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, State
 from polyshare.errors import Unavailable
@@ -112,9 +113,8 @@ def _queues(connection: sa.Connection, now: float) -> Iterator[Sample]:
 
 
 def _failed_jobs(connection: sa.Connection, now: float) -> Iterator[Sample]:
-    newest = connection.scalar(sa.select(sa.func.max(stages.c.row))) or 0
-    is_recent = stages.c.row > newest - _RECENT_STAGES, stages.c.at > now - _RECENT_SECONDS
-    failed = sa.select(stages.c.asset).where(stages.c.stage == State.FAILED, *is_recent)
+    newest = newest_stages(_RECENT_STAGES).subquery().c
+    failed = sa.select(newest.asset).where(newest.stage == State.FAILED, newest.at > now - _RECENT_SECONDS)
     counted = sa.select(jobs.c.action, sa.func.count()).where(jobs.c.asset.in_(failed)).group_by(jobs.c.action)
     found = {row[0]: row[1] for row in connection.execute(counted)}
     for action in Action:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlalchemy as sa
 
+from polyshare.catalogue.stages import forget_details
 from polyshare.catalogue.tables import assets, audit, jobs, stages, uploads
 from polyshare.context import Ports
 from polyshare.domain.assets import State, Visibility
@@ -28,8 +29,7 @@ def copy_history(former: Former, ports: Ports) -> None:
                 connection.execute(mine.values(log_tail=row["log_tail"], created=row["created"]))
         for row in former.rows("assets", record=None):
             _copy_unregistered(connection, former, row)
-        erased = stages.c.asset.in_(sa.select(assets.c.id).where(assets.c.erased.is_not(None)))
-        connection.execute(stages.update().where(erased, stages.c.stage != "revoked").values(detail=None))
+        forget_details(connection, sa.select(assets.c.id).where(assets.c.erased.is_not(None)))
 
 
 def _copy_unregistered(connection: sa.Connection, former: Former, row: Row) -> None:

@@ -16,8 +16,8 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.locks import lock_asset
-from polyshare.catalogue.statements import one_of
-from polyshare.catalogue.tables import assets, stages
+from polyshare.catalogue.stages import last_among
+from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Role, State
 from polyshare.operations import journal
@@ -28,13 +28,6 @@ from polyshare.operations.rule import READABLE, caller_values, is_offered, model
 PINNED, UNPINNED = Pinned.tag(), Unpinned.tag()  # stages
 
 _MODEL: sa.BindParameter[str] = sa.bindparam("asset")
-_PINS = (
-    sa.select(stages.c.stage, stages.c.detail)
-    .where(stages.c.asset == _MODEL, one_of(stages.c.stage, (PINNED, UNPINNED)))
-    .order_by(stages.c.row.desc())
-    .limit(2)
-)
-_LAST_PIN = _PINS.where(stages.c.stage == PINNED)
 _TRANSLATIONS = (
     sa.select(assets.c.id, assets.c.fields)
     .where(translates([_MODEL]), READABLE)
@@ -87,18 +80,18 @@ def pin_of(connection: sa.Connection, model: Asset) -> Pin | None:
     """The pin that holds now."""
     if model.kind.noun != "model" or model.erased is not None:
         return None
-    changes = connection.execute(_PINS, {"asset": model.id}).all()
-    if not changes:
+    change = last_among(connection, model.id, PINNED, UNPINNED)
+    if change is None:
         return None
     # A rebuild can give an unpinned version an alias, from a move whose commit had failed.
-    if changes[0].stage == UNPINNED and not guarded_aliases(connection, model):
+    if change.stage == UNPINNED and not guarded_aliases(connection, model):
         return None
     return last_pin(connection, model)
 
 
 def last_pin(connection: sa.Connection, model: Asset) -> Pin | None:
     """The newest pin, even if it no longer holds."""
-    found = connection.execute(_LAST_PIN, {"asset": model.id}).first()
+    found = last_among(connection, model.id, PINNED)
     return None if found is None else Pin(found.detail)
 
 

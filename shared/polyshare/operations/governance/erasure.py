@@ -15,8 +15,8 @@ import sqlalchemy as sa
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import job_of
 from polyshare.catalogue.locks import lock_asset
-from polyshare.catalogue.stages import ERASURE_COMPLETE, PRUNED, PURGED, add_stage, has_stage
-from polyshare.catalogue.tables import assets, files, multiparts, stages, uploads
+from polyshare.catalogue.stages import ERASURE_COMPLETE, PRUNED, PURGED, add_stage_once, has_stage, remove_stage
+from polyshare.catalogue.tables import assets, files, multiparts, uploads
 from polyshare.context import Ports
 from polyshare.errors import Conflict
 from polyshare.operations import journal
@@ -78,7 +78,7 @@ def finish_erasing(ports: Ports, asset: str) -> None:
             _erase_again(connection, asset, now + _RETRY_SECONDS)
         else:
             if not is_embedded:  # there, the purge completes the erasure
-                add_stage(connection, asset, ERASURE_COMPLETE, now)
+                add_stage_once(connection, asset, ERASURE_COMPLETE, now)
             _erase_again(connection, asset, None)
 
 
@@ -86,7 +86,7 @@ def require_purge(connection: sa.Connection, asset: str, now: float) -> None:
     """Turn the pruning of an asset and of its translations into a whole erasure. Does nothing for other assets."""
     forms = sa.select(assets.c.id).where((assets.c.id == asset) | translates([asset]))
     for pruned in connection.scalars(forms.where(has_stage(assets.c.id, PRUNED))).all():
-        connection.execute(stages.delete().where(stages.c.asset == pruned, stages.c.stage == PRUNED))
+        remove_stage(connection, pruned, PRUNED)
         _erase_again(connection, pruned, now)
 
 
@@ -163,5 +163,5 @@ def _erase_again(connection: sa.Connection, asset: str, time: float | None) -> N
 def _reopen(ports: Ports, asset: str) -> None:
     """Files that were written after a purge need another one."""
     with ports.catalogue.transaction() as connection:
-        done = stages.c.stage.in_((PURGED, ERASURE_COMPLETE))
-        connection.execute(stages.delete().where(stages.c.asset == asset, done))
+        remove_stage(connection, asset, PURGED)
+        remove_stage(connection, asset, ERASURE_COMPLETE)

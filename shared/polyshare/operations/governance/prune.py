@@ -17,7 +17,7 @@ from polyshare.api import Prune, Pruned, PrunedVersion
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import UNFINISHED
 from polyshare.catalogue.moves import CURRENT_MOVES
-from polyshare.catalogue.stages import PRUNED, add_stage
+from polyshare.catalogue.stages import PRUNED, add_stage_once
 from polyshare.catalogue.tables import aliases, assets, evaluation_grants, files, grants, jobs, parents, requirements
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, State, Visibility
@@ -82,7 +82,7 @@ def _begin_pruning(connection: sa.Connection, ports: Ports, caller: Caller, vers
     if asset.erased is None:
         stored = sa.select(assets.c.id).where(translates([version]), assets.c.erased.is_(None))
         for pruned in (version, *connection.scalars(stored)):
-            add_stage(connection, pruned, PRUNED, ports.clock.now())
+            add_stage_once(connection, pruned, PRUNED, ports.clock.now())
     return partial(end_erasure, ports, caller, version, translations)
 
 

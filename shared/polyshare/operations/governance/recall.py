@@ -10,8 +10,8 @@ from polyshare.catalogue import outbox
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import job_of
 from polyshare.catalogue.locks import lock_asset
-from polyshare.catalogue.stages import REVOKED
-from polyshare.catalogue.tables import assets, stages, writes
+from polyshare.catalogue.stages import REVOKED, add_stage
+from polyshare.catalogue.tables import assets, writes
 from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Reference
 from polyshare.domain.migrated import is_address
@@ -90,7 +90,7 @@ def _revoke(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asse
     if asset.kind == Kind.TRANSLATION:
         pin_before_change(connection, ports, asset)
     note(connection, caller, "revoke", asset, now, detail={"reason": reason})
-    connection.execute(stages.insert().values(asset=asset.id, stage=REVOKED, at=now, detail=reason))
+    add_stage(connection, asset.id, REVOKED, now, reason)
     queue_revocation(connection, ports, asset.id, reason, at)
     journal.record(connection, ports, asset, Revoked(at=now, reason=reason, time=at))
     outbox.append(connection, events.ASSET_REVOKED, subject=asset.id, ports=ports)

@@ -10,7 +10,8 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, get_asset, move_asset
 from polyshare.catalogue.jobs import IngestFiles
-from polyshare.catalogue.tables import assets, inbox_drops, jobs, stages
+from polyshare.catalogue.stages import remove_all_stages
+from polyshare.catalogue.tables import assets, inbox_drops, jobs
 from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.operations.inbox import receipts
@@ -62,7 +63,7 @@ def delete_if_merged(connection: sa.Connection, dataset: Asset) -> None:
     """Delete the dataset and the job of a repetition. Delete the job's files first."""
     has_drop = connection.scalar(sa.select(sa.exists().where(inbox_drops.c.asset == dataset.id)))
     if dataset.state == State.FAILED and not has_drop:
-        connection.execute(stages.delete().where(stages.c.asset == dataset.id))
+        remove_all_stages(connection, dataset.id)
         connection.execute(jobs.delete().where(jobs.c.asset == dataset.id))
         connection.execute(assets.delete().where(assets.c.id == dataset.id))
 

@@ -8,7 +8,8 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import get_asset
-from polyshare.catalogue.tables import assets, inbox_drops, stages
+from polyshare.catalogue.stages import forget_details
+from polyshare.catalogue.tables import assets, inbox_drops
 from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.operations.inbox.fingerprints import Fingerprints
@@ -89,7 +90,7 @@ def forget_refusals(connection: sa.Connection, asset: str) -> None:
     refused = inbox_drops.c.prefix == folder, inbox_drops.c.asset.in_(("", asset, *failed))
     connection.execute(inbox_drops.update().where(*refused).values(problem=""))
     connection.execute(assets.update().where(assets.c.id.in_(failed)).values(reason=None))
-    connection.execute(stages.update().where(stages.c.asset.in_(failed)).values(detail=None))
+    forget_details(connection, failed)
 
 
 def later_drops(asset: str) -> sa.Select[tuple[str]]:

@@ -12,7 +12,8 @@ from polyshare import events
 from polyshare.catalogue import outbox
 from polyshare.catalogue.jobs import IngestFiles, add_job
 from polyshare.catalogue.locks import lock
-from polyshare.catalogue.tables import assets, inbox_drops, stages
+from polyshare.catalogue.stages import add_stage
+from polyshare.catalogue.tables import assets, inbox_drops
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Kind, State, Visibility
 from polyshare.domain.hashing import digest_bytes
@@ -116,7 +117,7 @@ def _queue(ports: Ports, arrival: Arrival, drop: Drop, asset: str, job: str, inb
             asset = redeem(connection, arrival.reserved.id)
         _add_dataset(connection, asset, arrival, drop)
         add_job(connection, job, asset, Action.INGEST, now, inbox=msgspec.to_builtins(inbox))
-        connection.execute(stages.insert().values(asset=asset, stage=State.UPLOADING, at=now, detail=objects.source))
+        add_stage(connection, asset, State.UPLOADING, now, objects.source)
         if objects.later:
             note_later_files(connection, asset, later_files_reason(marker), now)
         if limit is not None:

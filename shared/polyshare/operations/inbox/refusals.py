@@ -9,7 +9,7 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.assets import fail_asset
 from polyshare.catalogue.locks import lock
-from polyshare.catalogue.stages import add_stage
+from polyshare.catalogue.stages import add_stage_once
 from polyshare.catalogue.tables import assets, inbox_drops
 from polyshare.context import Ports
 from polyshare.domain.assets import Kind, State, Visibility, check_name
@@ -58,7 +58,7 @@ def mark_refused(connection: sa.Connection, asset: str, now: float) -> None:
     connection.execute(
         assets.update().where(assets.c.id == asset).values(fields={}, visibility=Visibility.ORGANISATION)
     )
-    add_stage(connection, asset, REFUSED, now)
+    add_stage_once(connection, asset, REFUSED, now)
 
 
 def _add_failed_dataset(connection: sa.Connection, ports: Ports, arrival: Arrival, reason: str) -> str:

@@ -7,8 +7,8 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
-from polyshare.catalogue.stages import has_stage
-from polyshare.catalogue.tables import assets, inbox_drops, stages
+from polyshare.catalogue.stages import add_stage, detail_of, has_stage
+from polyshare.catalogue.tables import assets, inbox_drops
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import State
@@ -21,8 +21,8 @@ from polyshare.ports import StoredObject
 LATER_FILES = "later files"  # a stage: files were uploaded after the version's marker
 REFUSED = "refused"  # a stage: the ingest found withdrawn files
 LARGEST_DOCUMENT = 256 * 1024  # bytes of dataset.json, and of a status file
-_NOTICE = sa.select(stages.c.detail).where(stages.c.asset == assets.c.id, stages.c.stage == RESTRICTED)
-_LATER = sa.select(stages.c.detail).where(stages.c.asset == assets.c.id, stages.c.stage == LATER_FILES).limit(1)
+_NOTICE = detail_of(assets.c.id, RESTRICTED)
+_LATER = detail_of(assets.c.id, LATER_FILES)
 OUTCOMES = sa.select(
     inbox_drops,
     *assets.c["state", "reason", "version", "address", "erased", "revoked"],
@@ -81,7 +81,7 @@ def show(ports: Ports, objects: Objects, status: dict[str, Any], marker: StoredO
 
 def note_later_files(connection: sa.Connection, asset: str, reason: str, now: float) -> None:
     """Show the users of a version that its folder has more files."""
-    connection.execute(stages.insert().values(asset=asset, stage=LATER_FILES, at=now, detail=reason))
+    add_stage(connection, asset, LATER_FILES, now, reason)
 
 
 def later_files_reason(marker: StoredObject) -> str:

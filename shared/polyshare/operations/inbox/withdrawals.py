@@ -9,7 +9,8 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset
-from polyshare.catalogue.tables import assets, audit, inbox_drops, stages
+from polyshare.catalogue.stages import add_stage, remove_stage
+from polyshare.catalogue.tables import assets, audit, inbox_drops
 from polyshare.domain.assets import Visibility
 from polyshare.errors import Invalid
 from polyshare.operations.inbox.sources import MARKER, Objects
@@ -60,8 +61,8 @@ def restrict(connection: sa.Connection, asset: str, limit: Limit, now: float) ->
     """Apply a limit to a version that is not registered yet, and note the reason for its status."""
     connection.execute(assets.update().where(assets.c.id == asset).values(visibility=limit.visibility))
     notice = f"its visibility is {limit.visibility}, because {limit.reason}: change it with polyshare visibility"
-    connection.execute(stages.delete().where(stages.c.asset == asset, stages.c.stage == RESTRICTED))
-    connection.execute(stages.insert().values(asset=asset, stage=RESTRICTED, at=now, detail=notice))
+    remove_stage(connection, asset, RESTRICTED)
+    add_stage(connection, asset, RESTRICTED, now, notice)
 
 
 def follow_withdrawals(connection: sa.Connection, asset: Asset, same: Container[str], now: float) -> None:

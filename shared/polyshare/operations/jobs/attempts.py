@@ -12,8 +12,9 @@ from polyshare.catalogue.assets import Asset, get_asset, move_asset
 from polyshare.catalogue.files import WORK
 from polyshare.catalogue.jobs import JobRow, JobState, get_job, move_job
 from polyshare.catalogue.locks import lock_job
+from polyshare.catalogue.stages import add_stage, remove_stage
 from polyshare.catalogue.statements import in_list
-from polyshare.catalogue.tables import assets, files, jobs, parents, stages
+from polyshare.catalogue.tables import assets, files, jobs, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Kind, State
 from polyshare.domain.channels import PACKAGES
@@ -82,7 +83,7 @@ def start(ports: Ports, job: str, *, lost: int | None = None) -> bool:
             move_job(connection, job, JobState.QUEUED, attempt=row.attempt + 1, **values)
             move_asset(connection, asset.id, State.QUEUED)  # an ingest's dataset stays as it is
             detail = f"attempt {row.attempt + 1}" if row.attempt else None
-            connection.execute(stages.insert().values(asset=asset.id, stage="queued", at=now, detail=detail))
+            add_stage(connection, asset.id, "queued", now, detail)
     if problem is not None:
         fail(ports, job, problem)
         return False
@@ -114,8 +115,7 @@ def _take_back(ports: Ports, row: JobRow, at: float) -> None:
         current = get_job(connection, row.id)
         if (current.state, current.attempt) == (JobState.QUEUED, row.attempt + 1):
             move_job(connection, row.id, JobState.WAITING, attempt=row.attempt)
-            mine = stages.c.asset == row.asset, stages.c.stage == "queued", stages.c.at == at
-            connection.execute(stages.delete().where(*mine))
+            remove_stage(connection, row.asset, "queued", at=at)
 
 
 def _may_start(connection: sa.Connection, row: JobRow, asset: Asset) -> bool:

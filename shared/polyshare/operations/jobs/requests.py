@@ -29,7 +29,8 @@ from polyshare.catalogue.assets import Asset, get_asset, move_asset, read_asset
 from polyshare.catalogue.files import WORK
 from polyshare.catalogue.jobs import STARTED, IngestFiles, JobRow, JobState, find_job, move_job
 from polyshare.catalogue.locks import lock_asset, lock_job
-from polyshare.catalogue.tables import assets, evaluation_grants, files, jobs, parents, stages
+from polyshare.catalogue.stages import LONGEST_NAME, add_stage, has_reached, last_stage
+from polyshare.catalogue.tables import assets, evaluation_grants, files, jobs, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Kind, State, Visibility
 from polyshare.domain.channels import CODE, EARLIER, EXAMPLES, INBOX, channel_files, shadowed
@@ -51,7 +52,7 @@ from polyshare.operations.audit import note_reader
 from polyshare.operations.evaluation_rule import evaluable_by, partner_of_evaluation
 from polyshare.operations.inbox.earlier import is_still_usable
 from polyshare.operations.jobs import checkpoints
-from polyshare.operations.jobs.stopping import last_stage, stop_reason
+from polyshare.operations.jobs.stopping import stop_reason
 from polyshare.operations.registration import job_limits
 from polyshare.operations.rule import READABLE, caller_values, standing
 from polyshare.operations.uploads.blobs import key_of, part_digests
@@ -79,8 +80,7 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
         lock_job(connection, job)
         row = authorised(connection, ports, job, token, attempt)
         asset = get_asset(connection, row.asset)
-        begun = last_stage(connection, asset.id, stages.c.stage.in_(("queued", "started")))
-        is_first = begun != "started"  # several steps can begin it
+        is_first = not has_reached(connection, asset.id, "started", since="queued")  # several steps can begin it
         _advance(connection, ports, row, asset, "started")
         inputs = [] if row.action is Action.INGEST else readable_inputs(connection, row, asset, ports.clock.now())
         for parent, _ in inputs:
@@ -341,15 +341,15 @@ def _item_json(ports: Ports, item: dict[str, Any]) -> dict[str, Any]:
 
 
 def _advance(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset, stage: str) -> None:
-    last = last_stage(connection, asset.id, stages.c.stage != STOPPING)
+    last = last_stage(connection, asset.id, ignoring=[STOPPING])
     if last == "waiting" and stage in ("started", "preparing"):
         stage = last  # still waiting: it only checked again
     state = {"publishing": JobState.PUBLISHING, "waiting": JobState.QUEUED}.get(stage, JobState.RUNNING)
     if row.action is not Action.INGEST:
         move_asset(connection, asset.id, State(state))
     move_job(connection, row.id, state, last_report=ports.clock.now())
-    if last != stage[:32]:
-        connection.execute(stages.insert().values(asset=asset.id, stage=stage[:32], at=ports.clock.now()))
+    if last != stage[:LONGEST_NAME]:
+        add_stage(connection, asset.id, stage[:LONGEST_NAME], ports.clock.now())
 
 
 def authorised(connection: sa.Connection, ports: Ports, job: str, token: str, attempt: int | None) -> JobRow:

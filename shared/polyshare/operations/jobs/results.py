@@ -20,7 +20,8 @@ from polyshare.catalogue.assets import Asset, JobResult, fail_asset, get_asset, 
 from polyshare.catalogue.files import WORK
 from polyshare.catalogue.jobs import STARTED, JobRow, JobState, find_job, get_job, move_job
 from polyshare.catalogue.locks import lock_job
-from polyshare.catalogue.tables import files, jobs, stages, writes
+from polyshare.catalogue.stages import add_stage
+from polyshare.catalogue.tables import files, jobs, writes
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETED_STATE, Action, State
 from polyshare.domain.job_request import inputs_of
@@ -155,7 +156,7 @@ def finish(ports: Ports, job: str) -> None:
         if end == State.EVALUATED:
             replace_after_evaluation(connection, ports, asset)
         move_job(connection, job, JobState.FAILED if end == State.FAILED else JobState.DONE)
-        connection.execute(stages.insert().values(asset=asset.id, stage=end, at=ports.clock.now(), detail=asset.reason))
+        add_stage(connection, asset.id, end, ports.clock.now(), asset.reason)
         queue_result(connection, ports, asset)
         outbox.append(connection, events.RESULT_RECORDED, subject=asset.id, ports=ports)
         if end == State.FAILED:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import sqlalchemy as sa
 
 from polyshare.catalogue.jobs import JobRow, JobState
-from polyshare.catalogue.tables import jobs, stages
+from polyshare.catalogue.stages import add_stage, detail_of, has_reached, last_among, last_stage
+from polyshare.catalogue.tables import jobs
 from polyshare.domain.assets import Action
 from polyshare.domain.log_tail import waiting_line
 from polyshare.domain.saved import INTERRUPTED, STOPPING
@@ -18,26 +19,27 @@ def has_work_to_save(connection: sa.Connection, job: JobRow) -> bool:
     """Whether a job is a training whose current attempt has started its program."""
     if job.action is not Action.TRAIN or job.state not in (JobState.RUNNING, JobState.PUBLISHING):
         return False
-    return last_stage(connection, job.asset, stages.c.stage.in_(("queued", "running"))) == "running"
+    return has_reached(connection, job.asset, "running", since="queued")
 
 
 def request_stop(connection: sa.Connection, job: JobRow, reason: str, now: float) -> None:
     """Have a locked job stop. It learns that from the answer to its next report."""
-    connection.execute(stages.insert().values(asset=job.asset, stage=STOPPING, at=now, detail=reason))
+    add_stage(connection, job.asset, STOPPING, now, reason)
 
 
 def stop_reason(connection: sa.Connection, asset: str) -> str | None:
     """The reason with which an asset's job must fail, if it has to stop."""
-    return connection.scalar(sa.select(stages.c.detail).where(stages.c.asset == asset, stages.c.stage == STOPPING))
+    return connection.scalar(detail_of(asset, STOPPING))
 
 
 def is_overdue(connection: sa.Connection, job: JobRow, now: float, *, lacks_volume: bool) -> bool:
     """Whether the registry has waited long enough for the work of a job that ends early, or can't reach its volume."""
     stage = last_stage(connection, job.asset)
-    if stage == STOPPING:  # it has not begun to upload
-        return last_stage(connection, job.asset, stages.c.at < now - _PATIENCE_SECONDS) == STOPPING
+    stop = last_among(connection, job.asset, STOPPING)
+    if stop is not None and stage == STOPPING:  # it has not begun to upload
+        return bool(stop.at < now - _PATIENCE_SECONDS)
     silence = now - (job.last_report or 0)
-    if stop_reason(connection, job.asset) is not None:
+    if stop is not None:
         return silence > _PATIENCE_SECONDS
     if stage != INTERRUPTED and not lacks_volume:
         return False
@@ -56,9 +58,3 @@ def show_volume_problem(connection: sa.Connection, job: JobRow, problem: str) ->
     )
     is_unchanged = jobs.c.id == job.id, jobs.c.last_report == job.last_report
     connection.execute(jobs.update().where(*is_unchanged).values(log_tail=line))
-
-
-def last_stage(connection: sa.Connection, asset: str, *conditions: sa.ColumnElement[bool]) -> str | None:
-    """The newest of an asset's stages that meet these conditions."""
-    mine = sa.select(stages.c.stage).where(stages.c.asset == asset, *conditions)
-    return connection.scalar(mine.order_by(stages.c.row.desc()).limit(1))

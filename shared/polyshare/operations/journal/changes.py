@@ -16,6 +16,7 @@ from msgspec.structs import asdict
 from polyshare.catalogue import logs, search
 from polyshare.catalogue.assets import ERASED_COLUMNS, Asset
 from polyshare.catalogue.files import PRUNABLE_WORK, WORK, FileRow, insert_files
+from polyshare.catalogue.stages import add_stage, forget_details
 from polyshare.catalogue.tables import (
     aliases,
     assets,
@@ -25,7 +26,6 @@ from polyshare.catalogue.tables import (
     grants,
     jobs,
     requirements,
-    stages,
 )
 from polyshare.domain import decoding
 from polyshare.domain.assets import Access, Kind, Visibility
@@ -130,8 +130,7 @@ class Pinned(Change, frozen=True, kw_only=True, tag="translation pinned"):
     translation: str | None
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
-        stage = {"asset": asset.id, "stage": self.tag(), "at": self.at, "detail": self.translation}
-        connection.execute(stages.insert().values(**stage))
+        add_stage(connection, asset.id, self.tag(), self.at, self.translation)
 
 
 class Unpinned(Pinned, frozen=True, kw_only=True, tag="translation unpinned"):
@@ -187,7 +186,7 @@ class WorkPruned(Change, frozen=True, kw_only=True, tag="prune work"):
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
         connection.execute(files.delete().where(files.c.asset == asset.id, PRUNABLE_WORK))
-        connection.execute(stages.insert().values(asset=asset.id, stage=WORK_PRUNED, at=self.at))
+        add_stage(connection, asset.id, WORK_PRUNED, self.at)
 
 
 class Repaired(Change, frozen=True, kw_only=True, tag="repair"):
@@ -223,9 +222,8 @@ class ErasureBegun(Change, frozen=True, kw_only=True, tag="erase"):
         for table in (grants, evaluation_grants, attestations):
             connection.execute(table.delete().where(table.c.asset == asset.id))
         search.forget(connection, asset.id)
-        details = stages.update().where(stages.c.asset == asset.id, stages.c.stage != "revoked")
-        connection.execute(details.values(detail=None))  # such as the reason of a failure
-        connection.execute(stages.insert().values(asset=asset.id, stage="erased", at=self.time))
+        forget_details(connection, [asset.id])
+        add_stage(connection, asset.id, "erased", self.time)
 
 
 class UnknownChange(Change, frozen=True, kw_only=True):

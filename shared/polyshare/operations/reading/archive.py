@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import msgspec
 
 from polyshare.api import AssetDocument, RelativeResult
-from polyshare.catalogue.stages import was_translated
+from polyshare.catalogue.stages import NOT_TRANSLATED, was_translated
 from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind, State
 from polyshare.domain.manifest import LIST
@@ -53,7 +53,7 @@ def translation_of(ports: Ports, caller: Caller, reference: str) -> str:
     if found.kind == Kind.TRANSLATION.label:
         return asset
     if found.translation is None:
-        reasons = (stage.detail for stage in found.stages if stage.stage == "not translated")
+        reasons = (stage.detail for stage in found.stages if stage.stage == NOT_TRANSLATED)
         raise Conflict(f"{reference} has no translation: {next(reasons, 'POST /translate makes one of a model')}")
     if translates and status(ports, caller, found.translation).state in UNACKNOWLEDGED:
         raise Unavailable(f"the translation of {reference} is being registered: try again")

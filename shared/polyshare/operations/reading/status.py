@@ -11,9 +11,9 @@ import sqlalchemy as sa
 from polyshare.api import Queue, QueuedJob, Stage, Status
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.jobs import STARTED, JobState
-from polyshare.catalogue.stages import ERASURE_COMPLETE, has_stage
+from polyshare.catalogue.stages import ERASURE_COMPLETE, has_stage, stages_of
 from polyshare.catalogue.statements import one_of
-from polyshare.catalogue.tables import assets, files, jobs, parents, stages, writes
+from polyshare.catalogue.tables import assets, files, jobs, parents, writes
 from polyshare.context import Ports
 from polyshare.domain.assets import INBOX_OWNER, Action, Caller, Kind, Role, State
 from polyshare.domain.training_log import read_metrics
@@ -27,7 +27,6 @@ _MOST_JOBS = 1000
 _KEPT_LOGS = 128
 
 _MINE: sa.BindParameter[str] = sa.bindparam("asset")
-_STAGES = sa.select(stages).where(stages.c.asset == _MINE).order_by(stages.c.row)
 # Organisations take turns: first the first job of each, then the second of each. A running job has used its turn.
 # Ingests have a queue of their own.
 _IS_QUEUED, _IS_INGEST = jobs.c.state == JobState.QUEUED, jobs.c.action == Action.INGEST
@@ -75,7 +74,7 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
     with ports.catalogue.reading() as connection:
         asset = find(connection, caller, reference, ports.clock.now())
         mine = {"asset": asset.id}
-        rows = connection.execute(_STAGES, mine).all()
+        rows = stages_of(connection, asset.id)
         chosen = chosen_translation(connection, caller, asset, ports.clock.now())
         facts = connection.execute(_FACTS, {**mine, "translation": chosen.translation}).one()
         erasure_complete = asset.erased is not None and _is_erasure_complete(connection, asset)

@@ -18,7 +18,7 @@ from polyshare.catalogue import outbox, position, search
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.files import insert_files
 from polyshare.catalogue.jobs import JobState, add_job
-from polyshare.catalogue.stages import was_translated
+from polyshare.catalogue.stages import add_stage, was_translated
 from polyshare.catalogue.tables import (
     assets,
     audit,
@@ -28,7 +28,6 @@ from polyshare.catalogue.tables import (
     metadata,
     parents,
     sign_ins,
-    stages,
     tokens,
     webhooks,
 )
@@ -161,7 +160,7 @@ def _restore(
     _restore_idempotency_keys(connection, asset, registration.get("idempotency", ()))
     if registration.get("drop"):
         _restore_drop(connection, asset, registration["drop"])
-    connection.execute(stages.insert().values(asset=asset, stage="rebuilt", at=now))
+    add_stage(connection, asset, "rebuilt", now)
     row = get_asset(connection, asset)
     if result is not None:
         result.apply(connection, row)

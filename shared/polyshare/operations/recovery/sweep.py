@@ -12,6 +12,7 @@ from polyshare import events
 from polyshare.catalogue import outbox, tables
 from polyshare.catalogue.assets import read_asset
 from polyshare.catalogue.jobs import STARTED, UNFINISHED, JobRow, JobState, read_job
+from polyshare.catalogue.stages import has_stage, last_stage
 from polyshare.catalogue.tables import (
     assets,
     idempotency,
@@ -38,7 +39,7 @@ from polyshare.operations.inbox import drops, status
 from polyshare.operations.jobs.attempts import has_attempts_left, start
 from polyshare.operations.jobs.cancel import abandon
 from polyshare.operations.jobs.results import fail, finish
-from polyshare.operations.jobs.stopping import is_overdue, last_stage, show_volume_problem, stop_reason
+from polyshare.operations.jobs.stopping import is_overdue, show_volume_problem, stop_reason
 from polyshare.operations.registration.register import acknowledge
 from polyshare.operations.webhooks.queue import wake_webhooks
 
@@ -136,7 +137,7 @@ def _start_waiting(ports: Ports) -> None:
 def _recover_jobs(ports: Ports) -> None:
     """Restart jobs that the runner lost, or fail them after the last attempt."""
     now = ports.clock.now()
-    must_stop = sa.exists().where(tables.stages.c.asset == jobs.c.asset, tables.stages.c.stage == STOPPING)
+    must_stop = has_stage(jobs.c.asset, STOPPING)
     started = sa.select(jobs).where(
         jobs.c.state.in_(STARTED),
         jobs.c.completion.is_(None),
@@ -183,9 +184,8 @@ def _rescue(ports: Ports, job: JobRow, state: RunnerState | None, now: float) ->
 
 def _was_waiting(ports: Ports, asset: str) -> bool:
     """Whether the last stage that a runner reported for an asset's job is "waiting"."""
-    is_from_runner = tables.stages.c.stage.not_in(("queued", STOPPING))
     with ports.catalogue.reading() as connection:
-        return last_stage(connection, asset, is_from_runner) == "waiting"
+        return last_stage(connection, asset, ignoring=("queued", STOPPING)) == "waiting"
 
 
 def _may_report(job: sa.Row[tuple[object, ...]], state: RunnerState | None, now: float) -> bool:

@@ -18,9 +18,9 @@ import sqlalchemy as sa
 from polyshare import events
 from polyshare.catalogue import outbox
 from polyshare.catalogue.lease import Lease, Superseded, acquire, is_held
-from polyshare.catalogue.stages import REVOKED_ON_LEDGER
+from polyshare.catalogue.stages import REVOKED_ON_LEDGER, add_stage, add_stage_to_all
 from polyshare.catalogue.statements import in_list, one_of
-from polyshare.catalogue.tables import MOVE_ENTRY, assets, stages, transactions, writes
+from polyshare.catalogue.tables import MOVE_ENTRY, assets, transactions, writes
 from polyshare.context import Ports
 from polyshare.errors import Unavailable
 from polyshare.ledger.chain.gas import TRANSACTION, gas_of
@@ -183,8 +183,8 @@ class _Signer:
                     assets.update().where(assets.c.id == sa.bindparam("a")).values({column: receipt.time}),
                     [{"a": write.asset} for write in done],
                 )
-                _add_stages(connection, self._ports, [(write.asset, stage, None) for write in done])
                 ids = [write.asset for write in done]  # one event for all: less work for its subscribers
+                add_stage_to_all(connection, ids, stage, self._ports.clock.now())
                 outbox.append(
                     connection,
                     event,
@@ -241,7 +241,7 @@ class _Signer:
 
     def _reject(self, connection: sa.Connection, write: Write, reason: str) -> None:
         connection.execute(writes.update().where(writes.c.row == write.row).values(state="rejected", reason=reason))
-        _add_stages(connection, self._ports, [(write.asset, "rejected by the ledger", reason)])
+        add_stage(connection, write.asset, "rejected by the ledger", self._ports.clock.now(), reason)
 
     def _next_batches(self) -> list[list[Write]]:
         """The writes of the next transactions. Each block gets one transaction per action, within its gas limit."""
@@ -388,14 +388,6 @@ def _halves_of_failed(connection: sa.Connection) -> list[list[Write]]:
 
 def _writes_of(connection: sa.Connection, transaction: bytes) -> list[Write]:
     return list(connection.execute(_WRITES_OF, {"hash": transaction}))
-
-
-def _add_stages(connection: sa.Connection, ports: Ports, added: Sequence[tuple[str, str, str | None]]) -> None:
-    now = ports.clock.now()
-    connection.execute(
-        stages.insert(),
-        [{"asset": asset, "stage": stage, "at": now, "detail": detail} for asset, stage, detail in added],
-    )
 
 
 def _mark(connection: sa.Connection, transaction: sa.Row[Any], state: str) -> None:

@@ -17,7 +17,8 @@ from polyshare.api import MAX_INLINE_BYTES, MAX_INLINE_FILES, File, Registered, 
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.jobs import add_job
 from polyshare.catalogue.locks import lock, lock_asset
-from polyshare.catalogue.tables import assets, idempotency, parents, stages
+from polyshare.catalogue.stages import add_stage
+from polyshare.catalogue.tables import assets, idempotency, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import Access, Action, Caller, Kind, State, Visibility, check_name
 from polyshare.domain.hashing import hash_bytes
@@ -168,7 +169,7 @@ def _begin(
     reused = {**reusable(connection, ports, caller, organisation, manifest), **declaration.stored}
     absent = [entry for entry in manifest.entries if entry.path not in reused]
     check_disk(connection, ports, sum(entry.size for entry in absent))
-    connection.execute(stages.insert(), {"asset": asset, "stage": State.UPLOADING, "at": now})
+    add_stage(connection, asset, State.UPLOADING, now)
     connection.execute(assets.insert(), values)
     open_upload(connection, ports, asset, organisation, manifest, reused)
     check_declared(connection, ports, organisation, asset, trains=declaration.job is Action.TRAIN)

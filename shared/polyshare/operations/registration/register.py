@@ -25,7 +25,8 @@ from polyshare.catalogue.assets import Asset, find_asset, get_asset, move_asset
 from polyshare.catalogue.files import insert_files
 from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.position import advance
-from polyshare.catalogue.tables import assets, jobs, stages, uploads, writes
+from polyshare.catalogue.stages import add_stage
+from polyshare.catalogue.tables import assets, jobs, uploads, writes
 from polyshare.context import Ports
 from polyshare.domain import signature
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, State
@@ -199,7 +200,7 @@ def acknowledge(ports: Ports, row: Asset) -> Asset:
         state = State.QUEUED if row.request is not None else State.REGISTERED
         if not move_asset(connection, row.id, state, only_from=State.REGISTERING):
             return get_asset(connection, row.id)
-        connection.execute(stages.insert(), {"asset": row.id, "stage": State.REGISTERED, "at": now})
+        add_stage(connection, row.id, State.REGISTERED, now)
         queue_registration(connection, ports, row)
         outbox.append(connection, events.ASSET_REGISTERED, subject=row.id, ports=ports)
         if row.request is not None:

@@ -14,7 +14,8 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, fail_asset, find_asset, find_assets
 from polyshare.catalogue.locks import lock, lock_asset
-from polyshare.catalogue.tables import assets, stages, uploads
+from polyshare.catalogue.stages import add_stage, remove_all_stages
+from polyshare.catalogue.tables import assets, uploads
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, State, Visibility, check_name
@@ -67,7 +68,7 @@ def reserve(
         connection.execute(
             uploads.insert().values(id=asset, organisation=organisation, files=[], reused={}, expires=now + seconds)
         )
-        connection.execute(stages.insert().values(asset=asset, stage="reserved", at=now))
+        add_stage(connection, asset, "reserved", now)
     return asset
 
 
@@ -115,7 +116,7 @@ def redeem(connection: sa.Connection, asset: str) -> str:
     row = lock_asset(connection, asset)
     if row is None or not is_reserved(row):
         raise Conflict(f"{asset} is no longer reserved: see its status")
-    connection.execute(stages.delete().where(stages.c.asset == asset))
+    remove_all_stages(connection, asset)
     connection.execute(uploads.delete().where(uploads.c.id == asset))
     connection.execute(assets.delete().where(assets.c.id == asset))
     return asset

@@ -12,8 +12,14 @@ from polyshare.api import Registered, Registration, Translate, Uploading
 from polyshare.catalogue.assets import Asset, find_asset
 from polyshare.catalogue.jobs import job_of
 from polyshare.catalogue.locks import lock_asset
-from polyshare.catalogue.stages import has_translation_stage, was_translated
-from polyshare.catalogue.tables import assets, parents, stages
+from polyshare.catalogue.stages import (
+    NOT_TRANSLATED,
+    TRANSLATION_REGISTERED,
+    add_stage,
+    has_translation_stage,
+    was_translated,
+)
+from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Action, Caller, Kind, Role, State, Visibility
 from polyshare.domain.channels import PACKAGES
@@ -135,13 +141,13 @@ def translate_trained(ports: Ports, asset: str) -> None:
     try:
         with continue_trace(job.traceparent):  # one event may contain models of several traces
             answer, _ = translate(ports, caller, Translate(model=model.id, allow_revoked=True))
-        stage, detail = "translation registered", answer.id
+        stage, detail = TRANSLATION_REGISTERED, answer.id
     except (Invalid, Conflict, Erased, Forbidden) as error:
-        stage, detail = "not translated", error.message
+        stage, detail = NOT_TRANSLATED, error.message
     with ports.catalogue.transaction() as connection:
         lock_asset(connection, model.id)
         if not has_translation_stage(connection, model.id):
-            connection.execute(stages.insert().values(asset=model.id, stage=stage, at=ports.clock.now(), detail=detail))
+            add_stage(connection, model.id, stage, ports.clock.now(), detail)
 
 
 def _check_options(body: Translate) -> None:

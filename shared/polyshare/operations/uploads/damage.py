@@ -16,7 +16,8 @@ import msgspec
 import sqlalchemy as sa
 
 from polyshare.catalogue.files import WORK
-from polyshare.catalogue.tables import files, stages
+from polyshare.catalogue.stages import add_stage, assets_with, has_stage, remove_stage
+from polyshare.catalogue.tables import files
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.hashing import SMALLEST_PART, Digest, part_range
@@ -27,7 +28,7 @@ from polyshare.ports import Bucket, Head, Store
 DAMAGED = "damaged"  # a stage; its detail is the label of the file
 # All readers of a model see its stages, so a work file is labelled with its number instead of its path.
 LABEL = sa.case((files.c.part == WORK, "work file " + sa.cast(files.c.position + 1, sa.Text)), else_=files.c.path)
-IS_MARKED = sa.exists().where(stages.c.asset == files.c.asset, stages.c.stage == DAMAGED, stages.c.detail == LABEL)
+IS_MARKED = has_stage(files.c.asset, DAMAGED, LABEL)
 MISSING, CHANGED = "is missing", "does not match its digest"
 
 _READ_SECONDS = 10.0  # in a request. SeaweedFS tries for longer than this to read an object that has rotted
@@ -103,20 +104,18 @@ def mark(ports: Ports, keys: Iterable[str]) -> None:
         with ports.catalogue.transaction() as connection:
             unmarked = sa.select(files.c.asset, LABEL).where(files.c.key == key, ~IS_MARKED)
             for asset, label in connection.execute(unmarked).all():
-                stage = {"asset": asset, "stage": DAMAGED, "at": ports.clock.now(), "detail": label}
-                connection.execute(stages.insert(), stage)
+                add_stage(connection, asset, DAMAGED, ports.clock.now(), label)
 
 
 def marked_keys(ports: Ports) -> set[str]:
     with ports.catalogue.reading() as connection:
-        its_file = (files.c.asset == stages.c.asset) & (stages.c.detail == LABEL)
-        return set(connection.scalars(sa.select(files.c.key).join(stages, its_file).where(stages.c.stage == DAMAGED)))
+        marked = sa.select(files.c.key).where(files.c.asset.in_(assets_with(DAMAGED)), IS_MARKED)
+        return set(connection.scalars(marked))
 
 
 def unmark(connection: sa.Connection, key: str) -> None:
     for asset, label in connection.execute(sa.select(files.c.asset, LABEL).where(files.c.key == key)).all():
-        its_mark = stages.c.asset == asset, stages.c.stage == DAMAGED, stages.c.detail == label
-        connection.execute(stages.delete().where(*its_mark))
+        remove_stage(connection, asset, DAMAGED, detail=label)
 
 
 def _smallest(blobs: Iterable[Blob], total: int) -> Iterator[Blob]:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import sqlalchemy as sa
 
 from polyshare.catalogue.locks import lock_asset
-from polyshare.catalogue.tables import assets, files, stages
+from polyshare.catalogue.stages import add_stage
+from polyshare.catalogue.tables import assets, files
 from polyshare.context import Ports
 from polyshare.operations import journal
 from polyshare.operations.journal.changes import Repaired
@@ -49,5 +50,5 @@ def _replace(ports: Ports, donor: str, damaged: str, intact: str) -> bool:
             holder = lock_asset(connection, asset)
             assert holder is not None
             journal.record(connection, ports, holder, change)
-            connection.execute(stages.insert(), {"asset": asset, "stage": "repaired", "at": change.at, "detail": label})
+            add_stage(connection, asset, "repaired", change.at, label)
     return True

@@ -15,7 +15,7 @@ import sqlalchemy as sa
 
 from polyshare.bootstrap import build, open_store
 from polyshare.catalogue.assets import Asset, find_assets
-from polyshare.catalogue.stages import ERASURE_COMPLETE, PRUNED, PURGED, add_stage, has_stage
+from polyshare.catalogue.stages import ERASURE_COMPLETE, PRUNED, PURGED, add_stage_once, has_stage
 from polyshare.catalogue.tables import assets, inbox_drops, jobs, parents
 from polyshare.disk.folder_cache import FolderCache
 from polyshare.errors import Unavailable
@@ -101,7 +101,7 @@ class Purge:
             for asset in pending:
                 copies = ", ".join(self._copies(connection, asset))
                 detail = f"waits for the removal of: {copies}" if copies else None
-                add_stage(connection, asset.id, PURGED, ports.clock.now(), detail)
+                add_stage_once(connection, asset.id, PURGED, ports.clock.now(), detail)
 
     def _prune_inbox(self) -> None:
         dropped = sa.select(inbox_drops.c.prefix).where(
@@ -120,7 +120,7 @@ class Purge:
             self._cache.clear()  # again, because the jobs that read these assets have only now ended
         for asset in done:
             with self._ports.catalogue.transaction() as connection:
-                add_stage(connection, asset.id, ERASURE_COMPLETE, self._ports.clock.now())
+                add_stage_once(connection, asset.id, ERASURE_COMPLETE, self._ports.clock.now())
 
     def _copies(self, connection: sa.Connection, asset: Asset) -> list[str]:
         """The places that can have an asset's data, and that a purge must not delete."""
