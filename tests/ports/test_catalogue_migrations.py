@@ -22,6 +22,7 @@ from polyshare.stack.formats import FORMAT
 from tests.support import releases
 from tests.support.http_server import free_port
 from tests.support.postgres_server import MakeDatabase, Server, server
+from tests.support.world import World
 
 FOLDER = Path(migrate.__file__).with_name("migrations")
 
@@ -79,6 +80,20 @@ def test_database_of_a_release_migrates_to_the_same_schema(number: int, empty_da
     create(made)
     assert schema(released) == schema(made)
     assert before == after or number < FORMAT, "a migration needs a new format, so that `up` saves the database first"
+
+
+def test_migration_finds_the_set_visibilities_in_the_audit_log(empty_database):
+    url = empty_database()
+    create(url)
+    world = World(settings={"database": url})
+    narrowed = world.dataset(name="narrowed", visibility="public")
+    world.govern("visibility", narrowed.id, {"visibility": "organisation"})
+    world.govern("share", world.dataset(name="shared").id, {"organisation": "other"})
+    with world.catalogue.transaction() as connection:
+        connection.execute(sa.text("ALTER TABLE assets DROP COLUMN is_visibility_set"))
+        connection.execute(tables.revisions.update().values(version_num="0701"))
+    migrate.upgrade(url)
+    assert world.rows(sa.select(tables.assets.c.name).where(tables.assets.c.is_visibility_set)) == [("narrowed",)]
 
 
 def test_migrations_are_frozen_and_named_after_their_format() -> None:

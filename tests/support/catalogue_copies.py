@@ -8,7 +8,7 @@ from polyshare.catalogue import Catalogue, position, tables
 from polyshare.operations.evaluations.pins import PINNED, UNPINNED
 
 _NOT_JOURNALLED = {"row", "anchored", "result_anchored", "revocation_anchored", "journalled", "erase_again"}
-_LOST_BY_ERASURE = ("provenance", "request")
+_LOST_BY_ERASURE = ("is_visibility_set", "provenance", "request")
 _OF_AN_ASSET = (
     "files",
     "parents",

@@ -7,7 +7,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.engine import purpose
 from polyshare.telemetry.tracing import traceparent
 
-REVISION = "0701"  # the newest of migrations/versions, which results in these tables
+REVISION = "0702"  # the newest of migrations/versions, which results in these tables
 metadata = sa.MetaData()
 
 
@@ -89,6 +89,7 @@ assets = sa.Table(
     sa.Column("erase_again", sa.Double),  # when `sweep` deletes its files again
     sa.Column("journalled", sa.Integer, nullable=False, server_default="0"),  # journal objects written for it
     sa.Column("access", _word(8)),  # of a translation: see domain.assets.Access
+    sa.Column("is_visibility_set", sa.Boolean),  # after its registration; the inbox doesn't undo that
     sa.UniqueConstraint("organisation", "name", "version"),
     sa.Index("assets_by_organisation", "organisation", "created", "id"),
     _part("assets_public", "visibility", "created", "id", where="visibility = 'public'"),

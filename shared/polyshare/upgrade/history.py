@@ -21,6 +21,8 @@ def copy_history(former: Former, ports: Ports) -> None:
         for table in (audit, stages):
             for page in former.pages(table.name):  # without their numbers, which PostgreSQL's sequences would repeat
                 connection.execute(table.insert(), [{name: row[name] for name in row.keys() - {"row"}} for row in page])
+        was_set = assets.c.id.in_(sa.select(audit.c.asset).where(audit.c.action == "visibility"))
+        connection.execute(assets.update().where(was_set).values(is_visibility_set=True))
         migrated = sa.select(assets.c.id, sa.literal("migrated"), sa.literal(now))
         connection.execute(stages.insert().from_select(["asset", "stage", "at"], migrated))
         for page in former.pages("jobs"):

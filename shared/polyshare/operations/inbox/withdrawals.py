@@ -10,14 +10,13 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.stages import add_stage, remove_stage
-from polyshare.catalogue.tables import assets, audit, inbox_drops
+from polyshare.catalogue.tables import assets, inbox_drops
 from polyshare.domain.assets import Visibility
 from polyshare.errors import Invalid
 from polyshare.operations.inbox.sources import MARKER, Objects
 from polyshare.ports import StoredObject
 
 RESTRICTED = "restricted"  # a stage; its detail says why a version has fewer readers than its drop asked for
-_WAS_SET = sa.exists().where(audit.c.asset == assets.c.id, audit.c.action == "visibility")
 
 
 class Withdrawn(Invalid):
@@ -76,8 +75,8 @@ def follow_withdrawals(connection: sa.Connection, asset: Asset, same: Container[
 def _versions(connection: sa.Connection, organisation: str, name: str) -> Sequence[sa.Row[Any]]:
     """The newest first."""
     named = assets.c.organisation == organisation, assets.c.name == name, assets.c.version.is_not(None)
-    columns = assets.c["id", "name", "version", "visibility", "erased"]
-    query: sa.Select[Any] = sa.select(*columns, _WAS_SET.label("was_set")).where(*named)
+    columns = assets.c["id", "name", "version", "visibility", "is_visibility_set", "erased"]
+    query: sa.Select[Any] = sa.select(*columns).where(*named)
     return connection.execute(query.order_by(assets.c.version.desc())).all()
 
 
@@ -105,7 +104,7 @@ def _limit_among(versions: Sequence[sa.Row[Any]], wanted: Visibility) -> Limit |
                 limit = Limit(wanted, f"{label} was erased")
         elif not wanted.exceeds(visibility):
             break
-        elif version.was_set:
+        elif version.is_visibility_set:
             return Limit(visibility, f"{label} was set to {visibility}")
     return limit
 

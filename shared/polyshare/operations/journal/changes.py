@@ -87,6 +87,8 @@ class VisibilitySet(Change, frozen=True, kw_only=True, tag="visibility"):
         _update(connection, asset, visibility=self.visibility)
         if asset.kind == Kind.TRANSLATION:
             _update(connection, asset, access=Access.OWN if self.access is UNSET else self.access)
+        else:
+            _update(connection, asset, is_visibility_set=True)
 
 
 class AliasMoved(Change, frozen=True, kw_only=True, tag="alias"):

@@ -40,11 +40,10 @@ from polyshare.domain.migrated import FORMER_ADDRESS
 from polyshare.errors import Conflict
 from polyshare.ledger.record import FAILED, result_digest
 from polyshare.operations import journal
-from polyshare.operations.audit import note
 from polyshare.operations.documents import PERMANENT, own_fields
 from polyshare.operations.governance import attestations, moves
 from polyshare.operations.governance.following import restore_visibilities
-from polyshare.operations.governance.recall import REGISTRY, queue_revocation
+from polyshare.operations.governance.recall import queue_revocation
 from polyshare.operations.jobs.results import queue_result
 from polyshare.operations.journal.changes import (
     AliasMoved,
@@ -52,7 +51,6 @@ from polyshare.operations.journal.changes import (
     JobEnded,
     RequirementSet,
     UnknownChange,
-    VisibilitySet,
 )
 from polyshare.operations.recovery.outdated import REBUILDING, newest_mark
 from polyshare.operations.registration.register import queue_registration
@@ -180,10 +178,6 @@ def _replay(connection: sa.Connection, row: Asset, change: Change) -> None:
     change.apply(connection, row)
     if isinstance(change, UnknownChange):
         _log.warning("%s has the change %r, which only a newer release can apply", row.reference, change.name)
-    if isinstance(change, VisibilitySet):  # the inbox looks for it in the audit log
-        noted = sa.exists().where(audit.c.asset == row.id, audit.c.action == change.tag())
-        if not connection.scalar(sa.select(noted)):
-            note(connection, REGISTRY, change.tag(), row, change.at, detail={"visibility": change.visibility})
 
 
 def _common_values(registration: Mapping[str, Any], state: AssetState, now: float) -> dict[str, Any]:
