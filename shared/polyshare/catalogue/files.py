@@ -3,17 +3,33 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any
 
 import sqlalchemy as sa
 
+from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import files
 from polyshare.domain.channels import EXAMPLES
 
+MAIN = ("content", "result")  # the parts that users mean by an asset's files; an asset has one of the two
 WORK = "work"  # the part that has fewer readers than its asset: see `operations.rule.reads_inputs`
 PRUNABLE_WORK = (files.c.part == WORK) & (sa.func.substr(files.c.path, 1, len(EXAMPLES)) != EXAMPLES)
 FileRow = dict[str, Any]  # the columns part, path, size, digest, parts_root and key
+_OF_PARTS = (
+    sa.select(files)
+    .where(files.c.asset == sa.bindparam("asset"), in_list(files.c.part, "parts"))
+    .order_by(files.c.position)
+)
+_AT_PATHS = _OF_PARTS.where(in_list(files.c.path, "paths"))
+
+
+def file_rows(
+    connection: sa.Connection, asset: str, parts: Collection[str], paths: Collection[str] | None = None
+) -> Sequence[sa.Row[Any]]:
+    """The rows of these parts, or only those at `paths`. Files in packs have none: see `uploads.stored_files`."""
+    query = _OF_PARTS if paths is None else _AT_PATHS
+    return connection.execute(query, {"asset": asset, "parts": parts, "paths": paths}).all()
 
 
 def insert_files(connection: sa.Connection, asset: str, listed: Iterable[Mapping[str, Any]]) -> None:

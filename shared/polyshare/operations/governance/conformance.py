@@ -14,7 +14,8 @@ import sqlalchemy as sa
 
 from polyshare.api import Attest, Conform, Conformance, Conformances, Statement
 from polyshare.catalogue.assets import Asset
-from polyshare.catalogue.tables import assets, attestations, files, parents
+from polyshare.catalogue.files import MAIN, file_rows
+from polyshare.catalogue.tables import assets, attestations, parents
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, Role
@@ -84,9 +85,9 @@ def summary(made: Conformance) -> Attest:
 def _check(connection: sa.Connection, ports: Ports, asset: Asset, statement: Statement) -> None:
     if asset.kind != Kind.TRANSLATION:
         raise Invalid(f"{asset.id} is {asset.kind.with_article}: only translations have conformance statements")
-    results = sa.select(files).where(files.c.asset == asset.id, files.c.part == "result")
+    results = {row.path: row for row in file_rows(connection, asset.id, MAIN)}
     for path, stated in (("model.onnx", statement.onnx), ("certificate.json", statement.certificate)):
-        row = connection.execute(results.where(files.c.path == path)).first()
+        row = results.get(path)
         digests = [row.digest] if row else []
         if row and row.parts_root:
             digests.append(former_digest([bytes.fromhex(part) for part in part_digests(ports, row.key)]))

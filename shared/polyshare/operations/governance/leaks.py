@@ -15,7 +15,7 @@ import msgspec
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset
-from polyshare.catalogue.tables import files
+from polyshare.catalogue.files import file_rows
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.metadata import Metadata
@@ -48,7 +48,7 @@ def leaks_of(ports: Ports, model: Asset) -> list[Leak]:
     if training is None or training.get("contract") != LEAKING_CONTRACT:
         return []
     with ports.catalogue.reading() as connection:
-        rows = connection.execute(sa.select(files).where(files.c.asset == model.id).order_by(files.c.position)).all()
+        rows = file_rows(connection, model.id, ["result", "report"])
     report = {row.path: row for row in rows if row.part == "report"}
     outputs = {row.path: row for row in rows if row.part == "result"}
     outputs |= {path: row for path, row in report.items() if path.startswith(SAVED_MODEL)}  # if it was cancelled late

@@ -33,6 +33,7 @@ from polyshare.operations.registration.declare import check_metadata
 from polyshare.operations.registration.names import admit_version
 from polyshare.operations.registration.reserve import details_of, looks_like_an_id
 from polyshare.operations.storage.room import check_room
+from polyshare.operations.uploads.stored_files import stored_paths
 from polyshare.ports import StoredObject
 
 _MOST_LARGE = 100_000  # files of more than 1 MiB, which are not in packs: the job's result lists them
@@ -155,7 +156,7 @@ def _check_not_overwritten(ports: Ports, arrival: Arrival) -> None:
     if arrival.earlier is None or not arrival.objects.later:
         return
     later = {portable_path(file.path) for file in arrival.objects.later}
-    if path := next((path for path in arrival.earlier.paths(ports) if path in later), None):
+    if path := next((path for path in stored_paths(ports, arrival.earlier.id) if path in later), None):
         marker = arrival.marker.key.removeprefix(arrival.objects.folder)
         raise Invalid(f"{path} was overwritten after {marker} was written: upload {marker} again")
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import dataclass
 
 import sqlalchemy as sa
@@ -11,10 +10,8 @@ from polyshare.catalogue.tables import assets, files, inbox_drops
 from polyshare.context import Ports
 from polyshare.domain.assets import INBOX_OWNER, Caller, Role, State
 from polyshare.domain.listing import Dropped
-from polyshare.domain.manifest import LIST
 from polyshare.operations.inbox.fingerprints import Fingerprints
 from polyshare.operations.rule import READABLE, caller_values
-from polyshare.operations.uploads.blobs import opened_list
 from polyshare.operations.uploads.damage import IS_MARKED
 
 _IS_DAMAGED = sa.exists().where(files.c.asset == assets.c.id, IS_MARKED)
@@ -31,16 +28,6 @@ class EarlierVersion:
     def has(self, item: Dropped) -> bool:
         """Whether this version was made of the very same object."""
         return self.fingerprints is not None and item in self.fingerprints
-
-    def paths(self, ports: Ports) -> Iterator[str]:
-        with ports.catalogue.reading() as connection:
-            rows = connection.execute(sa.select(files.c.path, files.c.key).where(files.c.asset == self.id))
-            keys = {row.path: row.key for row in rows}
-        if LIST not in keys:
-            yield from keys
-            return
-        with opened_list(ports, keys[LIST]) as listing:
-            yield from (file.path for file in listing)
 
 
 def inbox_caller(organisation: str) -> Caller:

@@ -26,11 +26,11 @@ from polyshare.api import (
 )
 from polyshare.catalogue import logs
 from polyshare.catalogue.assets import Asset, get_asset, move_asset, read_asset
-from polyshare.catalogue.files import WORK
+from polyshare.catalogue.files import WORK, file_rows
 from polyshare.catalogue.jobs import STARTED, IngestFiles, JobRow, JobState, find_job, move_job
 from polyshare.catalogue.locks import lock_asset, lock_job
 from polyshare.catalogue.stages import LONGEST_NAME, add_stage, has_reached, last_stage
-from polyshare.catalogue.tables import assets, evaluation_grants, files, jobs, parents
+from polyshare.catalogue.tables import assets, evaluation_grants, jobs, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Kind, State, Visibility
 from polyshare.domain.channels import CODE, EARLIER, EXAMPLES, INBOX, channel_files, shadowed
@@ -66,11 +66,6 @@ _INPUTS = (
     .join(parents, parents.c.parent == assets.c.id)
     .where(parents.c.asset == sa.bindparam("asset"))
     .order_by(parents.c.position)
-)
-_FILES = (
-    sa.select(files)
-    .where(files.c.asset == sa.bindparam("asset"), files.c.part == sa.bindparam("part"))
-    .order_by(files.c.position)
 )
 
 
@@ -322,7 +317,7 @@ def _resumed_state(connection: sa.Connection, model: Asset, *, with_work: bool) 
 
 
 def _items(connection: sa.Connection, asset: str, part: str) -> list[dict[str, Any]]:
-    rows = connection.execute(_FILES, {"asset": asset, "part": part})
+    rows = file_rows(connection, asset, [part])
     return [{"path": r.path, "size": r.size, "digest": r.digest, "key": r.key} for r in rows]
 
 

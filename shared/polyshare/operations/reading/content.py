@@ -5,21 +5,19 @@ from __future__ import annotations
 from collections.abc import Generator, Iterator, Sequence
 from itertools import chain
 
-import sqlalchemy as sa
-
 from polyshare.catalogue.assets import Asset
-from polyshare.catalogue.tables import files
+from polyshare.catalogue.files import MAIN, file_rows
 from polyshare.context import Ports
 from polyshare.disk import tar
 from polyshare.domain.assets import Caller, Kind, Visibility
 from polyshare.domain.hashing import Digest
 from polyshare.domain.listing import ListedFile
-from polyshare.domain.manifest import LIST, Entry, is_pack, pack_path
+from polyshare.domain.manifest import LIST, Entry, is_pack
 from polyshare.errors import Conflict, NotFound
 from polyshare.operations.access import find_content
 from polyshare.operations.audit import note_reader
 from polyshare.operations.reading.fetch_asset import PARTS, find_part, is_audited, locate
-from polyshare.operations.uploads.blobs import opened_list
+from polyshare.operations.uploads.stored_files import StoredFiles
 from polyshare.ports import Bucket
 
 _PIECE = 8 * 1024 * 1024  # bytes sent at once
@@ -33,8 +31,7 @@ def open_content(ports: Ports, caller: Caller, asset: str, *kinds: Kind) -> tupl
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
         row = find_content(connection, caller, asset, now, allow_revoked=False)
-        mine = sa.select(files).where(files.c.asset == row.id, files.c.part.in_(PARTS["main"]))
-        blobs = connection.execute(mine.order_by(files.c.position)).all()
+        blobs = file_rows(connection, row.id, MAIN)
     if row.kind not in kinds:
         raise NotFound(f"{asset} is {row.kind.with_article}")
     if not blobs:
@@ -47,11 +44,11 @@ def open_content(ports: Ports, caller: Caller, asset: str, *kinds: Kind) -> tupl
 
 def open_file(ports: Ports, caller: Caller, asset: str, path: str, part: str) -> tuple[str, ListedFile]:
     """Like `open_content`, for one file: the key of its blob, and its place there."""
-    row, key, file = locate(ports, caller, asset, path, part, allow_revoked=False)
+    row, stored, file = locate(ports, caller, asset, path, part, allow_revoked=False)
     if is_audited(row, part):
         with ports.catalogue.transaction() as connection:
             note_reader(connection, caller, row, ports.clock.now(), files=1, part=part)
-    return key, file
+    return stored.key(file), file
 
 
 def each_file(ports: Ports, caller: Caller, asset: str, part: str) -> Generator[tuple[ListedFile, str], None, None]:
@@ -60,15 +57,10 @@ def each_file(ports: Ports, caller: Caller, asset: str, part: str) -> Generator[
     The asset can be revoked. If its files are shown, use `note_read` too.
     """
     with ports.catalogue.reading() as connection:
-        _, mine = find_part(connection, caller, asset, part, ports.clock.now(), allow_revoked=True)
-        blobs = {one.path: one for one in connection.execute(mine.order_by(files.c.position))}
-    if LIST not in blobs:
-        for one in blobs.values():
-            yield ListedFile(one.path, one.size, one.digest.removeprefix("sha256:"), one.parts_root), one.key
-        return
-    with opened_list(ports, blobs[LIST].key) as listing:
-        for file in listing:
-            yield file, blobs[file.path if file.pack is None else pack_path(file.pack)].key
+        found = find_part(connection, caller, asset, part, ports.clock.now(), allow_revoked=True)
+        stored = StoredFiles.of_rows(file_rows(connection, found.id, PARTS[part]))
+    for file in stored.each(ports):
+        yield file, stored.key(file)
 
 
 def archive(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence, Set
+from collections.abc import Sequence
 from typing import Any
 
 import sqlalchemy as sa
@@ -22,27 +22,25 @@ from polyshare.api import (
 )
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.attestations import attestations_of
-from polyshare.catalogue.files import WORK
+from polyshare.catalogue.files import MAIN, WORK, file_rows
 from polyshare.catalogue.moves import Move, newest_move
-from polyshare.catalogue.tables import files
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Visibility, alias_in
 from polyshare.domain.hashing import part_count
 from polyshare.domain.listing import ListedFile
-from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Invalid, NotFound
 from polyshare.operations.access import check_work_reader, find_content
 from polyshare.operations.audit import note_reader
 from polyshare.operations.reading.lineage import ancestry
-from polyshare.operations.uploads.blobs import opened_list, part_digests
+from polyshare.operations.uploads.blobs import part_digests
+from polyshare.operations.uploads.stored_files import StoredFiles, files_to_find
 from polyshare.ports import Bucket
 
 SCHEMA = "polyshare/asset/1"
 _HOUR, _MOST_READERS = 3600.0, 10_000
 _readers: dict[tuple[str, str], float] = {}  # when a caller's reads of an asset were last written to the audit log
-PARTS = {"main": ("content", "result"), "source": ("source",), "report": ("report",), "work": (WORK,)}
-_FILES = sa.select(files).where(files.c.asset == sa.bindparam("asset"), files.c.part != WORK).order_by(files.c.position)
+PARTS = {"main": MAIN, "source": ("source",), "report": ("report",), "work": (WORK,)}
 
 
 def document(ports: Ports, caller: Caller, reference: str, *, allow_revoked: bool = True) -> AssetDocument:
@@ -117,20 +115,20 @@ def _alias_document(move: Move) -> AliasDocument | None:
 def work_files(ports: Ports, caller: Caller, reference: str) -> list[FileDocument]:
     """A model's work files. Its document omits them, because users pass documents on. Raises as `find_part`."""
     with ports.catalogue.reading() as connection:
-        _, mine = find_part(connection, caller, reference, WORK, ports.clock.now(), allow_revoked=True)
-        return _documents(connection.execute(mine.order_by(files.c.position)).all())
+        model = find_part(connection, caller, reference, WORK, ports.clock.now(), allow_revoked=True)
+        return _documents(file_rows(connection, model.id, [WORK]))
 
 
 def find_part(
     connection: sa.Connection, caller: Caller, reference: str, part: str, now: float, *, allow_revoked: bool
-) -> tuple[Asset, sa.Select[Any]]:
-    """An asset, and the query for the files of one part. Raises as `find_content` and `check_work_reader`."""
+) -> Asset:
+    """An asset, if the caller can read this part of it. Raises as `find_content` and `check_work_reader`."""
     if part not in PARTS:
         raise Invalid(f"unknown part {part[:50]!r}; supported: {', '.join(PARTS)}")
     asset = find_content(connection, caller, reference, now, allow_revoked=allow_revoked)
     if part == WORK:
         check_work_reader(connection, caller, asset, now)
-    return asset, sa.select(files).where(files.c.asset == asset.id, files.c.part.in_(PARTS[part]))
+    return asset
 
 
 def is_audited(asset: Asset, part: str) -> bool:
@@ -142,13 +140,10 @@ def sign(ports: Ports, caller: Caller, reference: str, body: AskDownloadUrls) ->
     """A signed GET URL for each path. Writes the read to the audit log if the part `is_audited`."""
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
-        asset, mine = find_part(connection, caller, reference, body.part, now, allow_revoked=True)
-        rows = {row.path: row for row in connection.execute(mine.where(files.c.path.in_([*body.paths, LIST])))}
-        packed = LIST in rows and not rows.keys() >= set(body.paths)
-        if packed:
-            rows = {row.path: row for row in connection.execute(mine)}
-    places = _find_in_packs(ports, rows, set(body.paths)) if packed else {}
-    absent = [path for path in body.paths if path not in rows and path not in places]
+        asset = find_part(connection, caller, reference, body.part, now, allow_revoked=True)
+        stored = files_to_find(connection, asset.id, PARTS[body.part], body.paths)
+    found = stored.find(ports, body.paths)
+    absent = [path for path in body.paths if path not in found]
     if absent:
         raise Invalid(f"{reference} has no file {absent[0][:200]!r} in its part {body.part}")
     if is_audited(asset, body.part):
@@ -157,11 +152,12 @@ def sign(ports: Ports, caller: Caller, reference: str, body: AskDownloadUrls) ->
     store, seconds = ports.store(), ports.settings.url_seconds
     signed = []
     for path in body.paths:
-        row, file = places.get(path) or (rows[path], None)
-        request, digests = store.sign_get(Bucket.BLOBS, row.key, seconds=seconds), list[str]()
-        if part_count(row.size) > 1:
-            digests = part_digests(ports, row.key)
-        signed.append(DownloadUrl(request.url, dict(request.headers), digests, file.offset if file else 0))
+        file = found[path]
+        key = stored.key(file)
+        request = store.sign_get(Bucket.BLOBS, key, seconds=seconds)
+        is_multipart = part_count(stored.blob_of(file).size) > 1
+        digests = part_digests(ports, key) if is_multipart else []
+        signed.append(DownloadUrl(request.url, dict(request.headers), digests, file.offset))
     return signed
 
 
@@ -185,34 +181,20 @@ def note_read(ports: Ports, caller: Caller, asset: str) -> None:
 
 def read_file(ports: Ports, caller: Caller, reference: str, path: str, *, part: str = "main", limit: int) -> bytes:
     """The first `limit` bytes of a file. Raises NotFound. If it is shown, use `note_read` too."""
-    _, key, file = locate(ports, caller, reference, path, part, allow_revoked=True)
-    return ports.store().get_range(Bucket.BLOBS, key, file.offset, min(file.size, limit)) if file.size else b""
+    _, stored, file = locate(ports, caller, reference, path, part, allow_revoked=True)
+    return stored.read(ports, file, limit)
 
 
 def locate(
     ports: Ports, caller: Caller, reference: str, path: str, part: str, *, allow_revoked: bool
-) -> tuple[Asset, str, ListedFile]:
-    """The asset, the key of the blob that has the file, and its place there. Raises as `find_part`."""
+) -> tuple[Asset, StoredFiles, ListedFile]:
+    """The asset, the blobs of its part, and the file. Raises as `find_part`."""
     with ports.catalogue.reading() as connection:
-        asset, mine = find_part(connection, caller, reference, part, ports.clock.now(), allow_revoked=allow_revoked)
-        rows = {row.path: row for row in connection.execute(mine)}
-    if row := rows.get(path):
-        return asset, row.key, ListedFile(path, row.size, row.digest.removeprefix("sha256:"))
-    if LIST in rows and (place := _find_in_packs(ports, rows, {path}).get(path)):
-        return asset, place[0].key, place[1]
-    raise NotFound(f"{reference} has no file {path[:200]!r}" + ("" if rows else f": it is {asset.state}"))
-
-
-def _find_in_packs(
-    ports: Ports, rows: Mapping[str, sa.Row[Any]], wanted: Set[str]
-) -> dict[str, tuple[sa.Row[Any], ListedFile]]:
-    """Path → its pack and its place there, for callers that don't read the list of files themselves."""
-    with opened_list(ports, rows[LIST].key) as listing:
-        return {
-            file.path: (rows[pack_path(file.pack)], file)
-            for file in listing
-            if file.path in wanted and file.pack is not None
-        }
+        asset = find_part(connection, caller, reference, part, ports.clock.now(), allow_revoked=allow_revoked)
+        stored = StoredFiles.of_rows(file_rows(connection, asset.id, PARTS[part]))
+    if file := stored.find(ports, [path]).get(path):
+        return asset, stored, file
+    raise NotFound(f"{reference} has no file {path[:200]!r}" + ("" if stored.blobs else f": it is {asset.state}"))
 
 
 def chain(ports: Ports) -> Chain:
@@ -228,7 +210,7 @@ def chain(ports: Ports) -> Chain:
 
 def _files(connection: sa.Connection, asset: str) -> dict[str, list[sa.Row[Any]]]:
     found: dict[str, list[sa.Row[Any]]] = {"content": [], "source": [], "result": [], "report": []}
-    for row in connection.execute(_FILES, {"asset": asset}):
+    for row in file_rows(connection, asset, found.keys()):
         found[row.part].append(row)
     return found
 

@@ -12,9 +12,8 @@ from polyshare.domain.channels import PACKAGES
 from polyshare.domain.job_request import TrainingRequest
 from polyshare.errors import Erased, NotFound
 from polyshare.jobs import idle_gpus, wheels
-from polyshare.operations.reading.content import read
-from polyshare.operations.reading.fetch_asset import locate
-from polyshare.operations.registration.stored_paths import stored_paths
+from polyshare.operations.reading.fetch_asset import read_file
+from polyshare.operations.uploads.stored_files import stored_paths
 
 _MAX_REQUIREMENTS_BYTES = 1024 * 1024
 
@@ -49,7 +48,7 @@ def _own_packages(ports: Ports, model: str, training: TrainingRequest) -> dict[s
     packages_input = packages_input.where(parents.c.asset == model, parents.c.role == PACKAGES)
     with ports.catalogue.reading() as connection:
         dataset = find_asset(connection, packages_input)
-    return wheels.versions(stored_paths(ports, dataset)) if dataset else {}
+    return wheels.versions(stored_paths(ports, dataset.id)) if dataset else {}
 
 
 def _requirements_warnings(
@@ -61,8 +60,7 @@ def _requirements_warnings(
     from polyshare.jobs import packages, requirements  # late: they load the sandbox
 
     try:
-        _, key, file = locate(ports, caller, model, requirements.FILE, "source", allow_revoked=True)
+        data = read_file(ports, caller, model, requirements.FILE, part="source", limit=_MAX_REQUIREMENTS_BYTES)
     except (NotFound, Erased):
         return []
-    data = b"".join(read(ports, key, min(file.size, _MAX_REQUIREMENTS_BYTES), file.offset))
     return packages.unmet_warnings(requirements.lines_of(data), training["environment"], "won't be", added)

@@ -7,18 +7,12 @@ from collections.abc import Collection, Mapping
 from itertools import islice
 from typing import Any
 
-import sqlalchemy as sa
-
 from polyshare.catalogue.assets import Asset
-from polyshare.catalogue.files import WORK
-from polyshare.catalogue.tables import files
+from polyshare.catalogue.files import MAIN, WORK, file_rows
 from polyshare.context import Ports
-from polyshare.domain.assets import Kind
-from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Invalid, Unavailable
 from polyshare.jobs import requested_signature
-from polyshare.operations.uploads.blobs import opened_list
-from polyshare.ports import Bucket
+from polyshare.operations.uploads.stored_files import StoredFiles
 from polyshare.translation import excerpts, isolated_find
 
 _MAX_LISTED = 100_000
@@ -45,21 +39,13 @@ def detect_stored(
     ports: Ports, model: Asset, file: str | None, signature: Mapping[str, Any] = {}, work: Collection[str] = ()
 ) -> str | None:
     """Like `detect`, for a registered model. `signature` is that of the request, and `work` has further files."""
-    part = "result" if model.kind == Kind.MODEL else "content"
-    is_listed = (files.c.part == part) | ((files.c.part == WORK) & files.c.path.in_(list(work)))
     with ports.catalogue.reading() as connection:
-        rows = connection.execute(sa.select(files).where(files.c.asset == model.id, is_listed))
-        places = {row.path: (row.key, 0, row.size) for row in rows}
-    if LIST in places:
-        with opened_list(ports, places[LIST][0]) as listing:
-            places = {
-                one.path: (places[one.path if one.pack is None else pack_path(one.pack)][0], one.offset, one.size)
-                for one in islice(listing, _MAX_LISTED)
-            }
+        rows = *file_rows(connection, model.id, MAIN), *file_rows(connection, model.id, [WORK], work)
+    stored = StoredFiles.of_rows(rows)
+    listed = {found.path: found for found in islice(stored.each(ports), _MAX_LISTED)}
 
     def read(path: str, offset: int, length: int) -> bytes:
-        key, start, _ = places[path]
-        return ports.store().get_range(Bucket.BLOBS, key, start + offset, length)
+        return stored.read(ports, listed[path], length, offset)
 
-    sizes = {path: size for path, (_, _, size) in places.items()}
+    sizes = {path: found.size for path, found in listed.items()}
     return detect(*requested_signature.laid_over(signature, sizes, read), file or signature.get("model") or None)

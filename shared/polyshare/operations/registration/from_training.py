@@ -10,8 +10,8 @@ import sqlalchemy as sa
 
 from polyshare.api import Translate
 from polyshare.catalogue.assets import Asset, read_asset
-from polyshare.catalogue.files import WORK
-from polyshare.catalogue.tables import assets, files, parents
+from polyshare.catalogue.files import WORK, file_rows
+from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, Visibility
 from polyshare.domain.channels import EXAMPLES, PACKAGES, base_role
@@ -19,8 +19,8 @@ from polyshare.domain.job_request import FromTraining, trained_by
 from polyshare.domain.saved import RESUMED, spare_checkpoints
 from polyshare.errors import Conflict
 from polyshare.operations.access import check_work_reader, is_work_reader
-from polyshare.operations.registration.stored_paths import stored_paths
 from polyshare.operations.rule import READABLE, caller_values
+from polyshare.operations.uploads.stored_files import stored_paths
 from polyshare.pickles import versions
 from polyshare.translation.translators import Translator
 
@@ -88,7 +88,7 @@ def _has_readable_examples(ports: Ports, caller: Caller, model: Asset) -> bool:
 
 
 def _work_paths(connection: sa.Connection, model: Asset) -> set[str]:
-    return set(connection.scalars(sa.select(files.c.path).where(files.c.asset == model.id, files.c.part == WORK)))
+    return {row.path for row in file_rows(connection, model.id, [WORK])}
 
 
 def _readable_inputs(ports: Ports, caller: Caller, model: Asset) -> dict[str, Asset]:
@@ -124,7 +124,7 @@ def _can_be_base(ports: Ports, channel: str, asset: Asset) -> bool:
 
 
 def _has_file(ports: Ports, asset: Asset, name: str) -> bool:
-    return any(PurePosixPath(path).name == name for path in stored_paths(ports, asset))
+    return any(PurePosixPath(path).name == name for path in stored_paths(ports, asset.id))
 
 
 def _own_visibility(model: Asset, bases: Iterable[Asset]) -> Visibility | None:

@@ -4,19 +4,18 @@ from __future__ import annotations
 
 from typing import Any
 
-import sqlalchemy as sa
 from msgspec.structs import asdict
 
 from polyshare.api import File, RegisterModel
 from polyshare.catalogue.assets import Asset
-from polyshare.catalogue.tables import files
+from polyshare.catalogue.files import file_rows
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Role, Visibility
 from polyshare.domain.like import training_fields
 from polyshare.operations.access import find_content
 from polyshare.operations.reading.fetch_asset import document
-from polyshare.operations.registration.stored_paths import stored_paths
 from polyshare.operations.uploads.blobs import part_digests
+from polyshare.operations.uploads.stored_files import stored_paths
 
 
 def earlier_model(ports: Ports, caller: Caller, body: RegisterModel) -> Asset | None:
@@ -32,7 +31,7 @@ def with_defaults(ports: Ports, caller: Caller, body: RegisterModel, model: Asse
     """The complete request, with the defaults of an earlier `model`. Raises Invalid, NotFound."""
 
     def has_test_folder(dataset: str) -> bool:
-        return any(path.startswith("test/") for path in stored_paths(ports, find_readable(ports, caller, dataset)))
+        return any(path.startswith("test/") for path in stored_paths(ports, find_readable(ports, caller, dataset).id))
 
     earlier: dict[str, Any] = {"arguments": [], "observe": True, "translate": True}
     if model is not None:
@@ -46,9 +45,8 @@ def with_defaults(ports: Ports, caller: Caller, body: RegisterModel, model: Asse
 
 def source_of(ports: Ports, model: str) -> list[File]:
     """The registry has these files, so the model's own organisation need not upload them."""
-    query = sa.select(files).where(files.c.asset == model, files.c.part == "source").order_by(files.c.position)
     with ports.catalogue.reading() as connection:
-        rows = connection.execute(query).all()
+        rows = file_rows(connection, model, ["source"])
     source = []
     for row in rows:
         parts = part_digests(ports, row.key) if row.parts_root else []

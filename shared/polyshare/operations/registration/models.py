@@ -38,8 +38,8 @@ from polyshare.operations.registration.environments import pin
 from polyshare.operations.registration.like import earlier_model, find_readable, source_of, with_defaults
 from polyshare.operations.registration.packages import check_packages
 from polyshare.operations.registration.staging import Staging
-from polyshare.operations.registration.stored_paths import stored_paths
 from polyshare.operations.rule import READABLE, caller_values
+from polyshare.operations.uploads.stored_files import stored_paths
 from polyshare.settings import Settings
 
 _MAX_PARAMETERS = 200
@@ -91,7 +91,7 @@ def training_declaration(ports: Ports, caller: Caller, body: RegisterModel) -> D
         )
     _check_repeated(ports, body, linked)
     if PACKAGES in linked and body.image.startswith("uv:"):
-        check_packages(stored_paths(ports, linked[PACKAGES]))
+        check_packages(stored_paths(ports, linked[PACKAGES].id))
     environment = pin(ports, caller, body.image)
     program = body.program if source.entries else None
     seed = seed_or_random(body.seed, ports.random.bytes)
@@ -171,7 +171,7 @@ def _check_repeated(ports: Ports, body: RegisterModel, linked: Mapping[str, Asse
     for channel, reference in body.inputs.items():
         parent = linked[channel]
         is_repeated = sum(other.id == parent.id for other in linked.values()) > 1
-        if is_repeated and not any(path.startswith(f"{channel}/") for path in stored_paths(ports, parent)):
+        if is_repeated and not any(path.startswith(f"{channel}/") for path in stored_paths(ports, parent.id)):
             raise Invalid(f"{reference} is given for two channels, but has no folder {channel}: pass it once")
 
 

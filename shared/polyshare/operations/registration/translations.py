@@ -45,8 +45,8 @@ from polyshare.operations.registration.frameworks import detect_stored
 from polyshare.operations.registration.from_training import inherited, spare_checkpoint
 from polyshare.operations.registration.packages import check_packages
 from polyshare.operations.registration.register import progress
-from polyshare.operations.registration.stored_paths import stored_paths
 from polyshare.operations.rule import PARTNER, READABLE, caller_values, is_offered
+from polyshare.operations.uploads.stored_files import stored_paths
 from polyshare.telemetry.tracing import continue_trace
 from polyshare.translation.options import REDUCED, ConversionOptions
 from polyshare.translation.translators import GATE, Translator, named
@@ -81,7 +81,7 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
             inputs[role] = usable_parent(connection, caller, asset, None, now, body.allow_revoked)
         limits = job_limits.requested(connection, ports.settings, body, [one.id for one in inputs.values()])
     if body.packages is not None:
-        check_packages(stored_paths(ports, inputs[PACKAGES]))
+        check_packages(stored_paths(ports, inputs[PACKAGES].id))
     request = _request(body, translator, from_training.fields, inputs, limits)
 
     with ports.catalogue.reading() as connection:

@@ -141,9 +141,9 @@ def _sent(change: Change, staging: Staging) -> StoredFile:
 
 def _kept(ports: Ports, base: Repository, file: ListedFile) -> StoredFile:
     """A file of the newest version."""
-    parts = [file.sha256] if not file.parts_root else part_digests(ports, base.contents.key(file))
+    parts = [file.sha256] if not file.parts_root else part_digests(ports, base.contents.stored.key(file))
     hashed = Hashed(file.entry.digest, tuple(map(bytes.fromhex, parts)))
-    blob = base.contents.key(file) if file.pack is None else ""
+    blob = base.contents.stored.key(file) if file.pack is None else ""
     return StoredFile(file.path, "", hashed, fetch=partial(base.read, ports, file), blob=blob)
 
 

@@ -79,13 +79,13 @@ def sent_before(ports: Ports, caller: Caller, name: str, one: Object) -> str | N
 
 def checked_sha256(repository: Repository, file: ListedFile) -> str | None:
     """A file's SHA-256, unless it is only its registrant's claim: of large files, the store checks only the parts."""
-    is_checked = not file.parts_root or repository.contents.key(file).endswith(f"/lfs-{file.size}-{file.sha256}")
+    is_checked = not file.parts_root or repository.contents.stored.key(file).endswith(f"/lfs-{file.size}-{file.sha256}")
     return file.sha256 if is_checked else None
 
 
 def has_its_sha256(ports: Ports, base: Repository, file: ListedFile) -> bool:
     """Whether a file's stated SHA-256 is right. The file is read unless that was checked before."""
-    return file.sha256 == (checked_sha256(base, file) or _hash(ports, base.contents.key(file), file.size)[0])
+    return file.sha256 == (checked_sha256(base, file) or _hash(ports, base.contents.stored.key(file), file.size)[0])
 
 
 def _key_of(upload: Asset, one: Object) -> str:

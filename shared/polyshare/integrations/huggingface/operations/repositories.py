@@ -15,18 +15,16 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset
-from polyshare.catalogue.tables import assets, files
+from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Kind, Visibility
 from polyshare.domain.foreign_aliases import to_alias
 from polyshare.domain.listing import ListedFile
-from polyshare.domain.manifest import LIST, pack_path
 from polyshare.errors import Conflict, Erased, Invalid, NotFound, TooLarge
 from polyshare.operations.access import check_content
 from polyshare.operations.access import find as find_named
-from polyshare.operations.reading.fetch_asset import PARTS
 from polyshare.operations.registration.reserve import is_reserved, looks_like_an_id, reserved_name
-from polyshare.operations.uploads.blobs import opened_list
+from polyshare.operations.uploads.stored_files import StoredFiles, main_files
 from polyshare.ports import Bucket, Store
 
 NO_COMMIT = "0" * 40  # of a repository without files
@@ -47,14 +45,11 @@ class EntryNotFound(NotFound):
 
 @dataclass(frozen=True, slots=True)
 class RepositoryFiles:
-    """The files of an asset by path, and the blob keys of its objects: packs, and files that are in none."""
+    """The files of an asset by path, and the blobs that contain them."""
 
     asset: str
     files: dict[str, ListedFile] = field(default_factory=dict)
-    keys: dict[str, str] = field(default_factory=dict)
-
-    def key(self, file: ListedFile) -> str:
-        return self.keys[file.path if file.pack is None else pack_path(file.pack)]
+    stored: StoredFiles = field(default_factory=StoredFiles)
 
 
 _contents: dict[str, RepositoryFiles] = {}  # by commit; they never change, and clients send a request for each file
@@ -103,7 +98,7 @@ class Repository:
 
     def read(self, ports: Ports, file: ListedFile) -> bytes:
         """The bytes of a small file."""
-        store, key, end = ports.store(), self.contents.key(file), file.offset + file.size
+        store, key, end = ports.store(), self.contents.stored.key(file), file.offset + file.size
         first = file.offset // _BLOCK
         numbers = range(first, -(-end // _BLOCK))
         data = b"".join(_block(store, key, number) for number in numbers)  # type: ignore[arg-type]  # it is hashable
@@ -195,18 +190,11 @@ def _contents_of(ports: Ports, asset: Asset) -> RepositoryFiles:
     commit = asset.on_ledger[1]
     if known := _contents.get(commit):
         return known
-    mine = sa.select(files).where(files.c.asset == asset.id, files.c.part.in_(PARTS["main"])).order_by(files.c.position)
-    with ports.catalogue.reading() as connection:
-        rows = connection.execute(mine).all()
-    keys = {row.path: row.key for row in rows}
-    if LIST in keys:
-        with opened_list(ports, keys[LIST]) as listing:
-            found = RepositoryFiles(asset.id, {file.path: file for file in islice(listing, _MOST_FILES + 1)}, keys)
-        if len(found.files) > _MOST_FILES:
-            raise TooLarge(f"{asset.id} has over {_MOST_FILES:,} files, too many for this client: use polyshare fetch")
-    else:
-        listed = {row.path: ListedFile(row.path, row.size, row.digest[7:], row.parts_root) for row in rows}
-        found = RepositoryFiles(asset.id, listed, keys)
+    stored = main_files(ports, asset.id)
+    listed = {file.path: file for file in islice(stored.each(ports), _MOST_FILES + 1)}
+    if len(listed) > _MOST_FILES:
+        raise TooLarge(f"{asset.id} has over {_MOST_FILES:,} files, too many for this client: use polyshare fetch")
+    found = RepositoryFiles(asset.id, listed, stored)
     for old in list(_contents)[: 1 - _MOST_CONTENTS]:
         _contents.pop(old, None)
     _contents[commit] = found
