@@ -1,4 +1,5 @@
-# The ledger's contracts. `make setup-dev` installs forge and the compiler; these targets work offline.
+## The ledger's contracts
+# `make setup-dev` installs forge and the compiler; these targets work offline.
 FORGE := node_modules/.bin/forge
 
 contracts: .make/node  ## compile the contracts and update derived files (ABI and bytecode, test vectors, gas)
@@ -22,5 +23,3 @@ test-contracts-now:
 	$(FORGE) test --no-match-contract GasTest
 	FORGE_SNAPSHOT_CHECK=true $(FORGE) test --isolate --match-contract GasTest
 	$(BIN)/python contracts/tools/gas_table.py --check
-
-.PHONY: contracts gas test-contracts test-contracts-quick test-contracts-now

@@ -31,6 +31,7 @@ def clone(tmp_path: Path) -> Iterator[Path]:
     (tmp_path / "requirements").mkdir()
     for name in ("Makefile", "pyproject.toml", "requirements/bootstrap.py"):
         shutil.copy(ROOT / name, tmp_path / name)
+    shutil.copytree(ROOT / "tools/make", tmp_path / "tools/make")
     (tmp_path / "ensurepip.py").write_text("raise SystemExit('install python3-venv')")
     greeting = wheels.make(tmp_path / "wheels", "greeting")
     files: dict[str, bytes] = {}

@@ -15,3 +15,9 @@ VECTORS = ROOT / "tests" / "vectors"
 CACHE = ROOT / ".make" / "environments"  # prepared job environments, named by digest and so shared between runs
 _LOCK = hashlib.sha256((ROOT / "requirements" / "data.txt").read_bytes()).hexdigest()
 DATA = ROOT / ".make" / "data" / _LOCK[:16]  # packages with real data, which workshop.py installs
+
+
+def make_rules():
+    """The text of the Makefile and of the files that it includes."""
+    files = ROOT / "Makefile", *ROOT.glob("tools/make/*.mk"), ROOT / "contracts/contracts.mk"
+    return "".join(file.read_text("utf-8") for file in files)

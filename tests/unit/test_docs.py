@@ -8,7 +8,7 @@ import click
 import pytest
 
 from polyshare.cli import polyshare
-from tests.support.paths import ROOT
+from tests.support.paths import ROOT, make_rules
 from tools.references import anchor
 
 _PATTERNS = ("*.md", "docs/**/*.md", "examples/*.md", "contracts/*.md", "infra/**/README.md")
@@ -63,7 +63,7 @@ def test_commands_and_their_flags_exist(page: Path) -> None:
 
 
 def test_make_targets_exist(page: Path) -> None:
-    rules = (ROOT / "Makefile").read_text("utf-8") + (ROOT / "contracts/contracts.mk").read_text("utf-8")
+    rules = make_rules()
     named = re.findall(r"^make ([a-z][\w-]*)", "\n".join(_code(page)), re.MULTILINE)
     assert not {target for target in named if f"\n{target}:" not in rules}
 

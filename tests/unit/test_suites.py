@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests.support.paths import ROOT
+from tests.support.paths import ROOT, make_rules
 from tools.suites.catalogue import SUITES
 from tools.suites.runs import Suite
 
@@ -67,7 +67,7 @@ def checkout(tmp_path):
 
 
 def test_each_test_target_runs_in_ci_or_is_a_suite():
-    rules = (ROOT / "Makefile").read_text() + (ROOT / "contracts/contracts.mk").read_text()
+    rules = make_rules()
     targets = set(re.findall(r"^(test[a-z0-9-]*):.*##", rules, re.MULTILINE))
     in_ci = set((ROOT / ".ci/run").read_text().split())
     in_suites = {step[0] for steps in SUITES.values() for step in steps}
@@ -75,9 +75,11 @@ def test_each_test_target_runs_in_ci_or_is_a_suite():
 
 
 def test_help_lists_each_documented_target():
-    rules = (ROOT / "Makefile").read_text() + (ROOT / "contracts/contracts.mk").read_text()
+    rules = make_rules()
     shown = subprocess.run(["make", "-s", "help"], cwd=ROOT, capture_output=True, text=True, check=True, timeout=60)
-    assert re.findall(r"^\S+", shown.stdout, re.MULTILINE) == re.findall(r"^(\S+):.*## ", rules, re.MULTILINE)
+    listed = re.findall(r"^  (\S+)", shown.stdout, re.MULTILINE)
+    assert sorted(listed) == sorted(re.findall(r"^(\S+):.*## ", rules, re.MULTILINE))
+    assert {"demo", "test", "lint"} <= set(listed[:10])
 
 
 def test_a_second_run_repeats_only_what_has_not_passed(checkout):

@@ -1,0 +1,49 @@
+## Suites outside CI, and benchmarks
+
+test-release: setup-dev  ## all suites that CI leaves out; resumes, and lists those that passed on this commit (SUITES=… selects some, SUITES=--status only lists)
+	$(BIN)/python -m tools.suites $(SUITES)
+
+bench: setup-dev .make/bench  ## the benchmarks, as ratios against peers in the same run; fails if a ratio got worse
+	.venv-bench/bin/python -m benchmarks $(BENCH)
+
+test-exhaustive: setup-dev  ## the tests that are too long or too large for CI (TESTS=… selects some)
+	$(BIN)/pytest -m exhaustive --timeout 3600 $(TESTS)
+
+test-translation: setup-dev  ## every kind of model translated, wrong conversions refused, hostile files contained (see docs/reference/translation-matrix.md)
+	$(BIN)/pytest -m '' --timeout 3600 tests/translation
+
+test-tables: setup-dev  ## 2,000 generated tables trained, translated and predicted, and all estimators of scikit-learn translated
+	$(BIN)/python -m tests.translation.tables --cases 2000
+	$(BIN)/python -m tests.translation.tables.all_estimators
+	$(BIN)/python -m tests.translation.tables.recorded_scores
+
+test-simulation: setup-dev  ## 10,000 seeded histories of the whole flow over faulty fakes
+	$(BIN)/python -m tests.seeded.simulation --histories 10000 $(TESTS)
+
+test-guarantees: setup-dev  ## 10,000 seeded histories of aliases, recalls and restores, with real followers: 2 to 3 hours on 2 cores
+	$(BIN)/python -m tests.seeded.guarantees --histories 10000 $(TESTS)
+
+test-faults: setup-dev  ## 100 rounds of kill -9 of real processes under load
+	$(BIN)/python -m tests.seeded.faults --rounds 100
+
+test-qbft: setup-dev .make/geth-quorum  ## the ledger's tests on a QBFT network of four validators (needs go and gcc, and 2 minutes to build it once)
+	$(BIN)/python -m tests.infra.qbft.network $(BIN)/pytest tests/ports -k qbft
+	$(BIN)/pytest -s tests/infra/qbft
+
+test-witness: setup-dev .make/witness/litewitness  ## the ledger's log with litewitness, a witness of public logs (needs go, and 2 minutes to build it once)
+	$(BIN)/pytest -rs tests/integration/test_witness.py
+
+test-keycloak: setup-dev .make/keycloak/bin/kc.sh  ## sign-in of command line and page at Keycloak (needs Java 17, Maven and Chromium)
+	$(BIN)/pytest -rs -m '' --timeout 900 tests/e2e/test_keycloak.py
+
+test-podman: setup-dev  ## jobs in podman or docker, also in place of bubblewrap (needs one of them, and busybox-static)
+	$(BIN)/pytest -rs -m '' --timeout 900 tests/ports/test_sandbox_container.py
+
+test-inboxes: setup-dev .make/azurite  ## inboxes of every cloud, Azure's on Azurite (npm)
+	$(BIN)/pytest -rs tests/ports/test_inbox.py
+
+test-arm64: .make/dev  ## the client, the verifier and predictions on arm64, under emulation (needs qemu-user-static and mmdebstrap)
+	$(BIN)/pytest -rs --timeout 1800 tests/systems/arm64
+
+test-windows: .make/windows/ready  ## every command of the client, and tests/systems/portable, with Windows's Python under Wine (needs wine, wine64 and binutils)
+	$(BIN)/pytest -m '' --timeout 1800 tests/systems/windows $(TESTS)

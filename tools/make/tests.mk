@@ -1,0 +1,29 @@
+## Further checks of CI, and coverage
+
+test-newest-python: .make/newest-python/ready  ## the demo on the newest Python that pyproject.toml claims
+	VENV=$(CURDIR)/$(<D)/venv examples/demo.sh examples/quickstart.sh
+
+test-demo-without-namespaces: .make/dev  ## the demo as in a default container, which refuses namespaces
+	tools/without_namespaces.py $(WITH_PIP_SETTINGS) examples/demo.sh examples/quickstart.sh
+
+# On a fresh clone, each worker of `make test` would compile the same modules at the same time.
+compile-tests: .make/dev
+	$(BIN)/pytest --collect-only >/dev/null || true  # the tests report the errors
+
+# Go's compiler, Terraform and its providers are short-lived, and would spend much of their time collecting garbage.
+test-terraform: export GOGC := 400
+test-terraform: .make/terraform/ready  ## the Terraform modules and examples: format, validity, tests, lint, READMEs
+	PATH="$(TERRAFORM)/bin:$$PATH" PROVIDERS="$(TERRAFORM)/plugins" infra/terraform/test.sh
+
+test-windows-quick: .make/windows/ready  ## the part of test-windows that CI runs
+	$(BIN)/pytest --timeout 900 tests/systems/windows $(TESTS)
+
+# Under coverage, another user can't write the data file, and forked processes can hang.
+UNMEASURABLE := --ignore tests/e2e/test_ordinary_user.py \
+  --deselect tests/e2e/test_working_copy.py::test_processes_fetch_into_one_folder \
+  --deselect tests/unit/sandbox/test_environment.py::test_installation_that_was_killed_leaves_nothing
+
+coverage: setup-dev  ## the lines that the quick and the slow tests reach, also in the processes that they start (TESTS=… selects some)
+	$(BIN)/coverage erase
+	$(BIN)/coverage run -m $(PYTEST:$(BIN)/%=%) -n $(WORKERS) --timeout 900 $(UNMEASURABLE) $(TESTS); passed=$$?; \
+	  $(BIN)/coverage combine -q && $(BIN)/coverage report && exit $$passed
