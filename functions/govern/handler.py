@@ -1,20 +1,23 @@
 """govern: cancelling, sharing, visibility, aliases, revocation, erasure, pruning, attestations, and the audit log."""
 
+from contextlib import suppress
+from functools import partial
 from typing import Annotated
 
 from polyshare import api
+from polyshare.errors import Unavailable
 from polyshare.operations.governance import aliases, attestations, recall, tokens
 from polyshare.operations.governance import govern as operations
 from polyshare.operations.governance.impact import full_impact
 from polyshare.operations.governance.prune import prune as prune_name
 from polyshare.operations.jobs import cancel as cancelling
-from polyshare.waiting import wait_until
 from polyshare.web.function import ApiFunction
 from polyshare.web.query import Cursor, Organisation, OrganisationQuery, Query, documented
 from polyshare.web.route import Answer, Call, Route
+from polyshare.web.threads import in_thread
+from polyshare.web.waiting import Waiter
 
 _STOP_SECONDS = 25.0  # less than the longest long poll, which proxies and clients allow
-_POLL_SECONDS = 0.2
 
 
 class AuditQuery(Query, frozen=True):
@@ -68,14 +71,14 @@ def unrequire(call: Call[api.Unrequire]) -> Answer:
     return Answer(200, aliases.unrequire(call.ports, call.caller, call.path["ref"], call.body))
 
 
-def cancel(call: Call) -> Answer:
+async def cancel(call: Call) -> Answer:
     """Cancel the asset's upload or job. The answer waits up to 25 seconds for a training to save its work."""
-    asset = cancelling.cancel(call.ports, call.caller, call.path["ref"])
-
-    def is_over() -> bool:
-        return call.ports.ending() or not cancelling.is_stopping(call.ports, asset)
-
-    wait_until(is_over, _STOP_SECONDS, _POLL_SECONDS)
+    asset = await in_thread(partial(cancelling.cancel, call.ports, call.caller, call.path["ref"]))
+    is_stopping = partial(cancelling.is_stopping, call.ports, asset)
+    with suppress(Unavailable), Waiter(call, [asset], _STOP_SECONDS) as waiter:  # it is cancelled even without a wait
+        while await in_thread(is_stopping):
+            if not await waiter.is_woken():
+                break
     return Answer(200, api.Governed(asset))
 
 

@@ -117,6 +117,7 @@ class Asset(BriefAsset, frozen=True, kw_only=True):
     result_anchored: float | None = None
     erase_again: float | None = None
     journalled: int = 0
+    is_visibility_set: bool | None = None
 
     @property
     def is_finished(self) -> bool:

@@ -96,6 +96,7 @@ class JobFolders:
         for file in Path(install.__file__).parent.glob("*.py"):  # on a cluster, a run can mount only the job's folders
             shutil.copyfile(file, self.work / "launcher" / file.name)
         self.supply("polyshare.model_files")
+        self.supply("polyshare.import_hook")
 
     def supply(self, package: str) -> None:
         """Copy a package of this release's library to the launcher."""

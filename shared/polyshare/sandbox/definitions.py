@@ -20,7 +20,12 @@ from polyshare.errors import NotFound
 LOCK = "requirements.txt"
 CONTENTS = "programs.toml"  # see docs/development.md
 NAME = re.compile(r"[a-z0-9](?:[a-z0-9-]{0,62}[a-z0-9])?")
-_FOR_ENTRY = ("polyshare.programs.entry", "polyshare.programs.paths", "polyshare.starting")
+_FOR_ENTRY = (
+    "polyshare.programs.entry",
+    "polyshare.programs.exchange",
+    "polyshare.programs.paths",
+    "polyshare.starting",
+)
 _ENTRY = """\
 import os
 

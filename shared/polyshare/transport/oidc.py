@@ -1,4 +1,8 @@
-"""Requests to an OpenID Connect issuer."""
+"""Requests to an OpenID Connect issuer.
+
+Authlib 1.10 has no client for the device flow, with which the command line signs in. The other grants are one request
+each, so they don't justify two more packages in every client.
+"""
 
 from __future__ import annotations
 

@@ -18,11 +18,19 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
+from polyshare import import_hook
+
 from . import arguments, checkpoints, child, install, notices, package, repeatable
 from .observation import Observation, Uses
 from .plan import WORK_LIST, Plan
 from .restored import Restored
 from .working_folder import WorkingFolder
+
+# These copies have names of their own, because the job's requirements can install another polyshare.
+_START_REPEATABLE = """\
+import _polyshare_import_hook, _polyshare_repeatable
+_polyshare_repeatable.install({claims!r}, {revision}, _polyshare_import_hook.after_import)
+"""
 
 
 def main(mode: str, *command: str) -> None:
@@ -73,9 +81,8 @@ def _make_repeatable(installed: Path, revision: int) -> None:
     claims = installed.with_name(".polyshare-seeds")
     claims.mkdir()
     shutil.copyfile(repeatable.__file__, installed / "_polyshare_repeatable.py")
-    install.at_startup(
-        installed, f"import _polyshare_repeatable\n_polyshare_repeatable.install({str(claims)!r}, {revision})\n"
-    )
+    shutil.copyfile(import_hook.__file__, installed / "_polyshare_import_hook.py")
+    install.at_startup(installed, _START_REPEATABLE.format(claims=str(claims), revision=revision))
 
 
 @contextmanager
@@ -96,7 +103,7 @@ def _source_command(name: str, installed: Path, literal: Sequence[str], *, revis
     for file in code.rglob("*"):  # a manifest has no modes
         if not file.is_symlink():
             file.chmod(0o755)
-        if file.name == ".polyshare-folder":  # see transport.folder.empty_folders
+        if file.name == ".polyshare-folder":  # see disk.folder.empty_folders
             file.unlink()
     parameters = json.loads(os.environ["SM_HPS"])
     everything = arguments.as_sagemaker(parameters)

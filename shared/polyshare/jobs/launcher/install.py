@@ -1,4 +1,8 @@
-"""Installs a job's own packages in front of those of its environment."""
+"""Installs a job's own packages in front of those of its environment.
+
+PyPA's installer would replace only `_unpack`, and the environments of earlier releases don't contain it. A repetition
+also needs the files that its training had, but installer rewrites RECORD and keeps backports of the standard library.
+"""
 
 from __future__ import annotations
 

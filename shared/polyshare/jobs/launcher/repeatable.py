@@ -7,14 +7,12 @@ program. So the program's own seeds replace these.
 from __future__ import annotations
 
 import hashlib
-import importlib.util
 import itertools
 import os
 import random
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import suppress
-from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any
 
@@ -24,12 +22,17 @@ _listdir = os.listdir
 _scandir = os.scandir
 
 
-def install(claims: str, revision: int) -> None:
-    """`claims` is a folder that all processes of the training share."""
+def install(claims: str, revision: int, after_import: Callable[..., None]) -> None:
+    """`claims` is a folder that all processes of the training share. `after_import` is that of `import_hook`."""
     _fix_order_of_files()
     generators = _Generators(_own_seed(int(os.environ.get(SEED, "0")), claims))
     seeders = {"numpy.random": generators.seed_numpy, "torch": generators.seed_torch, "tensorflow": generators.seed_tf}
-    sys.meta_path.insert(0, _Finder(seeders))
+
+    def seed(module: ModuleType) -> None:
+        with suppress(AttributeError):  # a user's own module can have this name
+            seeders[module.__name__](module)
+
+    after_import(seeders, seed)
     os.register_at_fork(before=generators.before_fork, after_in_child=generators.after_fork)
     if revision >= 4:
         os.register_at_fork(after_in_child=generators.take_seed_of_child)
@@ -87,34 +90,6 @@ class _Generators:
     def take_seed_of_child(self) -> None:
         """In plain Python, a library that each child loads for itself gets another seed in each."""
         self._seed = self._for_child % _SEEDS
-
-
-class _Finder:
-    """Lets the other finders find a module, and adds a step to its loader."""
-
-    def __init__(self, steps: Mapping[str, Callable[[ModuleType], None]]) -> None:
-        self._steps = steps
-        self._searching: set[str] = set()
-
-    def find_spec(self, name: str, _path: object = None, _target: object = None, /) -> ModuleSpec | None:
-        if name not in self._steps or name in self._searching:
-            return None
-        self._searching.add(name)
-        try:
-            spec = importlib.util.find_spec(name)
-        finally:
-            self._searching.discard(name)
-        if spec is None or spec.loader is None:
-            return spec
-        execute = spec.loader.exec_module
-
-        def execute_and_seed(module: ModuleType) -> None:
-            execute(module)
-            with suppress(AttributeError):  # a user's own module can have this name
-                self._steps[name](module)
-
-        spec.loader.exec_module = execute_and_seed  # type: ignore[method-assign]
-        return spec
 
 
 def _fix_order_of_files() -> None:

@@ -1,6 +1,6 @@
 """The embedded chain: an anvil process that mines each transaction at once, with state that survives crashes.
 
-Every transaction is written to a journal before it is sent (ledger.journal). The state is saved periodically in a
+Every transaction is written to a journal before it is sent (journal.py). The state is saved periodically in a
 checkpoint, whose name has the length of the journal that it covers. A start loads the newest intact checkpoint and
 sends the rest of the journal again, in order. Block numbers and times then differ, so nothing relies on them.
 

@@ -7,11 +7,10 @@ import inspect
 import sys
 import threading
 from collections.abc import Callable, Mapping
-from contextlib import suppress
-from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any
 
+from polyshare.import_hook import after_import
 from polyshare.observer import failures
 
 After = Callable[[Any], object]  # gets the result of a call
@@ -36,7 +35,12 @@ class Scope(threading.local):
 
 def on_import(watchers: Mapping[str, Callable[[ModuleType], None]]) -> None:
     """Call each watcher with the module of its name, as soon as that is imported."""
-    sys.meta_path.insert(0, _Finder(watchers))
+
+    def watch(module: ModuleType) -> None:
+        with failures.noted(f"watching {module.__name__}"):
+            watchers[module.__name__](module)
+
+    after_import(watchers, watch)
     for name in watchers.keys() & sys.modules.keys():
         watchers[name](sys.modules[name])
 
@@ -113,23 +117,3 @@ def _call(before: Before, scope: Scope, instance: object, bound: Any, /, *args: 
         return result
     finally:
         scope.is_busy = was_busy
-
-
-class _Finder:
-    def __init__(self, watchers: Mapping[str, Callable[[ModuleType], None]]) -> None:
-        self._watchers = watchers
-        self._searching: set[str] = set()  # another library's finder can call this one back
-
-    def find_spec(self, name: str, path: Any, target: ModuleType | None = None) -> ModuleSpec | None:
-        if name not in self._watchers or name in self._searching:
-            return None
-        self._searching.add(name)
-        try:
-            specs = (finder.find_spec(name, path, target) for finder in sys.meta_path if hasattr(finder, "find_spec"))
-            spec = next(filter(None, specs), None)
-        finally:
-            self._searching.discard(name)
-        if spec is not None:
-            with suppress(AttributeError):  # a folder of the same name has no loader
-                after(spec.loader, "exec_module", lambda _, module: self._watchers[module.__name__](module))
-        return spec

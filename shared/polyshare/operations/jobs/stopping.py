@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlalchemy as sa
 
 from polyshare.catalogue.jobs import JobRow, JobState
-from polyshare.catalogue.stages import add_stage, detail_of, has_reached, last_among, last_stage
+from polyshare.catalogue.stages import add_stage, has_reached, last_among, last_stage
 from polyshare.catalogue.tables import jobs
 from polyshare.domain.assets import Action
 from polyshare.domain.log_tail import waiting_line
@@ -29,7 +29,8 @@ def request_stop(connection: sa.Connection, job: JobRow, reason: str, now: float
 
 def stop_reason(connection: sa.Connection, asset: str) -> str | None:
     """The reason with which an asset's job must fail, if it has to stop."""
-    return connection.scalar(detail_of(asset, STOPPING))
+    stop = last_among(connection, asset, STOPPING)
+    return stop.detail if stop else None
 
 
 def is_overdue(connection: sa.Connection, job: JobRow, now: float, *, lacks_volume: bool) -> bool:

@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import argparse
 import json
-import sys
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
 from polyshare.inference.session import runtime
+from polyshare.programs import exchange
 from polyshare.programs.gate.admit import Refused
 from polyshare.programs.gate.compare import Comparison
 from polyshare.programs.gate.providers import observed
@@ -32,8 +32,7 @@ def main() -> None:
         signature, options = (json.loads(Path(path).read_text("utf-8")) for path in (args.signature, args.options))
         found = conform(Path(args.onnx), Signature.of(signature), options, Path(args.expected))
     except (Refused, ValueError, KeyError) as error:
-        (out / "failure").write_text(str(error)[:4000], "utf-8")
-        sys.exit(1)
+        exchange.fail(out, str(error))
     (out / "conformed.json").write_text(json.dumps(found, allow_nan=False), "utf-8")
 
 

@@ -23,15 +23,13 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
-import sys
-import time
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
 from polyshare.data.report import Unreadable
+from polyshare.programs import exchange
 from polyshare.programs.gate import disagreement, loss
 from polyshare.programs.gate.admit import Refused
 from polyshare.programs.gate.batches import Batches
@@ -40,8 +38,6 @@ from polyshare.programs.gate.gate import Folders, Gated, gate, save
 from polyshare.programs.gate.search import searched
 from polyshare.programs.gate.task import Task
 from polyshare.programs.onnx_files.weights import DATA
-
-PAUSE = 0.01  # seconds between checks for the next request
 
 
 def main() -> None:
@@ -53,25 +49,16 @@ def main() -> None:
     requests, out = Path(args.requests), Path(args.out)
     test = Path(args.test) if args.test else None
     work = _Work(requests, Folders(test, requests.with_name("processor")), out)
-    number = 0
     try:
-        while True:
-            ended = (requests / "end").exists()  # checked first: it is written after all requests
-            if (requests / f"{number}.json").exists():
-                answer = work.answer(number)
-                part = out / f"{number}.part"
-                part.write_text(json.dumps(answer, allow_nan=False), "utf-8")
-                os.rename(part, out / f"{number}.json")
-                number += 1
-                if "facts" in answer and not ended:
-                    work.comparison.ahead(work.inputs.plan, work.inputs.arrays)
-            elif ended:
-                return
-            else:
-                time.sleep(PAUSE)
+        for number in exchange.requests(requests, "json"):
+            answer = work.answer(number)
+            part = out / f"{number}.part"
+            part.write_text(json.dumps(answer, allow_nan=False), "utf-8")
+            part.rename(out / f"{number}.json")
+            if "facts" in answer and not exchange.has_ended(requests):
+                work.comparison.ahead(work.inputs.plan, work.inputs.arrays)
     except Exception as error:  # the files come from untrusted code
-        (out / "failure").write_text(f"{type(error).__name__}: {error}"[:4000], "utf-8")
-        sys.exit(1)
+        exchange.fail(out, f"{type(error).__name__}: {error}")
 
 
 class _Work:

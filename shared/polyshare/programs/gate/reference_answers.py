@@ -9,13 +9,13 @@ from __future__ import annotations
 
 import argparse
 import json
-import sys
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
+from polyshare.programs import exchange
 from polyshare.programs.gate import branches, gate
 from polyshare.programs.gate.admit import Refused, admit
 from polyshare.programs.gate.compare import feed
@@ -34,8 +34,7 @@ def main() -> None:
         task = Task.of(json.loads(Path(args.signature).read_text("utf-8")))
         answer(Path(args.onnx), task, Path(args.test) if args.test else None, out)
     except Refused as error:
-        (out / "failure").write_text(str(error)[:4000], "utf-8")
-        sys.exit(1)
+        exchange.fail(out, str(error))
 
 
 def answer(model: Path, task: Task, test: Path | None, out: Path) -> None:

@@ -8,11 +8,10 @@ from __future__ import annotations
 
 import argparse
 import json
-import sys
 from pathlib import Path
 
 from polyshare.inference import Refused, running
-from polyshare.programs import paths
+from polyshare.programs import exchange, paths
 from polyshare.programs.gate.providers import observed
 
 
@@ -28,6 +27,5 @@ def main() -> None:
             given["path"] = str(paths.real(given["path"]))
         found = running.run(observed(Path(args.onnx), options), options, out)
     except Refused as error:
-        (out / "failure").write_text(str(error)[:4000], "utf-8")
-        sys.exit(1)
+        exchange.fail(out, str(error))
     (out / "ran.json").write_text(json.dumps(found), "utf-8")

@@ -1,6 +1,7 @@
 """The rules of a .gitignore file. The Hub's clients send it along, and expect the server to apply it.
 
 Each name in a rule becomes a regular expression, because fnmatch lacks escapes, [^a] and [[:digit:]].
+pathspec 1.1.1 disagrees with Git on such rules too. Its expressions also backtrack, so one rule could block a function.
 """
 
 from __future__ import annotations

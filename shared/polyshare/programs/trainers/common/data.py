@@ -19,7 +19,7 @@ from polyshare.data.options import PARAMETERS
 from polyshare.data.report import ReadingReport, Unreadable
 from polyshare.data.training.dataset import Dataset
 from polyshare.data.training.rows import Encoded
-from polyshare.programs import paths
+from polyshare.programs import exchange, paths
 
 ROOT = paths.ROOT
 BASE = ROOT / "input/data/base"
@@ -37,8 +37,8 @@ def main(train: Callable[[], None]) -> None:
     try:
         train()
     except (Refused, Unreadable) as error:
-        (ROOT / "output" / "failure").write_text(str(error), "utf-8")
-        sys.exit(str(error))
+        print(error, file=sys.stderr)
+        exchange.fail(ROOT / "output", str(error))
 
 
 def parameters() -> dict[str, Any]:

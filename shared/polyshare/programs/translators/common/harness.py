@@ -10,8 +10,6 @@ import argparse
 import atexit
 import gc
 import json
-import sys
-import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -19,7 +17,7 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.programs import paths
+from polyshare.programs import exchange, paths
 from polyshare.programs.signature import Conversion
 from polyshare.programs.translators.common import answer_scale
 
@@ -34,7 +32,6 @@ Load = Callable[[Path, str], Ready]  # folder, file → ready
 CELLS, MISREAD = ".cells", ".misread"
 
 caveats: list[str] = []  # likely causes of any later failure, such as another version; its message ends with them
-_PAUSE = 0.01  # seconds between checks for new inputs
 
 
 class Unsupported(Exception):
@@ -91,22 +88,13 @@ def predict(load: Load, stages: Load | None = None) -> None:
         if opened is None:
             raise Unsupported("this translator can't return intermediate values")
         ready = opened(Path(args.model), args.file)
-        while not (inputs / "signature.json").exists():
-            time.sleep(_PAUSE)
+        exchange.wait_for(inputs / "signature.json")
         signature = Conversion.of(json.loads((inputs / "signature.json").read_text("utf-8")))
         answer = ready(signature)
         if signature.answer_scale and not args.stages:
             answer = partial(answer_scale.answered, answer, signature)
-        number = 0
-        while True:
-            ended = (inputs / "end").exists()  # checked first: it is written after all inputs
-            if (inputs / f"{number}.npz").exists():
-                _round(answer, signature, inputs / f"{number}.npz", out, all_outputs=args.stages)
-                number += 1
-            elif ended:
-                break
-            else:
-                time.sleep(_PAUSE)
+        for number in exchange.requests(inputs, "npz"):
+            _round(answer, signature, inputs / f"{number}.npz", out, all_outputs=args.stages)
 
 
 def _round(answer: Answer, signature: Conversion, inputs: Path, out: Path, *, all_outputs: bool) -> None:
@@ -142,8 +130,7 @@ class _ReportedFailure:
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, _: object) -> None:
         if isinstance(error, Exception):
             message = str(error) if isinstance(error, Unsupported) else f"{type(error).__name__}: {error}"
-            (self.out / "failure").write_text(". ".join([message[:3000], *caveats])[:4000], "utf-8")
-            sys.exit(1)
+            exchange.fail(self.out, ". ".join([message[:3000], *caveats]))
 
 
 def _arguments(*names: str, flags: tuple[str, ...] = ()) -> argparse.Namespace:
