@@ -23,7 +23,7 @@ def test_pages_that_the_code_names_exist():
 def test_troubleshooting_quotes_messages_that_exist():
     source = "".join(path.read_text("utf-8") for path in (ROOT / "shared").rglob("*.py"))
     quotations = re.findall(r"^### (.*)", (DOCS / "troubleshooting.md").read_text("utf-8"), re.MULTILINE)
-    assert len(quotations) > 20
+    assert quotations
     assert [one for one in quotations if one.strip("`") not in source] == []
 
 

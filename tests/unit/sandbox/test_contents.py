@@ -5,13 +5,23 @@ import json
 import os
 import subprocess
 import sys
+from functools import cache
 
 import pytest
+from packaging.version import Version
 
 from polyshare.sandbox import definitions, environment, sources
 from tests.support.folders import write
+from tests.support.paths import ROOT
 
 TRAINERS = ("sklearn", "boosting", "torch", "tensorflow", "jax")
+
+
+def module_of(path):
+    return path.removesuffix(".py").removesuffix("/__init__").replace("/", ".")
+
+
+LIBRARY = {module_of(str(path.relative_to(ROOT / "shared"))) for path in ROOT.glob("shared/polyshare/**/*.py")}
 
 
 def files_of(name):
@@ -23,21 +33,35 @@ def python(folder, *arguments, **environ):
     return (done.stdout + done.stderr).decode()
 
 
+@cache
+def imported_modules(source):
+    """The library's modules that a file imports, also inside its functions."""
+    names = set()
+    for node in ast.walk(ast.parse(source)):
+        if isinstance(node, ast.Import):
+            names |= {alias.name for alias in node.names}
+        elif isinstance(node, ast.ImportFrom):
+            names |= {node.module, *(f"{node.module}.{alias.name}" for alias in node.names)}
+    return (names & LIBRARY) - {"polyshare"}
+
+
 @pytest.mark.parametrize("name", definitions.names())
-def test_programs_import_only_modules_that_their_environment_contains(name):
-    files = files_of(name)
-    modules = {path.removesuffix(".py").removesuffix("/__init__").replace("/", ".") for path in files}
-    missing = set()
-    for path in (path for path in files if path.startswith("polyshare/programs/")):
-        for node in ast.walk(ast.parse(files[path])):
-            if isinstance(node, ast.ImportFrom) and node.module.startswith("polyshare"):
-                missing |= {f"{node.module}.{one.name}" for one in node.names if node.module not in modules} - modules
-    assert not missing
+def test_environment_contains_every_module_that_its_programs_can_reach(name):
+    files = {module_of(path): text for path, text in files_of(name).items() if path.endswith(".py")}
+    waiting = {module for module in files if module.startswith(("polyshare.programs", "polyshare.observer"))}
+    reached = set()
+    while waiting:
+        module = waiting.pop()
+        reached.add(module)
+        imported = imported_modules(files[module])
+        assert imported - files.keys() == set(), module
+        waiting |= imported - reached
 
 
 @pytest.mark.parametrize("name", TRAINERS)
 def test_trainers_keep_the_top_level_modules_of_the_last_release(name):
-    (reference,) = (one for one in json.loads(sources.RELEASED.read_bytes())["0.5.0"] if one.startswith(f"uv:{name}@"))
+    by_release = json.loads(sources.RELEASED.read_bytes())
+    (reference,) = (one for one in by_release[max(by_release, key=Version)] if one.startswith(f"uv:{name}@"))
     released = {path for path in sources.shipped(reference) if "/" not in path}
     assert released <= files_of(name).keys()
 

@@ -5,7 +5,7 @@ import json
 import pytest
 import sqlalchemy as sa
 
-from polyshare.catalogue.tables import assets
+from polyshare.catalogue.tables import assets, audit
 from polyshare.operations.inbox.sources import SINCE
 from polyshare.ports import Bucket
 from tests.support.world import ADMIN, World, rebuilt
@@ -47,7 +47,12 @@ def visibilities(world):
     return [row.visibility for row in world.rows(sa.select(assets).order_by(assets.c.version)) if row.version]
 
 
-@pytest.mark.parametrize("meanwhile", [status, rebuilt])
+def empty_audit_log(world):
+    with world.catalogue.transaction() as connection:
+        connection.execute(audit.delete())
+
+
+@pytest.mark.parametrize("meanwhile", [status, rebuilt, empty_audit_log])
 @pytest.mark.parametrize("marker", [SUCCESS, PUBLIC, DATED])
 def test_a_narrowed_dataset_stays_narrow_until_a_person_publishes_it(world, marker, meanwhile):
     set_visibility(world, drop(world, b"1", PUBLIC), "organisation")

@@ -1,6 +1,7 @@
 """Each kind of change has the same effect in a request and in a rebuild, and keeps its stored form."""
 
 import json
+from unittest.mock import Mock
 
 import msgspec
 import pytest
@@ -46,9 +47,12 @@ def test_a_change_keeps_its_stored_form(stored):
     assert json.loads(msgspec.json.encode(read_change({"schema": "polyshare/journal/1", **document}))) == document
 
 
-def test_a_rebuild_restores_the_rows_of_every_kind_of_change(database):
+def test_a_rebuild_restores_the_rows_of_every_kind_of_change(database, monkeypatch):
     world = World(settings={"database": database})
-    written = make_every_change(world)
+    put = Mock(wraps=world.store.put)  # an erasure deletes its own change from the store at once
+    monkeypatch.setattr(world.store, "put", put)
+    make_every_change(world)
+    written = {json.loads(call.args[2])["change"] for call in put.call_args_list if "/change-" in call.args[1]}
     assert written == {kind.tag() for kind in KINDS} == {stored["change"] for stored in STORED}
     live = restorable_state(world.catalogue)
     world.lose_database()
@@ -75,7 +79,6 @@ def test_a_rebuild_stops_at_a_malformed_change(world):
 
 
 def make_every_change(world):
-    """Returns the tags that the journal had."""
     dataset, model, other = add_rows(world), add_model(world), world.dataset({"a": b"1"}, name="other")
     trained = world.model(other.id, name="long", translate=False).id
     ManualJob(world).complete({"model.bin": b"1"}, work={"last.pt": b"2"})
@@ -102,8 +105,6 @@ def make_every_change(world):
     world.govern("alias", donor.id, {"alias": "newest"})
     world.govern("revoke", other.id, {"reason": "wrong"})
     world.settle(sweeps=1)
-    written = {change.tag() for _, changes in journal.replay(world.ports) for change in changes}
-    world.govern("erase", donor.id, {"confirm": donor.id})  # which deletes its changes at once
+    world.govern("erase", donor.id, {"confirm": donor.id})
     world.govern("revoke", donor.id, {"reason": "erased"})
     world.settle(sweeps=1)
-    return written | {"erase"}

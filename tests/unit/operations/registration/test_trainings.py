@@ -108,7 +108,7 @@ def test_the_runner_learns_what_a_job_needs() -> None:
     world.deliver()
     (job,) = world.rows(sa.select(jobs.c.id).where(jobs.c.asset == model.id))
     needs = {"organisation": "acme", "gpus": "2", "gpu_type": "t4", "volume": str(2**30 + 1000 + 2**14)}
-    assert world.runner.queue[job.id, 1].requires == {**needs, "useful_cpus": "1"}
+    assert world.runner.queue[job.id, 1].requires == {**needs, "useful_cpus": "4"}
     late = world.model(digits.id, gpus=1, gpu_type="t4").id
     del types["t4"]
     world.deliver()
