@@ -8,7 +8,6 @@
 #
 # The servers' images are copied from their makers, so that the cluster pulls from one registry. A variable names another
 # source, or "" for none: POSTGRES, SEAWEEDFS, VALIDATOR, GATEWAY. The variables of build.sh apply too.
-# A release on GitHub has this script's output as images.tfvars.json, which you can use instead of building the images.
 #
 # To get Debian's newer security fixes, build again, without BASE and JOB_BASE or with new ones:
 #   1. Run this script, and apply Terraform with the new digests.
