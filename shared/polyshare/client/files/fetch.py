@@ -242,6 +242,8 @@ def _used(partial: Path) -> int:
 
 
 def _nothing(document: AssetDocument, part: str) -> str:
+    if part in ("report", "work") and document.request and not document.result:
+        return f"{document.id} is {document.state}: it has no {part} files until its job ends"
     if part != "main":
         return f"{document.id} has no {part} files"
     if document.state == "failed":

@@ -156,6 +156,13 @@ def test_large_file_can_have_the_size_and_path_of_the_model(world, path, prefix)
     assert read(world, model, path).startswith(b"w")
 
 
+def test_fetch_says_that_an_unfinished_training_has_no_files_yet(late, tmp_path, capsys):
+    with late.server.lock:
+        start(late.world)
+    assert main(["fetch", "acme/m", "--part", "work", "-o", str(tmp_path / "out")]) != 0
+    assert "no work files until its job ends" in capsys.readouterr().err
+
+
 def test_fetch(late, tmp_path, capsys):
     with late.server.lock:
         train(late.world)
