@@ -1,4 +1,4 @@
-## Installation
+## Further installations
 # A file in .make marks a finished step. Other targets request the steps that they need.
 
 # From conda-forge, for the tests. `make setup` installs bubblewrap alone, where the system has no recent one.
@@ -8,7 +8,7 @@ CI_PYTHON := 'python 3.11.*'
 NEWEST_PYTHON := 'python $(lastword $(shell sed -n 's/.*"Programming Language :: Python :: \(3\.[0-9]*\)".*/\1/p' pyproject.toml)).*'
 TERRAFORM := $(CURDIR)/.make/terraform
 
-onnxruntime: setup  ## download the runtime with which the page tries models now, not at its first use
+onnxruntime: setup  ## download the web page's ONNX Runtime in advance
 	@$(WITH_PIP_SETTINGS) $(BIN)/python -m polyshare.page.runtime
 
 # CI's Python, from conda-forge. It needs about 30% less CPU than a build without optimisations, such as pyenv's.

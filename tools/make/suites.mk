@@ -1,6 +1,6 @@
 ## Suites outside CI, and benchmarks
 
-test-release: setup-dev  ## all suites that CI leaves out; resumes, and lists those that passed on this commit (SUITES=… selects some, SUITES=--status only lists)
+test-release: setup-dev  ## run the suites outside CI that haven't passed on this commit yet (SUITES=… selects some, SUITES=--status only lists)
 	$(BIN)/python -m tools.suites $(SUITES)
 
 bench: setup-dev .make/bench  ## the benchmarks, as ratios against peers in the same run; fails if a ratio got worse
@@ -30,7 +30,7 @@ test-qbft: setup-dev .make/geth-quorum  ## the ledger's tests on a QBFT network 
 	$(BIN)/python -m tests.infra.qbft.network $(BIN)/pytest tests/ports -k qbft
 	$(BIN)/pytest -s tests/infra/qbft
 
-test-witness: setup-dev .make/witness/litewitness  ## the ledger's log with litewitness, a witness of public logs (needs go, and 2 minutes to build it once)
+test-witness: setup-dev .make/witness/litewitness  ## test the ledger's log with the third-party witness litewitness (needs go, and 2 minutes to build it once)
 	$(BIN)/pytest -rs tests/integration/test_witness.py
 
 test-keycloak: setup-dev .make/keycloak/bin/kc.sh  ## sign-in of command line and page at Keycloak (needs Java 17, Maven and Chromium)
