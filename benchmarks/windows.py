@@ -52,7 +52,7 @@ unsandboxed.run(model, [run.InputPath("", readings)], target, output=readings.wi
 """
 _IN_MEMORY = """
 import pathlib, timeit
-from polyshare.hardware.run import read_certificate
+from polyshare.hardware.model_folder import read_certificate
 from polyshare.inference import Predictor
 model = pathlib.Path(sys.argv[1])
 predictor = Predictor(model, read_certificate(model.with_name("certificate.json")).rules())
