@@ -45,7 +45,7 @@ PYTEST := $(BIN)/pytest -n auto --dist loadfile --no-loadscope-reorder --max-wor
 # Tests often wait for the processes that they start: on small machines, two workers share a core.
 WORKERS ?= $(shell n=$$(getconf _NPROCESSORS_ONLN); echo $$((n < 5 ? 2 * n : n)))
 
-test: .make/dev  ## the quick tests, and one training on a real registry: about 5 minutes on 2 cores
+test: .make/dev  ## the quick tests, and one training on a real registry: 5 to 6 minutes on 2 cores
 	$(WITH_PIP_SETTINGS) $(PYTEST) -n $(WORKERS) -m 'not slow and not exhaustive' --junit-xml .make/durations/$@.xml $(TESTS)
 
 test-slow: setup-dev  ## the tests that need servers, sandboxes or environments (TESTS=… selects some)
