@@ -39,7 +39,13 @@ net, x = Net().eval(), torch.ones(2, 4)
 {save}
 print(net(x).tolist())
 """
-PREDICT = "import sys, numpy, onnxruntime as o; print(o.InferenceSession(sys.argv[1]).run(None, {'x': numpy.ones((2, 4), 'f')})[0].tolist())"  # noqa: E501
+PREDICT = """
+import sys, numpy, onnxruntime
+
+session = onnxruntime.InferenceSession(sys.argv[1])
+outputs = session.run(None, {"x": numpy.ones((2, 4), "float32")})
+print(outputs[0].tolist())
+"""
 SAVES = {
     "exported.pt2": "E = torch.export; E.save(E.export(net, (x,), dynamic_shapes=[{0: E.Dim.AUTO}]), sys.argv[1])",
     "scripted.pt": "torch.jit.script(net).save(sys.argv[1])",
