@@ -214,6 +214,11 @@ def kill(pod: str, namespace: str = NAMESPACE) -> None:
     kubectl("-n", namespace, "delete", "pod", pod, "--grace-period=0", "--force", "--wait=false", check=False)
 
 
+def in_database(script: str) -> None:
+    environ = "export PATH=$PATH:$(echo /usr/lib/postgresql/*/bin) PGHOST=/tmp PGUSER=postgres"
+    kubectl("-n", NAMESPACE, "exec", "postgres-0", "--", "sh", "-ec", f"{environ}; {script}")
+
+
 @contextlib.contextmanager
 def forwarded(target: str, port: int) -> Iterator[int]:
     """Forward a local port to a pod or service in the namespace, restarting when the connection ends."""

@@ -5,7 +5,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests.infra.platform.deployment import JOBS, NAMESPACE
+from tests.infra.platform.deployment import JOBS, NAMESPACE, in_database
 from tests.support.cluster.world import get, kubectl, wait
 
 CACHE = """
@@ -128,8 +128,3 @@ def rebuild():
         assert conditions[0]["type"] in ("SuccessCriteriaMet", "Complete"), log
     finally:
         kubectl("-n", NAMESPACE, "delete", "job", "rebuild-1")
-
-
-def in_database(script):
-    environ = "export PATH=$PATH:$(echo /usr/lib/postgresql/*/bin) PGHOST=/tmp PGUSER=postgres"
-    kubectl("-n", NAMESPACE, "exec", "postgres-0", "--", "sh", "-ec", f"{environ}; {script}")
