@@ -4,11 +4,18 @@ from collections.abc import Iterator
 
 import pytest
 
+from tests.translation.programs.trainings import Trainings
 from tests.translation.tables.residents import Residents
 
 
 @pytest.fixture(scope="module")
-def residents() -> Iterator[Residents]:
+def residents(slow: None) -> Iterator[Residents]:
     """The programs of trainers, translators and the gate, which the tests of a module share."""
     with Residents() as started:
+        yield started
+
+
+@pytest.fixture(scope="module")
+def trainings(residents: Residents) -> Iterator[Trainings]:
+    with Trainings(residents) as started:
         yield started

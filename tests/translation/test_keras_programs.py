@@ -9,7 +9,6 @@ import pytest
 
 from polyshare.translation.pipeline import TranslationFailed
 from tests.support.translation import own_answers, workshop
-from tests.translation.tables.residents import Residents
 
 pytestmark = pytest.mark.exhaustive  # a minute, mostly for three imports of TensorFlow
 
@@ -19,12 +18,6 @@ def trained(slow, tmp_path_factory):
     folder = tmp_path_factory.mktemp("programs")
     workshop.run("uv:translator-tensorflow", "-P", "-m", "tests.support.translation.keras_programs", str(folder))
     return folder
-
-
-@pytest.fixture(scope="module")
-def residents(slow):
-    with Residents() as started:
-        yield started
 
 
 @pytest.mark.parametrize("name", ["text_options", "text_sequential", "feature_space", "lookups"])

@@ -15,7 +15,6 @@ from tests.support.predictions.doors import Doors, Refusal
 from tests.translation.programs import final_answers, series
 from tests.translation.programs import generated as ways
 from tests.translation.programs.generated import cases
-from tests.translation.programs.trainings import Trainings
 
 pytestmark = pytest.mark.slow
 
@@ -24,14 +23,8 @@ PROGRAMS = [
     *cases("sklearn", ways.SKLEARN, ways.SKLEARN_PREPARES, ways.SKLEARN_SAVES),
     *cases("boosting", ways.SKLEARN, FOR_BOOSTING, ways.BOOSTING_SAVES),
     *cases("torch", ways.TORCH, ways.TORCH_PREPARES, ways.TORCH_SAVES),
-    *cases("tensorflow", ways.KERAS, ways.KERAS_PREPARES, ways.KERAS_SAVES, in_ci=False),
+    *cases("tensorflow", ways.KERAS, ways.KERAS_PREPARES, ways.KERAS_SAVES),
 ]
-
-
-@pytest.fixture(scope="module")
-def trainings():
-    with Trainings() as started:
-        yield started
 
 
 def sklearn_program(prepare, save="joblib"):

@@ -18,19 +18,13 @@ from tests.support.folders import write
 from tests.support.paths import CACHE
 from tests.support.planted import Planted
 from tests.support.seed import SEED
-from tests.translation.programs.trainings import Trained, Trainings
+from tests.translation.programs.trainings import Trained
 
 pytestmark = pytest.mark.slow
 
 PAIRS = list(itertools.product(planted.FORMS, planted.PLACES))
 random.Random(SEED).shuffle(PAIRS)
 WIDTHS = (2, 1, 30, 1100, 3072, 7)
-
-
-@pytest.fixture(scope="module")
-def trainings():
-    with Trainings() as started:
-        yield started
 
 
 def files_of(made):

@@ -8,7 +8,6 @@ import pytest
 
 from tests.support.paths import ROOT
 from tests.support.seed import SEED
-from tests.translation.programs.trainings import Trainings
 
 pytestmark = pytest.mark.slow
 
@@ -58,12 +57,6 @@ def write_pumps(folder):
     table["worn"] = (table.heat + random.normal(0, 2, 200) > 1).astype(int)
     table.loc[::9, "flow"] = np.nan
     table.to_csv(folder / "pumps.csv", index=False)
-
-
-@pytest.fixture(scope="module")
-def trainings():
-    with Trainings() as started:
-        yield started
 
 
 @pytest.mark.parametrize(("environment", "program"), RECIPES)

@@ -11,7 +11,6 @@ import pytest
 from polyshare.errors import Invalid
 from polyshare.translation.pipeline import TranslationFailed
 from tests.support.translation import own_answers, workshop
-from tests.translation.tables.residents import Residents
 
 PROGRAMS = [
     "bundle",
@@ -69,12 +68,6 @@ def trained(slow, tmp_path_factory):
     folder = tmp_path_factory.mktemp("programs")
     workshop.run("uv:translator-boosting", "-P", "-m", "tests.support.translation.table_programs", str(folder))
     return folder
-
-
-@pytest.fixture(scope="module")
-def residents(slow):
-    with Residents() as started:
-        yield started
 
 
 def described_otherwise(folder, changes, tmp_path):

@@ -167,12 +167,12 @@ KERAS_SAVES = {
 }
 
 
-def cases(environment, template, prepares, saves, *, in_ci=True):
+def cases(environment, template, prepares, saves):
     """All combinations. CI gets a seeded choice in which each way occurs, and the others are exhaustive."""
     shuffled = [random.Random(SEED).sample(sorted(ways), len(ways)) for ways in (prepares, saves)]
     chosen = list(itertools.islice(zip(*map(itertools.cycle, shuffled), strict=True), max(map(len, shuffled))))
     for prepare, save in itertools.product(prepares, saves):
         takes, code = prepares[prepare]
-        marks = [] if in_ci and (prepare, save) in chosen else [pytest.mark.exhaustive]
+        marks = [] if (prepare, save) in chosen else [pytest.mark.exhaustive]
         program = template.format(prepare=code, save=saves[save])
         yield pytest.param(environment, program, takes, id=f"{environment}: {prepare}, {save}", marks=marks)

@@ -16,13 +16,12 @@ from polyshare.inference import Predictor
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.runs import REPEATABLE
 from tests.support.seed import SEED
-from tests.translation.tables.residents import Residents
 
 PRELOADED = {
     "sklearn": ("pandas", "sklearn.ensemble", "sklearn.compose", "skops.io"),
     "boosting": ("pandas", "xgboost", "lightgbm", "catboost"),
     "torch": ("torchvision", "torchvision.transforms.v2", "torch.onnx", "pandas", "sklearn.preprocessing"),
-    "tensorflow": (),
+    "tensorflow": ("keras", "pandas"),
 }
 
 
@@ -49,9 +48,9 @@ class Trained:
 
 
 class Trainings(ExitStack):
-    def __init__(self):
+    def __init__(self, residents):
         super().__init__()
-        self._residents = self.enter_context(Residents())
+        self._residents = residents
         self._servers = {}
 
     def train(self, environment, program, root, mode="observed", write=None):
