@@ -51,10 +51,10 @@ for name in ("wine", "diabetes"):
 """
 
 
-def test_scores_equal_those_of_scikit_learn_on_its_published_datasets(tmp_path):
-    workshop.run("uv:translator-sklearn", "-c", TRAIN, str(tmp_path))
+def test_scores_equal_those_of_scikit_learn_on_its_published_datasets(residents, tmp_path):
+    residents.run_code("uv:translator-sklearn", TRAIN, tmp_path)
     for folder in (tmp_path / "wine", tmp_path / "diabetes"):
-        made = workshop.Workshop(folder / "work").translate(folder)
+        made = residents.workshop(folder / "work").translate(folder)
         scores = evaluated(made, folder / "data", folder / "out")["scores"]
         expected = json.loads((folder / "scores.json").read_bytes())
         assert {name: one["value"] for name, one in scores.items()} == pytest.approx(expected, rel=1e-9)
@@ -105,9 +105,9 @@ COSTLY = [  # the examples' test has an isolation forest, and a regressor with t
 @pytest.mark.parametrize(
     "estimator", ["svm.OneClassSVM(nu=0.1)", *(pytest.param(one, marks=pytest.mark.exhaustive) for one in COSTLY)]
 )
-def test_outlier_detectors_and_several_targets_get_the_scores_of_scikit_learn(tmp_path, estimator):
-    workshop.run("uv:translator-sklearn", "-c", OWN, str(tmp_path), estimator)
-    made = workshop.Workshop(tmp_path / "work").translate(tmp_path)
+def test_outlier_detectors_and_several_targets_get_the_scores_of_scikit_learn(residents, tmp_path, estimator):
+    residents.run_code("uv:translator-sklearn", OWN, tmp_path, estimator)
+    made = residents.workshop(tmp_path / "work").translate(tmp_path)
     scores = evaluated(made, tmp_path / "data", tmp_path / "out")["scores"]
     expected = json.loads((tmp_path / "scores.json").read_bytes())
     assert {name: scores[name]["value"] for name in expected} == pytest.approx(expected, abs=1e-3)

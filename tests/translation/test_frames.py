@@ -18,7 +18,7 @@ from polyshare.translation import certificate
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.pipeline import TranslationFailed
 from tests.support.paths import CACHE
-from tests.support.translation.workshop import Workshop, run
+from tests.support.translation.workshop import run
 
 pytestmark = pytest.mark.slow
 
@@ -40,11 +40,11 @@ def predictions(model, file):
 
 @pytest.mark.filterwarnings("ignore:notice")
 @pytest.mark.parametrize(("seed", "booster"), SEEDS)
-def test_run_answers_as_predict_does(seed, booster, tmp_path):
+def test_run_answers_as_predict_does(seed, booster, residents, tmp_path):
     environment = "uv:translator-boosting" if booster else "uv:translator-sklearn"
     run(environment, "-P", "-m", "tests.support.translation.frames", str(seed), str(tmp_path), booster)
     expected = json.loads((tmp_path / "expected.json").read_text())
-    made = Workshop(tmp_path / "w").translate(tmp_path, EXAMPLE)
+    made = residents.workshop(tmp_path / "w").translate(tmp_path, EXAMPLE)
     document = certificate.decode(made.certificate.read_bytes())
     assert (document.verdict, document.inputs.answered["file"].both) == ("agrees", 300)
     for suffix in ("parquet", "csv", "jsonl"):
@@ -64,9 +64,9 @@ def test_run_answers_as_predict_does(seed, booster, tmp_path):
 
 
 @pytest.mark.exhaustive
-def test_conform_generates_the_same_rows_of_the_file(tmp_path):
+def test_conform_generates_the_same_rows_of_the_file(residents, tmp_path):
     run("uv:translator-sklearn", "-P", "-m", "tests.support.translation.frames", "0", str(tmp_path))
-    made = Workshop(tmp_path / "w").translate(tmp_path, EXAMPLE)
+    made = residents.workshop(tmp_path / "w").translate(tmp_path, EXAMPLE)
     found = conform(made.model.parent, CPU, cache=CACHE, data=tmp_path / "test")
     assert (found.outcome, found.as_certified, found.rows["file"]) == ("MATCH", True, 300)
 
@@ -87,21 +87,21 @@ X[["town", "shop"]].to_csv(folder / "test" / "rows.csv", index=False, na_rep="NU
 """
 
 
-def towns(folder, values, advice=""):
-    run("uv:translator-sklearn", "-c", _TOWNS.format(towns=values, advice=advice), str(folder))
+def towns(residents, folder, values, advice=""):
+    residents.run_code("uv:translator-sklearn", _TOWNS.format(towns=values, advice=advice), folder)
     return folder
 
 
-def test_gate_notices_a_reading_that_differs_from_that_of_pandas(tmp_path):
+def test_gate_notices_a_reading_that_differs_from_that_of_pandas(residents, tmp_path):
     def forget_missing_words(program, out):
         if program == "translate.py":
             signature = json.loads((out / "signature.json").read_text())
             signature["texts"]["X"][1]["spellings"] = {}
             (out / "signature.json").write_text(json.dumps(signature))
 
-    trained = towns(tmp_path / "trained", "['Graz', 'Linz', None, None]")
+    trained = towns(residents, tmp_path / "trained", "['Graz', 'Linz', None, None]")
     with pytest.raises(TranslationFailed, match=r"rows\.csv, line 4, column 'town', which pandas reads as another"):
-        Workshop(tmp_path / "w", tamper=forget_missing_words).translate(trained, EXAMPLE)
+        residents.workshop(tmp_path / "w", tamper=forget_missing_words).translate(trained, EXAMPLE)
 
 
 @pytest.mark.parametrize(
@@ -111,9 +111,9 @@ def test_gate_notices_a_reading_that_differs_from_that_of_pandas(tmp_path):
         pytest.param("list(pandas.to_timedelta([1, 2, 3, 4], 'D'))", marks=pytest.mark.exhaustive),
     ],
 )
-def test_advice_of_a_refusal_leads_to_a_translation(values, tmp_path):
+def test_advice_of_a_refusal_leads_to_a_translation(values, residents, tmp_path):
     with pytest.raises(TranslationFailed, match="column 'town'") as raised:
-        Workshop(tmp_path / "a").translate(towns(tmp_path / "refused", values), EXAMPLE)
+        residents.workshop(tmp_path / "a").translate(towns(residents, tmp_path / "refused", values), EXAMPLE)
     advice = raised.value.message.partition("train again after ")[2]
-    made = Workshop(tmp_path / "b").translate(towns(tmp_path / "mended", values, advice), EXAMPLE)
+    made = residents.workshop(tmp_path / "b").translate(towns(residents, tmp_path / "mended", values, advice), EXAMPLE)
     assert made.metadata["agreement"] == "agrees"

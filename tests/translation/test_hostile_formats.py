@@ -37,11 +37,11 @@ def good(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], bytes]:
 
 
 def refusal(tmp_path: Path, name: str, data: bytes) -> str:
-    """The error message for a model of this one file."""
+    """The error message for a model of this one file. Runs start only when they are needed, which saves CPU time."""
     (tmp_path / "model").mkdir()
     (tmp_path / "model" / name).write_bytes(data)
     with pytest.raises(TranslationFailed) as raised:
-        Workshop(tmp_path / "w", limits=LIMITS).translate(tmp_path)
+        Workshop(tmp_path / "w", limits=LIMITS, beside=False).translate(tmp_path)
     return str(raised.value)
 
 

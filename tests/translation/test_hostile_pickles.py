@@ -159,7 +159,7 @@ def test_a_hostile_onnx_file_from_the_converter_fails_the_translation(kind, tmp_
     converted = tmp_path / "converted"
     converted.mkdir()
     run("uv:gate", str(HOSTILE), kind, str(converted))
-    workshop = Workshop(tmp_path / "w", converted=converted)
+    workshop = Workshop(tmp_path / "w", converted=converted, beside=False)
     with pytest.raises(TranslationFailed, match=SAID[kind]) as raised:
         workshop.translate(_pickled(tmp_path, "pass"))
     assert str(raised.value).startswith("the gate refused the model")

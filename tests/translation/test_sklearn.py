@@ -90,23 +90,15 @@ def test_native_run_has_access_to_model_and_inputs_only(translated) -> None:
     assert [mount.inside for mount in native.mounts if mount.writable] == ["/opt/ml/output"]
 
 
-@pytest.mark.parametrize(("name", "fault"), PLANTED)
-def test_conversion_fault_is_rejected(name, fault, trained, converted, tmp_path) -> None:
-    _refused(name, fault, trained, converted, tmp_path)
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize(("name", "fault"), PLANTED_MORE)
-def test_every_conversion_fault_is_rejected(name, fault, trained, converted, tmp_path) -> None:
-    _refused(name, fault, trained, converted, tmp_path)
-
-
-def _refused(name: str, fault: str, trained, converted, tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("name", "fault"), [*PLANTED, *(pytest.param(*one, marks=pytest.mark.exhaustive) for one in PLANTED_MORE)]
+)
+def test_conversion_fault_is_rejected(name, fault, trained, converted, residents, tmp_path) -> None:
     def tamper(program: str, out: Path) -> None:
         if program == "translate.py":
             run("uv:gate", str(FAULTS), fault, str(out / "candidate.onnx"))
 
-    workshop = Workshop(tmp_path / "w", tamper=tamper, converted=converted(name))
+    workshop = residents.workshop(tmp_path / "w", tamper=tamper, converted=converted(name))
     with pytest.raises(TranslationFailed, match="does not agree") as raised:
         workshop.translate(trained(name))
     assert raised.value.report is not None
@@ -128,9 +120,10 @@ def test_requested_opset_and_dtype_are_used(trained, tmp_path) -> None:
     assert document.outputs[0].cast.max_absolute > document.outputs[0].by_origin["test"].max_absolute
 
 
-def test_unsupported_opset_is_rejected_with_advice(trained, tmp_path) -> None:
+def test_unsupported_opset_is_rejected_with_advice(trained, residents, tmp_path) -> None:
+    model = trained("scaled_logistic_regression")
     with pytest.raises(TranslationFailed, match="supports opsets"):
-        Workshop(tmp_path / "w").translate(trained("scaled_logistic_regression"), ConversionOptions(opset=26))
+        residents.workshop(tmp_path / "w").translate(model, ConversionOptions(opset=26))
 
 
 @pytest.mark.exhaustive
@@ -164,7 +157,7 @@ def test_without_its_packages_an_old_pickle_is_refused_only_if_it_would_be_misre
     assert "saved with scikit-learn 1.3.2, but" in Workshop(tmp_path / "a").translate(tmp_path).certificate.read_text()
     run("uv:translator-sklearn", "-c", _SAVED_AS.format("tree.DecisionTreeClassifier"), str(file))
     with pytest.raises(TranslationFailed, match=r"saved with scikit-learn 1\.3\.2, and .* may misread it"):
-        Workshop(tmp_path / "b").translate(tmp_path)
+        Workshop(tmp_path / "b", beside=False).translate(tmp_path)
 
 
 _SCALED_TARGET = """
@@ -179,6 +172,6 @@ pickle.dump(model.fit(*datasets.load_diabetes(return_X_y=True)), open(sys.argv[1
 @pytest.mark.parametrize("options", ["with_mean=False", "with_std=False"])
 def test_target_that_is_only_scaled_or_only_centred_is_translated(options, residents, tmp_path) -> None:
     (file := tmp_path / "model" / "model.pkl").parent.mkdir()
-    run("uv:translator-sklearn", "-c", _SCALED_TARGET.format(options), str(file))
+    residents.run_code("uv:translator-sklearn", _SCALED_TARGET.format(options), file)
     made = residents.translate(file.parent, None, tmp_path / "work")
     assert certificate.decode(made.certificate.read_bytes()).verdict.startswith("agrees")

@@ -16,6 +16,7 @@ from polyshare.sandbox.run import NO_TELEMETRY, PROGRAMS, Finished, Mount, Prepa
 from polyshare.translation import model_search, pipeline
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.pipeline import Translated
+from polyshare.translation.runs import Execute
 from tests.support.paths import CACHE, ROOT, TRANSLATION
 from tests.support.translation import declared
 from tests.support.translation.models import real_data
@@ -50,6 +51,10 @@ def train(name: str, folder: Path) -> Path:
     return folder
 
 
+def _in_sandbox(run: Run, ended: Callable[[], bool] = never) -> Finished:
+    return choose(run.environment.reference).run(run, cancelled=ended)
+
+
 @dataclass
 class Workshop:
     """Translates models and records the runs of the steps. `tamper` may change a step's output, to simulate a fault."""
@@ -63,6 +68,7 @@ class Workshop:
     beside: bool = True
     find: Callable[..., model_search.NativeModel] = model_search.find
     prepare: Callable[[str], Prepared] = prepare
+    execute: Execute = _in_sandbox
 
     def translate(self, trained: Path, options: ConversionOptions | None = None, *, test: bool = True) -> Translated:
         self.folder.mkdir(parents=True, exist_ok=True)
@@ -90,7 +96,7 @@ class Workshop:
                 shutil.copy(self.converted / name, out / name)
             finished = Finished("done", "", 0, 0.0, 0.0, 0)
         else:
-            finished = choose(run.environment.reference).run(run, cancelled=ended)
+            finished = self.execute(run, ended)
         self.finished.append(finished)
         if self.tamper is not None:
             self.tamper(program, out)

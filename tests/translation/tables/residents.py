@@ -10,6 +10,7 @@ import json
 import os
 import select
 import subprocess
+import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -45,6 +46,18 @@ class Residents:
         return pipeline.translate(
             self._execute, work=work, model=model, data=data, prepare=self.prepare, find=model_search.find, **more
         )
+
+    def workshop(self, folder: Path, **more: object) -> workshop.Workshop:
+        """A workshop for tests that don't depend on the sandbox. It needs a fraction of the CPU time."""
+        return workshop.Workshop(folder, execute=self._execute, prepare=self.prepare, **more)
+
+    def run_code(self, reference: str, code: str, *arguments: str | Path) -> None:
+        """Like `python -c`, but in the converter's process, so the code must not change its modules."""
+        with tempfile.TemporaryDirectory() as folder:
+            program, log = Path(folder, "program.py"), Path(folder, "log")
+            program.write_text(code)
+            command = [str(word) for word in (program, *arguments)]
+            assert self.run(self.prepare(reference), command, log, role="convert"), log.read_text()
 
     def run(
         self,
