@@ -2,6 +2,7 @@
 # The others are in tools/make. Everything is installed inside the checkout: .venv, .make and node_modules.
 PYTHON ?= python3
 BIN := .venv/bin
+SHARED_CACHE := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/polyshare-checkouts
 export PATH := $(CURDIR)/$(BIN):$(CURDIR)/node_modules/.bin:$(PATH)
 # uv and Node trust the machine's certificates, as pip does, not only their own lists.
 export UV_SYSTEM_CERTS ?= 1
@@ -59,8 +60,8 @@ lint: setup-dev  ## style, types for Linux and for Windows, and the layers of im
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	node_modules/.bin/biome ci --error-on-warnings
-	$(BIN)/mypy
-	$(BIN)/mypy --platform win32 --cache-dir .make/mypy-win32 --follow-imports silent $(NOT_ON_WINDOWS:%=--exclude '%')
+	$(BIN)/mypy --cache-dir '$(SHARED_CACHE)/mypy-linux'
+	$(BIN)/mypy --platform win32 --cache-dir '$(SHARED_CACHE)/mypy-win32' --follow-imports silent $(NOT_ON_WINDOWS:%=--exclude '%')
 	$(BIN)/lint-imports
 
 # The manual links to these files, so the site contains them too.

@@ -41,6 +41,7 @@ sys.setrecursionlimit(1000)
 
 os.environ["PATH"] = f"{BIN}{os.pathsep}{os.environ['PATH']}"  # as in the Makefile
 os.environ.setdefault("ORT_DISABLE_TELEMETRY", "1")  # likewise
+os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")  # further threads spin after each import of NumPy
 os.environ.setdefault("PYTHONPATH", str(STARTUP))
 
 # A script's background jobs ignore SIGINT, and the processes that tests interrupt would inherit that.
@@ -55,6 +56,7 @@ hypothesis.settings.load_profile("seeded")
 
 
 ALL_SLOW = re.compile(r"(?m)^pytestmark = \[?\s*pytest\.mark\.(slow|exhaustive)")
+BROWSERS = ("chromium-headless-shell", "chromium", "chromium-browser", "google-chrome")  # the first needs the least CPU
 DATABASES = ["sqlite", pytest.param("postgresql", marks=pytest.mark.slow)]
 
 
@@ -117,7 +119,7 @@ def browser(slow: None) -> Iterator[Browser]:
     """The system's Chromium. It ends with each module, because Playwright occupies the thread's event loop."""
     from playwright.sync_api import sync_playwright
 
-    programs = [path for name in ("chromium", "chromium-browser", "google-chrome") if (path := shutil.which(name))]
+    programs = [path for name in BROWSERS if (path := shutil.which(name))]
     if not programs:
         pytest.skip("there is no Chromium: install your system's package")
     with (

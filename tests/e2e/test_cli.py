@@ -96,7 +96,7 @@ def test_an_asset_of_another_ledger_is_a_mismatch(stack: Machine, dataset: Any, 
 def test_resumed_upload_creates_one_dataset(stack: Machine, tmp_path: Path) -> None:
     large = tmp_path / "large"
     with large.open("wb") as file:
-        file.truncate(300 << 20)
+        file.truncate(100 << 20)
     pending = stack.home / ".local" / "state" / "polyshare" / "uploads"
     before = set(pending.iterdir()) if pending.exists() else set()
     arguments = ["dataset", "add", str(large), "--name", "interrupted"]

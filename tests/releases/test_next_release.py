@@ -19,7 +19,7 @@ from polyshare.catalogue.tables import REVISION
 from polyshare.stack.formats import FORMAT, format_of, write_format
 from polyshare.stack.layout import Layout, read_json
 from tests.support.machine import Machine
-from tests.support.paths import ROOT
+from tests.support.paths import ROOT, STARTUP
 from tests.support.postgres_server import MakeDatabase
 
 pytestmark = pytest.mark.slow
@@ -56,7 +56,7 @@ def next_release(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
     for path in kept.parent.glob("*.json"):
         artifact = read_json(Path(shutil.copy(path, kept)))
         path.write_text(json.dumps(artifact | {"deployedBytecode": artifact["deployedBytecode"] + "00"}))
-    return {"PYTHONPATH": str(shared)}
+    return {"PYTHONPATH": f"{shared}:{STARTUP}"}
 
 
 def execute(url: str, *statements: str) -> list[Any]:

@@ -25,6 +25,11 @@ onnxruntime: setup  ## download the web page's ONNX Runtime in advance
 	@$(INSTALL) $(@D)/venv -q --no-deps --no-build-isolation -e .
 	@touch $@
 
+# Checkouts share the downloads of the jobs' environments. Their hard links need one file system.
+.make/environments/.packages:
+	@mkdir -p $(@D) '$(SHARED_CACHE)/packages'
+	@if [ $$(stat -c %d $(@D)) = $$(stat -c %d '$(SHARED_CACHE)') ]; then ln -sfn '$(SHARED_CACHE)/packages' $@; fi
+
 # If .venv or its Python was removed, everything is installed again.
 $(BIN)/python:
 	@rm -f .make/uv

@@ -6,8 +6,9 @@ test-newest-python: .make/newest-python/ready  ## the demo on the newest Python 
 test-demo-without-namespaces: .make/dev  ## the demo as in a default container, which refuses namespaces
 	tools/without_namespaces.py $(WITH_PIP_SETTINGS) examples/demo.sh examples/quickstart.sh
 
-# On a fresh clone, each worker of `make test` would compile the same modules at the same time.
-compile-tests: .make/dev
+# On a fresh clone, the tests' workers would download and compile the same packages at the same time.
+prepare-tests: .make/dev
+	$(WITH_PIP_SETTINGS) $(BIN)/python -m tests.support.large_environments
 	$(BIN)/pytest --collect-only >/dev/null || true  # the tests report the errors
 
 # Go's compiler, Terraform and its providers are short-lived, and would spend much of their time collecting garbage.
