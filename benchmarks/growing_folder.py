@@ -14,6 +14,7 @@ import sys
 import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 
 import psutil
@@ -33,7 +34,7 @@ _SETTLE_SECONDS = 3.0  # for the record and the status file, on both sides
 def run() -> list[Row]:
     rows = []
     for size in SIZES:
-        ours, peer = (_measure(door, size) for door in (_Inbox, _CommandLine))
+        ours, peer = _measure(size)
         for unit, one, other in zip(("stored MB", "CPU s"), ours, peer, strict=True):
             what = f"{NEW_FILES} new files in an inbox folder of {size:,}, {unit} (peer: polyshare dataset add)"
             rows.append(row(what, one, other))
@@ -62,12 +63,29 @@ class _CommandLine:
         subprocess.run([_COMMAND, "dataset", "add", self._folder, "--name", "meters"], check=True, capture_output=True)
 
 
-def _measure(kind, size):
-    """The median bytes and CPU time of a night. The time is that of all processes, from the marker or the command."""
+def _measure(size):
+    """The median megabytes and CPU seconds of a night, for the inbox and for the command.
+
+    The two take turns each night, so that a change in the machine's speed affects both.
+    """
+    # The command uses the stack that starts last.
+    with closing(_nights(_Inbox, size)) as inbox, closing(_nights(_CommandLine, size)) as command:
+        nights = [(next(inbox), next(command)) for _ in range(1 + NIGHTS)]
+    print(f"growing_folder: {size}: {nights}", file=sys.stderr)
+    ours, peer = zip(*nights[1:], strict=True)
+    return _medians(ours), _medians(peer)
+
+
+def _medians(nights):
+    return [median(column) for column in zip(*nights, strict=True)]
+
+
+def _nights(kind, size):
+    """Registers the whole folder, and then each night's files. Yields the megabytes and the CPU seconds of each."""
     with stack() as running, running.client() as client, tempfile.TemporaryDirectory() as folder:
         store = open_store(Settings.read({"POLYSHARE_SETTINGS": str(running.layout.settings)}))
         door, supervisor = kind(store, folder), psutil.Process(holder(running.layout))
-        nights, count = [], 0
+        count = 0
         for version, added in enumerate((size, *[NEW_FILES] * NIGHTS), 1):
             with ThreadPoolExecutor(8) as threads:
                 numbers = range(count, count + added)
@@ -80,9 +98,7 @@ def _measure(kind, size):
                 time.sleep(0.5)
             time.sleep(_SETTLE_SECONDS)
             cpu = _cpu(supervisor) - cpu
-            nights.append(((_stored(store) - stored) / 1e6, cpu))
-    print(f"growing_folder: {kind.__name__} {size}: {nights}", file=sys.stderr)
-    return [median(column) for column in zip(*nights[1:], strict=True)]
+            yield (_stored(store) - stored) / 1e6, cpu
 
 
 def _content(number):
