@@ -7,7 +7,7 @@ test-demo-without-namespaces: .make/dev  ## the demo as in a default container, 
 	tools/without_namespaces.py $(WITH_PIP_SETTINGS) examples/demo.sh examples/quickstart.sh
 
 # On a fresh clone, the tests' workers would download and compile the same packages at the same time.
-prepare-tests: .make/dev
+compile-tests: .make/dev
 	$(WITH_PIP_SETTINGS) $(BIN)/python -m tests.support.large_environments
 	$(BIN)/pytest --collect-only >/dev/null || true  # the tests report the errors
 
