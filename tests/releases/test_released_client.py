@@ -57,9 +57,9 @@ def test_old_client_registers_trains_fetches_and_verifies(number, server, new_re
         check_zones_and_bounds(old, new_records, server.home / "shop.parquet")
 
 
-@pytest.mark.parametrize("number", [number for number in releases.RELEASES if number > 1])
+@pytest.mark.parametrize("number", range(2, 7))
 def test_old_client_refuses_to_predict_from_readings(number, tmp_path):
-    """Three rows of two machines have the shape of one window."""
+    """Releases before 0.7.0 know no windows. Three rows of two machines have the shape of one window."""
     Readings(tmp_path).table(np.random.default_rng(0), rows=3).to_csv(tmp_path / "rows.csv", index=False)
     old = Machine(tmp_path, **releases.environ(releases.RELEASES[number]))
     done = old.polyshare("run", "model.onnx", "--input", "rows.csv", expect=None)
