@@ -191,6 +191,12 @@ def test_bags_with_offsets_name_the_form_that_translates(trainings, tmp_path):
     assert len(trainings.translate(trained)[0].predict(np.array([[1, 2, 0, 0]]))) == 1
 
 
+MAY_BE_RECODED = (
+    "warning: the preprocessing is not checked, and raw data may get wrong answers: "
+    "the rows that the model received occur in the data, but recoded rows would too"
+)
+
+
 def final_outcome(trainings, trained):
     """Right, refused or wrong; and the refusal or the warnings."""
     try:
@@ -208,6 +214,8 @@ def test_final_answer_is_right_or_refused_or_its_missing_step_is_named(trainings
     for name, environment, program, write, words in final_answers.cases(rounds):
         outcome, said = final_outcome(trainings, trainings.train(environment, program, tmp_path, write=write))
         counts[outcome] += 1
+        if final_answers.has_weak_evidence(name):
+            said = said.removeprefix(MAY_BE_RECODED)
         is_expected = words in said if words else (outcome, said) == ("right", "")
         if not is_expected or (name == "averaged" and outcome != "right"):
             faults.append(f"{name}: {outcome}: {said}")

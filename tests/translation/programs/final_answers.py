@@ -109,6 +109,11 @@ def sklearn_program(ending, inputs=INPUTS[0], fit=FITS[0], folder="."):
     return SKLEARN.format(ending=ENDINGS[ending][1], inputs=inputs, fit=fit, folder=folder)
 
 
+def has_weak_evidence(name):
+    """Shuffled ratings without names or a registered target: by their counts, recoded columns can fit as well."""
+    return name[:3] == ("derived classes", "write_ratings", INPUTS[1])
+
+
 def cases(rounds):
     """The name, the environment, the program, its data, and the words of its warning."""
     chance = random.Random(SEED)
