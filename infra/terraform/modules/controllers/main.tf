@@ -7,6 +7,8 @@ locals {
   downloaded = [for path, file in local.files : { text = data.http.file[path].response_body, namespace = file.namespace }]
   own        = [for name in ["argo.yaml", "ingress.yaml"] : { text = file("${path.module}/${name}"), namespace = null }]
 
+  small_cpu = "10m"
+
   image = "/(?P<registry>gcr.io/knative-releases|quay.io|docker.io)/(?P<name>[a-z0-9._/-]+)(?P<version>[:@][\\w.:@-]+)/"
   texts = [for source in concat(local.downloaded, local.own) : merge(source, {
     text = replace(replace(replace(replace(
@@ -14,7 +16,7 @@ locals {
       "library/traefik:latest", "library/traefik:${local.pinned.traefik.version}"),
       "/(argoproj/[a-z-]+):latest/", "$1:${local.pinned.argo.version}"),
       local.image, replace(var.images, "{", "$${")),
-    "/(requests:\\s+cpu:) (\\w+)/", var.small ? "$1 10m" : "$1 $2")
+    "/(requests:\\s+cpu:) (\\w+)/", var.small ? "$1 ${local.small_cpu}" : "$1 $2")
   })]
 
   documents = flatten([for source in local.texts : [
@@ -40,12 +42,28 @@ locals {
     if document.kind == "PodDisruptionBudget"
   }
 
+  # Argo's controller and Knative's in-memory channel request no resources. On a busy node, they would get almost no CPU
+  # time, and be restarted again and again.
+  default_resources = { requests = { cpu = var.small ? local.small_cpu : "100m", memory = "100Mi" } }
+
+  deployments = { for key, document in local.used : key => document.spec if document.kind == "Deployment" }
+  containers = {
+    for key, spec in local.deployments : key => [
+      for container in spec.template.spec.containers : merge({ resources = local.default_resources }, container)
+    ]
+  }
+  pods = { for key, spec in local.deployments : key => merge(spec.template.spec, { containers = local.containers[key] }) }
+  with_requests = {
+    for key, spec in local.deployments : key => { spec = merge(spec, { template = merge(spec.template, { spec = local.pods[key] }) }) }
+  }
+
   manifests = {
     for key, document in local.used : key => merge(
       # The rules of an aggregated role are Kubernetes' to fill in.
       { for field, value in document : field => value if field != "rules" || !can(document.aggregationRule) },
       { for data in [lookup(local.settings, key, {})] : "data" => merge(document.data, data) if length(data) > 0 },
       lookup(local.budgets, key, {}),
+      lookup(local.with_requests, key, {}),
     )
   }
 

@@ -144,3 +144,34 @@ run "an_added_release_that_is_outdated_gets_a_warning" {
 
   expect_failures = [data.http.file, check.added_releases]
 }
+
+run "a_controller_without_requests_gets_some" {
+  command = plan
+
+  variables {
+    releases = {
+      knative = { "1.24" = { kubernetes = "1.35", releases = [] } }
+      argo    = { version = "v4.1.2", folder = "argo", files = { "all.yaml" = sha256("kind: Deployment\nmetadata: {name: bare}\nspec: {template: {spec: {containers: [{name: main}]}}}") } }
+    }
+  }
+
+  override_data {
+    target = data.http.file
+    values = { response_body = "kind: Deployment\nmetadata: {name: bare}\nspec: {template: {spec: {containers: [{name: main}]}}}" }
+  }
+
+  override_data {
+    target = data.external.installed[0]
+    values = { result = { kubernetes = "v1.35.0", knative = "1.23.0 1.23.0 " } }
+  }
+
+  assert {
+    condition     = output.manifests["Deployment/argo/bare"].spec.template.spec.containers[0].resources.requests == { cpu = "100m", memory = "100Mi" }
+    error_message = "The controller lacks the default requests."
+  }
+
+  assert {
+    condition     = output.manifests["Deployment/knative-ingress/traefik"].spec.template.spec.containers[0].resources.requests.memory == "64Mi"
+    error_message = "A controller's own requests were replaced."
+  }
+}
