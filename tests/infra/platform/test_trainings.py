@@ -62,14 +62,17 @@ def test_torchrun_keeps_its_checkpoint_and_its_curve_when_its_pod_is_deleted(use
     model = user.json("model", "add", "--dataset", dataset, "--image", "uv:torch", *program)["id"]
     wait(lambda: '"loss"' in (user.status(model).get("log_tail") or ""), 900)
     kubectl("-n", JOBS, "delete", "pod", "-l", "polyshare.network=none", "--field-selector=status.phase=Running")
-    user.finished(model, "trained")
 
-    assert user.polyshare("logs", model).stdout.count("in 2 processes") == 2
+    # torchrun answers SIGTERM with a traceback. In a command's output, `user` would take that for a crash of polyshare.
     with user.client() as client:
+        wait(lambda: client.status(model).finished, 1500)
+        client.fetch(model, user.home / f"fetched-{model}")
+        assert client.log(model).count("in 2 processes") == 2
         curve = [step["epoch"] for step in client.metrics(model)]
+        translation = wait(lambda: client.status(model).translation, 120)
     assert set(curve) == set(range(1, epochs + 1))
     assert len(curve) <= epochs + 1, "only the epoch that was not saved is repeated"
-    user.finished(wait(lambda: user.status(model).get("translation"), 120), "translated")
+    user.finished(translation, "translated")
 
 
 def test_imported_onnx_file_is_translated(user: User) -> None:
