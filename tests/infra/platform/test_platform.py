@@ -38,6 +38,15 @@ def test_second_terraform_plan_is_empty(deployment: Deployment) -> None:
     assert deployment.is_as_planned()
 
 
+def test_every_pod_has_a_share_of_a_busy_node(deployment):
+    namespaces = {NAMESPACE}
+    if deployment.installs_controllers:
+        namespaces |= {"argo", "knative-serving", "knative-eventing", "knative-ingress"}
+    running = [pod for namespace in namespaces for pod in get("-n", namespace, "pods")["items"]]
+    without_requests = [pod["metadata"]["name"] for pod in running if pod["status"]["qosClass"] == "BestEffort"]
+    assert without_requests == []
+
+
 def test_dataset_to_verified_onnx(user: User, figures: Figures) -> None:
     """The workflow of the demo."""
     shutil.copytree(ROOT / "examples/digits", user.home / "digits", dirs_exist_ok=True)
@@ -57,7 +66,6 @@ def test_dataset_to_verified_onnx(user: User, figures: Figures) -> None:
     status = user.until(translation, "translated", "failed")
     assert status["state"] == "translated", status
     figures.add("model registered until translated to ONNX, s", f"{time.monotonic() - started:.0f}")
-    wait(lambda: user.status(translation).get("result_anchored"), 120)
     user.verified(translation)
     flipped = user.home / "fetched-acme-forest/model.skops"
     data = bytearray(flipped.read_bytes())

@@ -44,7 +44,6 @@ class User(Machine):
         """Wait until a job has ended in this state, and verify its result."""
         status = self.until(asset, state, "failed", seconds=1500)
         assert status["state"] == state, status
-        wait(lambda: self.status(asset).get("result_anchored"), 120)
         self.verified(asset)
 
     def on_cluster(self, *command: str) -> dict[str, Any]:
@@ -56,7 +55,8 @@ class User(Machine):
         return dict(answer)
 
     def verified(self, asset: str) -> dict[str, Any]:
-        """Fetch an asset again and verify it; returns its document."""
+        """Wait until an asset is on the ledger, then fetch it again and verify it. Returns its document."""
+        wait(lambda: self.status(asset).get("finished"), 120)
         folder = self.home / f"fetched-{asset.replace('/', '-')}"
         self.polyshare("fetch", asset, "-o", str(folder))
         self.polyshare("verify", str(folder))
