@@ -61,9 +61,7 @@ def host_aliases():
 def deploy(user, image):
     printed = user.polyshare("serve", "acme/reader@production", "--max-age", "5min", "--knative", image).stdout
     trust, service = yaml.safe_load_all(printed)
-    template = service["spec"]["template"]
-    template["spec"]["hostAliases"] = host_aliases()
-    template["metadata"]["annotations"]["autoscaling.knative.dev/window"] = "10s"
+    service["spec"]["template"]["spec"]["hostAliases"] = host_aliases()
     kubectl("-n", SERVING, "apply", "-f", "-", stdin=yaml.safe_dump_all([trust, service]))
     wait(lambda: get("-n", SERVING, "ksvc", NAME).get("status", {}).get("latestReadyRevisionName"), 300)
 
