@@ -340,13 +340,16 @@ def test_check_finds_no_damage_from_outside_and_inside(user: User) -> None:
 def test_the_address_takes_a_renewed_certificate(user: User, deployment: Deployment) -> None:
     deployment.renew_certificate()
 
-    def is_renewed() -> bool:
-        for pod in get("-n", NAMESPACE, "pods", "-l", "app=gateway")["items"]:
-            hourly = pod["spec"]["containers"][0]["livenessProbe"]["exec"]["command"]
-            kubectl("-n", NAMESPACE, "exec", pod["metadata"]["name"], "--", *hourly)
-        return user.polyshare("list", expect=None).returncode == 0
+    def reload(pod):
+        """Each pod gets the new Secret at its own time."""
+        in_pod = "-n", NAMESPACE, "exec", pod["metadata"]["name"], "--"
+        wait(lambda: deployment.certificate.read_text().strip() in kubectl(*in_pod, "cat", "/tls/tls.crt"), 180)
+        hourly = pod["spec"]["containers"][0]["livenessProbe"]["exec"]["command"]
+        kubectl(*in_pod, *hourly)
 
-    wait(is_renewed, 180)
+    for pod in get("-n", NAMESPACE, "pods", "-l", "app=gateway")["items"]:
+        reload(pod)
+    user.polyshare("list")
 
 
 def small(file: Path) -> Path:
