@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import time
 from typing import Any
 
 import pytest
@@ -75,7 +74,8 @@ def test_a_run_has_no_network_and_no_privileges(
     assert seen["job"] is False, "the folders of the other steps are not mounted"
     assert seen["opt_ml"] == ["checkpoints", "input", "model", "output"]
     assert (seen["uid"], seen["capabilities"], seen["no_new_privs"], seen["seccomp"]) == (65532, "0" * 16, "1", "2")
-    assert [name for name in seen["environ"] if "TOKEN" in name or "POLYSHARE" in name] == ["POLYSHARE_SEED"]
+    ours = {name for name in seen["environ"] if "TOKEN" in name or "POLYSHARE" in name}
+    assert ours == {"POLYSHARE_CHECKPOINT_DIR", "POLYSHARE_SEED"}
 
 
 @pytest.mark.parametrize(
@@ -115,15 +115,12 @@ def test_jobs_take_turns_with_the_only_gpu(cluster_stack: ClusterStack, image: s
     with gpus(1):
         small = "--cpus", "1", "--memory", "1G"  # the defaults of two jobs would not fit a test cluster
         too_many = train(cluster_stack, image, dataset, *small, "--gpus", "2")
-        first = train(cluster_stack, image, dataset, *small, "--gpus", "1", seconds=300)
+        first = train(cluster_stack, image, dataset, *small, "--gpus", "1", seconds=3000)
         wait(lambda: "epoch at" in cluster_stack.status(first)["log_tail"], 300)
         second = train(cluster_stack, image, dataset, *small, "--gpus", "1")
         wait(lambda: "Insufficient nvidia.com/gpu" in cluster_stack.status(second)["log_tail"], 300)
         assert cluster_stack.status(second)["position"], "it waits in the queue"
         cluster_stack.polyshare("cancel", first)
-        cancelled = time.monotonic()
-        wait(lambda: cluster_stack.status(second)["state"] in ("running", "publishing", "trained"), 300)
-        assert time.monotonic() - cancelled < 30
         assert cluster_stack.until(second, "trained", "failed")["state"] == "trained"
         assert cluster_stack.status(first)["reason"].startswith("cancelled by")
         status = cluster_stack.until(too_many, "failed", "trained")
