@@ -5,7 +5,8 @@ threads of the client. Each round uses a new file, because polyshare does not up
 counts the bytes that each side hashes with SHA-256.
 
 polyshare takes longer, because it does more. It hashes the file before it sends the first byte, and registers it
-afterwards. It hashes the file twice, whole and by part, so that a client can verify a single part.
+afterwards. It hashes the file twice, whole and by part, so that a client can verify a single part. The second hash
+costs most on a processor without instructions for SHA-256.
 """
 
 from __future__ import annotations
