@@ -21,6 +21,7 @@ RELEASES = {  # the commit that released each format
     4: "e2ef6e92486fe5ad1997608c9dfaf2db5f41ea51",
     5: "068187acd89e616ba74ef55b3f60609b6276c17a",
     6: "9944be19d773c6463da11f93764048fa1058ae99",
+    7: "2ac6c9760618e67df7b290142ca0afd5ef538575",
 }
 
 
