@@ -1,6 +1,7 @@
 """Lists the public interface (docs/upgrade.md): `python -P tools/interface.py`, in the checkout of a release.
 
 Each line is `owner: members`. `name!` is a member that callers must pass, and `2=name` the place of an argument.
+`async!` marks a function that callers must await.
 """
 
 import ast
@@ -22,6 +23,10 @@ PRINTED = {
     "polyshare.hardware.run": {"RunResult", "Node", "OutputPreview"},
     "polyshare.hardware.conform": {"Conformance", "Difference"},
 }
+# Users get instances of these classes, but never import them. Their modules may move.
+RETURNED = {"Answers": "polyshare.inference"}
+# These special methods are public, because `with`, `len` and loops call them.
+PROTOCOLS = {"__enter__", "__exit__", "__aenter__", "__aexit__", "__len__", "__iter__", "__getitem__"}
 
 
 def interface(root, earlier=()):
@@ -78,8 +83,10 @@ def _python(documents, earlier):
         for one in names:
             if hasattr(module, one) or (hasattr(module, "__path__") and importlib.util.find_spec(f"{name}.{one}")):
                 yield f"import {name}", [one]
-                if name != "polyshare":  # it only exports
-                    yield from _described(f"{name}.{one}", getattr(module, one, None))
+                yield from _described(f"{name}.{one}", getattr(module, one, None))
+    for name, module in RETURNED.items():
+        if importlib.util.find_spec(module):
+            yield from _described(name, getattr(importlib.import_module(module), name))
     programs = {*re.findall(r"python -m (polyshare[\w.]*\w)", documents), *earlier.get("python -m", ())}
     yield "python -m", filter(importlib.util.find_spec, programs)
 
@@ -89,7 +96,8 @@ def _described(name, value):
         classes = [one for one in value.__mro__ if one.__module__.startswith("polyshare")]
         members = {member for one in classes for member in (*vars(one), *inspect.get_annotations(one))}
         public = {member for member in members if not member.startswith("_")}
-        yield name, public
+        yield name, public | (members & PROTOCOLS)
+        yield name, [attribute for one in classes for attribute in _attributes(one)]
         for member in public if dataclasses.is_dataclass(value) else public | members & {"__init__"}:
             yield from _described(f"{name}.{member}", getattr(value, member, None))
     elif inspect.isfunction(value) or inspect.ismethod(value):
@@ -97,6 +105,19 @@ def _described(name, value):
         named = [one for one in arguments if one.kind not in (one.VAR_KEYWORD, one.VAR_POSITIONAL)]
         yield f"{name}()", [one.name + "!" * (one.default is one.empty) for one in named]
         yield f"{name}()", [f"{at}={one.name}" for at, one in enumerate(named, 1) if one.kind != one.KEYWORD_ONLY]
+        if inspect.iscoroutinefunction(value) or inspect.isasyncgenfunction(value):
+            yield f"{name}()", ["async!"]
+
+
+def _attributes(owner):
+    """The public attributes that a class's constructor sets."""
+    constructor = vars(owner).get("__init__")
+    if not inspect.isfunction(constructor) or dataclasses.is_dataclass(owner):
+        return
+    for node in ast.walk(ast.parse(textwrap.dedent(inspect.getsource(constructor)))):
+        is_assigned = isinstance(node, ast.Attribute) and isinstance(node.ctx, ast.Store)
+        if is_assigned and ast.unparse(node.value) == "self" and not node.attr.startswith("_"):
+            yield node.attr
 
 
 def _commands():

@@ -1,12 +1,14 @@
-"""The public interface only grows. tests/vectors/interface has that of each release, and never changes."""
+"""The public interface only grows. tests/vectors/interface has that of each release, from its own commit."""
 
 import re
 
 import pytest
 
-from polyshare import api
+from polyshare import AsyncClient, Client, Model, api
 from polyshare.cli.use.hardware import run
+from polyshare.inference import Answers
 from polyshare.jobs import environment
+from polyshare.serving import model as serving
 from tests.support.paths import ROOT, VECTORS
 from tools.interface import broken, interface, parse
 
@@ -28,6 +30,27 @@ def test_removed_and_newly_required_flags_are_noticed(monkeypatch):
     monkeypatch.setattr(next(one for one in run.params if one.name == "output"), "required", True)
     found = broken(RELEASES["2ee372d"], interface(ROOT, RELEASES["2ee372d"]))
     assert found == ["polyshare run: --gpu", "polyshare run: --output!"]
+
+
+def test_changes_of_the_readmes_api_are_noticed(monkeypatch):
+    def load(model, *, provider):
+        pass
+
+    def construct(self, copy, hardware):
+        self.contract = copy.contract
+
+    monkeypatch.setattr(serving, "load", load)
+    monkeypatch.setattr(Model, "__init__", construct)
+    monkeypatch.delattr(Answers, "to_pandas")
+    monkeypatch.setattr(AsyncClient, "fetch", Client.fetch)
+    found = broken(RELEASES["e2ef6e9"], interface(ROOT, RELEASES["e2ef6e9"]))
+    assert {
+        "polyshare.load(): allow_revoked",
+        "polyshare.load(): provider!",
+        "polyshare.Model: version",
+        "Answers: to_pandas",
+        "polyshare.AsyncClient.fetch(): async",
+    } <= set(found)
 
 
 @pytest.mark.parametrize("build", ["", "-gpu", "-migraphx", "-openvino"])
