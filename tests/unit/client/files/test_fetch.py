@@ -6,6 +6,7 @@ import functools
 import json
 import os
 import shutil
+import threading
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -29,7 +30,6 @@ from polyshare.domain.listing import FileList, ListedFile
 from polyshare.integrations.exports.formats import manifest
 from polyshare.ledger.record import trust_root_document
 from polyshare.transport.connections import Connections
-from polyshare.transport.transfer import ATTEMPTS
 from polyshare.verify.document import PARTIAL
 from tests.support.fakes.ledger import FakeLedger
 from tests.support.proven_world import ProvenWorld
@@ -40,9 +40,44 @@ LARGE = os.urandom(2 * SMALLEST_PART + 9)
 FILES = {"a.csv": b"1,2\n", "deep/er/b.bin": os.urandom(1000), "empty": b"", "large.bin": LARGE}
 
 
-def run(client: Client, made: dict[str, Any], folder: Path, *, force: bool = False) -> Any:
-    endpoint = Endpoint(client.profile, Connections(idle=2.0, pause=0.01))
-    return fetch(endpoint, client.document(made["id"]), folder, part="main", force=force, progress=Silent())
+def run(client: Client, made: dict[str, Any], folder: Path, *, force: bool = False, progress: Any = None) -> Any:
+    endpoint = Endpoint(client.profile, Connections(pause=0.001))
+    document = client.document(made["id"])
+    return fetch(endpoint, document, folder, part="main", force=force, progress=progress or Silent())
+
+
+class TwoParts(Silent):
+    """Notices when a download has written two whole parts."""
+
+    def __init__(self):
+        self.counts = []
+        self.written = threading.Event()
+
+    def advance(self, count):
+        self.counts.append(count)
+        if sum(self.counts) == 2 * SMALLEST_PART:
+            self.written.set()
+
+
+def interrupt_last_part(store, client, made, folder):
+    """Download LARGE from a store that refuses its last part.
+
+    The refusal waits for the other two parts, because a failed part stops those that are still on their way.
+    """
+    progress = TwoParts()
+    answer = store.answer
+
+    def refuse_last_part(handler, body):
+        if handler.headers["range"].startswith(f"bytes={2 * SMALLEST_PART}-"):
+            progress.written.wait(60)
+            status(500)(handler, body)
+        else:
+            answer(handler, body)
+
+    store.answer = refuse_last_part
+    with pytest.raises(errors.Unavailable, match=r"part 3 .* 500"):
+        run(client, made, folder, progress=progress)
+    store.answer = answer
 
 
 def files_in(folder: Path) -> dict[str, bytes]:
@@ -75,9 +110,7 @@ def test_interrupted_download_resumes_with_verified_parts(
     store: Any, registry: Any, client: Client, tmp_path: Path
 ) -> None:
     made = registry.add_document({"large.bin": LARGE})
-    store.faults += [store.answer, store.answer, *[status(500)] * ATTEMPTS]
-    with pytest.raises(errors.Unavailable):
-        run(client, made, tmp_path / "out")
+    interrupt_last_part(store, client, made, tmp_path / "out")
     assert files_in(tmp_path / "out").keys() == {p.relative_to(tmp_path / "out").as_posix() for p in partial(tmp_path)}
     before = len(store.requests)
     run(client, made, tmp_path / "out")
@@ -90,9 +123,7 @@ def test_interrupted_download_needs_room_only_for_the_rest(
 ) -> None:
     made = registry.add_document({"large.bin": LARGE})
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=len(LARGE)))
-    store.faults += [store.answer, store.answer, *[status(500)] * ATTEMPTS]
-    with pytest.raises(errors.Unavailable, match="500"):
-        run(client, made, tmp_path / "out")
+    interrupt_last_part(store, client, made, tmp_path / "out")
     monkeypatch.setattr(shutil, "disk_usage", lambda _: SimpleNamespace(free=SMALLEST_PART - 1))
     with pytest.raises(errors.Unavailable, match="make room"):
         run(client, made, tmp_path / "other")
@@ -105,9 +136,7 @@ def partial(folder: Path) -> list[Path]:
 
 def test_damaged_partial_file_is_downloaded_again(store: Any, registry: Any, client: Client, tmp_path: Path) -> None:
     made = registry.add_document({"large.bin": LARGE})
-    store.faults += [store.answer, store.answer, *[status(500)] * ATTEMPTS]
-    with pytest.raises(errors.Unavailable):
-        run(client, made, tmp_path / "out")
+    interrupt_last_part(store, client, made, tmp_path / "out")
     (left,) = partial(tmp_path)
     left.write_bytes(b"?" * (3 * SMALLEST_PART))
     run(client, made, tmp_path / "out")

@@ -16,6 +16,7 @@ from polyshare.disk.progress import Silent
 from polyshare.disk.scan import scan
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.transport.connections import Aborted
+from polyshare.waiting import wait_until
 from tests.support.http_server import reply
 from tests.support.scripted_registry import hang_up, problem, status
 from tests.support.systems import posix_only
@@ -96,15 +97,24 @@ def test_all_calls_of_a_registration_share_one_trace(registry: Any, client: Clie
 
 
 def test_interrupted_upload_resumes(store: Any, registry: Any, client: Client, folder: Path) -> None:
-    store.faults += [store.answer, store.answer, *[status(405)] * 5]
+    answer = store.answer
+
+    def refuse_one_file_last(handler, body):
+        """A failure stops the other transfers, so it waits for them."""
+        if handler.path.endswith("/train/b.csv.1"):
+            wait_until(lambda: len(store.objects) == 4, seconds=60, pause=0.01)
+            status(405)(handler, body)
+        else:
+            answer(handler, body)
+
+    store.answer = refuse_one_file_last
     with pytest.raises(errors.Unavailable):
         client.add_dataset(folder)
-    store.faults.clear()
-    there, before = set(store.objects), len(store.requests)
-    assert 0 < len(there) < 5
-    client.add_dataset(folder)
+    store.answer = answer
+    store.requests.clear()
+    registered = client.add_dataset(folder)
     assert len(registry.uploads) == 1
-    assert not there & {path for method, path in store.requests[before:] if method == "PUT"}
+    assert store.requests == [("PUT", f"/{registered.id}/train/b.csv.1")]
 
 
 def test_cancelled_upload_resumes(store: Any, registry: Any, client: Client, folder: Path) -> None:
