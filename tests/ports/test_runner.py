@@ -5,6 +5,7 @@ tests/infra/cluster runs jobs on a real cluster.
 
 from __future__ import annotations
 
+import copy
 import json
 import os
 import stat
@@ -51,9 +52,22 @@ def job(name: str, attempt: int = 1) -> Job:
     return Job(name, attempt, "train", "http://127.0.0.1:1/complete_job", "hush", time.time() + 60)
 
 
-def test_repeated_submission_changes_nothing(runner: Runner) -> None:
-    for name in ("a", "b", "a"):
-        runner.submit(job(name))
+def stored(runner, kube, folder):
+    """Everything that a runner keeps of its jobs."""
+    if isinstance(runner, FakeRunner):
+        return dict(runner.queue)
+    if isinstance(runner, LocalRunner):
+        return {path.name: path.read_bytes() for path in (folder / "spool").iterdir()}
+    return copy.deepcopy(kube.objects)
+
+
+def test_repeated_submission_changes_nothing(runner: Runner, kube: Kube, tmp_path: Path) -> None:
+    first = job("a")
+    runner.submit(first)
+    runner.submit(job("b"))
+    before = stored(runner, kube, tmp_path)
+    runner.submit(first)
+    assert stored(runner, kube, tmp_path) == before
     assert runner.state("a") == runner.state("b") == RunnerState(RunState.QUEUED)
 
 

@@ -81,7 +81,7 @@ def test_deeply_nested_keras_archive_is_reported(tmp_path) -> None:
 
 def test_keras_zip_bomb_is_stopped(tmp_path) -> None:
     make("tensorflow", tmp_path, "keras_archive", "bomb")
-    refused(tmp_path, "memory|MemoryError|JSONDecodeError", SMALL)
+    refused(tmp_path, r"converter was stopped \(memory\)", SMALL)
 
 
 def test_code_in_a_state_dict_pickle_is_not_run(tmp_path) -> None:

@@ -110,7 +110,7 @@ def test_a_zip_bomb_is_stopped(tmp_path) -> None:
         for _ in range(64):
             member.write(b" " * 16 * 1024**2)
     workshop = Workshop(tmp_path / "w", limits=Limits(memory_bytes=500 * 1024**2, wall_seconds=60))
-    with pytest.raises(TranslationFailed, match=r"memory|MemoryError|JSONDecodeError"):
+    with pytest.raises(TranslationFailed, match=r"converter was stopped \(memory\)"):
         workshop.translate(tmp_path)
 
 

@@ -6,6 +6,8 @@ import ssl
 import subprocess
 from pathlib import Path
 
+import numpy as np
+
 from tests.infra.platform.deployment import JOBS, Deployment
 from tests.infra.platform.user import User
 from tests.support import contract, wheels
@@ -36,8 +38,10 @@ def test_a_plain_pytorch_program_is_trained_translated_and_repeated(user, deploy
     model = json.loads(user.polyshare(*train, *program).stdout)["id"]
     user.finished(model, "trained")
     user.finished(wait(lambda: user.status(model).get("translation"), 120), "translated")
-    answer = user.polyshare("run", model, "--input", str(ROOT / "examples/digit.csv")).stdout
-    assert "2" in answer
+    user.polyshare("run", model, "--input", str(ROOT / "examples/digit.csv"), "--output", str(user.home / "answer.npz"))
+    with np.load(user.home / "answer.npz") as answer:
+        (scores,) = answer.values()
+    assert scores.argmax(axis=1).tolist() == [2]
 
     authorities = user.home / "authorities.pem"  # the repetition installs PyTorch on this machine
     authorities.write_text(Path(AUTHORITIES).read_text() + deployment.certificate.read_text())

@@ -34,12 +34,13 @@ def with_line(line, at=71):
     return "".join([*lines[:at], line + "\n", *lines[at:]])
 
 
+# Each file has the text that its report must contain, or None if it needs no notice.
 SAME = {
     "German Excel": (from_german_excel(ROWS), "is read as cp1252"),
-    "UTF-16 without a mark": (CLEAN.encode("utf-16-le"), ""),
-    "separator for Excel": ("sep=;\n" + text(ROWS, delimiter=";"), ""),
-    "aligned": (text(ROWS, delimiter=" ").replace(" 2024", "    2024"), ""),
-    "space after separator": (text(ROWS, quoting=csv.QUOTE_ALL).replace(",", ", "), ""),
+    "UTF-16 without a mark": (CLEAN.encode("utf-16-le"), None),
+    "separator for Excel": ("sep=;\n" + text(ROWS, delimiter=";"), None),
+    "aligned": (text(ROWS, delimiter=" ").replace(" 2024", "    2024"), None),
+    "space after separator": (text(ROWS, quoting=csv.QUOTE_ALL).replace(",", ", "), None),
     "title": ("Parcels 2024,,,,\n,,,,\nExported,2024-12-01,,,\n" + CLEAN, "skipped 2 lines"),
     "many comments": ("# about, the data\n" * 400 + CLEAN, "skipped 400 lines"),
     "header as comment": ("# " + CLEAN, "categories (town)"),
@@ -51,31 +52,37 @@ SAME = {
     "header numbered from 1": (text(ROWS, range(1, 6)), "line 1 is read as the header"),
     "repeated header": (with_line("\ufeff" + ",".join(HEADER)), "1 repeated header in a.csv, line 72"),
     "empty row": (with_line(",,,,"), "1 empty row in a.csv, line 72"),
-    "separator after rows only": (CLEAN.replace("\n", ",\n").replace(",\n", "\n", 1), ""),
+    "separator after rows only": (CLEAN.replace("\n", ",\n").replace(",\n", "\n", 1), None),
     "total": (CLEAN + "Total,,3054.19,359299,\n", "1 total in a.csv, line 152"),
     "footnote": (CLEAN + "\nSource: the post office\n", "1 footnote in a.csv, line 153"),
     "footnotes below a rule": (CLEAN + "__________\nProvisional\n", "2 footnotes"),
-    "JSON with an index of texts": ({"a.json": FRAME.rename(index="parcel {}".format).to_json()}, ""),
+    "JSON with an index of texts": ({"a.json": FRAME.rename(index="parcel {}".format).to_json()}, None),
     "index of pandas": (FRAME.to_csv(), "is a row number"),
     "row names of R": (text([[n, *row] for n, row in enumerate(ROWS, 1)]), "is a row number"),
     "identifier": (text([[7 * n, *row] for n, row in enumerate(ROWS)], ["ParcelID", *HEADER]), "numbers=ParcelID"),
-    "currency": (text(changed(ROWS, "price", lambda price: f"${price:,}.00")), ""),
-    "unit": (text(changed(ROWS, "weight", lambda weight: f"{weight} kg")), ""),
+    "currency": (text(changed(ROWS, "price", lambda price: f"${price:,}.00")), None),
+    "unit": (text(changed(ROWS, "weight", lambda weight: f"{weight} kg")), None),
     "category in capitals": (text(changed(ROWS, "town", str.upper, {3})), "merged with another spelling"),
     "label in capitals": (text(changed(ROWS, "late", str.title, range(20))), "'yes' = 'Yes'"),
-    "tsv in gzip": ({"a.TSV.gz": gzip.compress(text(ROWS, delimiter="\t").encode())}, ""),
+    "tsv in gzip": ({"a.TSV.gz": gzip.compress(text(ROWS, delimiter="\t").encode())}, None),
     "zip of macOS": ({"a.zip": zipped({"a/a.csv": CLEAN, "__MACOSX/a/._a.csv": "\0"})}, "a.zip/a/a.csv"),
-    "Parquet": ({"a.parquet": parquet(ROWS)}, ""),
+    "Parquet": ({"a.parquet": parquet(ROWS)}, None),
     "Parquet with index": ({"a.parquet": FRAME.set_axis([n * n for n in range(150)]).to_parquet()}, "row number"),
-    "JSON Lines": ({"a.jsonl": "\ufeff" + FRAME.to_json(orient="records", lines=True)}, ""),
+    "JSON Lines": ({"a.jsonl": "\ufeff" + FRAME.to_json(orient="records", lines=True)}, None),
     "xlsx": ({"a.xlsx": xlsx(Notes=[["Read me"]], Data=[["Parcels"], [], HEADER, *ROWS])}, "sheet 'Notes'"),
-    "xlsx from B1": ({"a.xlsx": xlsx(Data=[[None, *row] for row in [HEADER, *ROWS]])}, ""),
-    "xlsx named csv": (xlsx(Data=[HEADER, *ROWS]), ""),
+    "xlsx from B1": ({"a.xlsx": xlsx(Data=[[None, *row] for row in [HEADER, *ROWS]])}, None),
+    "xlsx named csv": (xlsx(Data=[HEADER, *ROWS]), None),
     **{
-        f"JSON {form}": ({"a.json": FRAME.to_json(orient=form, indent=1)}, "")
-        for form in ("records", "columns", "split", "index", "table")
+        f"JSON {form}": ({"a.json": FRAME.to_json(orient=form, indent=1)}, None)
+        for form in ("records", "columns", "split", "index")
     },
+    "JSON table": ({"a.json": FRAME.to_json(orient="table", indent=1)}, "'index' is a row number"),
 }
+
+
+def findings(report):
+    """The lines of a report, without the names of the files."""
+    return [line for line in report.splitlines() if not line.startswith("files: ")]
 
 
 @pytest.mark.parametrize("name", SAME)
@@ -84,11 +91,17 @@ def test_ordinary_file_gives_the_rows_of_a_clean_one(name, tmp_path):
     found, report = read(tmp_path, files)
     assert found.train.x.tolist() == features(ROWS)
     assert found.train.y.tolist() == [row[-1] for row in ROWS]
-    assert notice in report
+    if notice is None:
+        _, clean_report = read(tmp_path, CLEAN)
+        assert findings(report) == findings(clean_report)
+    else:
+        assert notice in report
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(200))
+@pytest.mark.parametrize(
+    "seed", [*range(30), *(pytest.param(seed, marks=pytest.mark.exhaustive) for seed in range(30, 200))]
+)
 def test_table_in_a_random_dialect_is_read_back(seed, tmp_path):
     chance = random.Random(seed)
     rows = parcels(chance.choice([40, 250]), seed)
