@@ -27,6 +27,7 @@ from tests.support.paths import BIN, CACHE, STARTUP
 from tests.support.postgres_server import MakeDatabase
 from tests.support.seed import SEED
 from tests.support.skips import pytest_make_collect_report, pytest_runtest_makereport  # noqa: F401
+from tests.support.variants import pytest_pycollect_makeitem  # noqa: F401
 from tools.suites import resume
 
 if TYPE_CHECKING:
@@ -112,6 +113,7 @@ def stack(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Mach
     settings = {"POLYSHARE_HUNG_SECONDS": "86400", "POLYSHARE_FAILED_SIGN_IN_LIMIT": "0"}
     with Machine(tmp_path_factory.mktemp("stack"), **settings).running() as machine:
         yield machine
+        machine.layout.settings.unlink()  # without them, it stops without purging the folder that pytest then deletes
 
 
 @pytest.fixture(scope="module")
