@@ -71,7 +71,7 @@ def test_migrations_produce_the_same_schema_as_create_all(empty_database: MakeDa
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [number for number in releases.RELEASES if number > 1])
+@pytest.mark.parametrize("number", releases.SINCE_FORMAT_2)
 def test_database_of_a_release_migrates_to_the_same_schema(number: int, empty_database: MakeDatabase) -> None:
     released, made = empty_database(), empty_database()
     command = [sys.executable, "-m", "polyshare.catalogue", "upgrade", "--database", released]

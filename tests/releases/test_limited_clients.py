@@ -14,9 +14,11 @@ pytestmark = pytest.mark.slow
 BULK = Path(__file__).parent / "programs" / "bulk.py"
 
 
-def test_clients_complete_a_bulk_job(tmp_path: Path) -> None:
+@pytest.mark.in_ci("oldest and newest")
+@pytest.mark.parametrize("formats", [(1, max(releases.RELEASES)), releases.RELEASES], ids=["oldest and newest", "all"])
+def test_clients_complete_a_bulk_job(formats, tmp_path: Path) -> None:
     server = Machine(tmp_path, POLYSHARE_REQUEST_LIMIT="25", POLYSHARE_QUOTA="1M")  # the job has 40 requests or more
-    clients = {"today": {}, **{f"format-{n}": releases.environ(commit) for n, commit in releases.RELEASES.items()}}
+    clients = {"today": {}, **{f"format-{n}": releases.environ(releases.RELEASES[n]) for n in formats}}
     with server.running():
         running = {}
         for name, environ in clients.items():

@@ -9,7 +9,7 @@ import pytest
 from tests.support import releases
 from tests.support.machine import Machine
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.exhaustive
 
 
 def test_new_client_trains_on_a_released_registry(tmp_path: Path) -> None:

@@ -39,7 +39,8 @@ def new_records(server):
     return SimpleNamespace(translation=translation, plain=plain, grouped=grouped, outputs=outputs)
 
 
-@pytest.mark.parametrize("number", [number for number in releases.RELEASES if number > 1])
+@pytest.mark.in_ci("2", str(max(releases.RELEASES)))
+@pytest.mark.parametrize("number", releases.SINCE_FORMAT_2)
 def test_old_client_registers_trains_fetches_and_verifies(number, server, new_records, tmp_path):
     commit = releases.RELEASES[number]
     shutil.copytree(server.home / ".config", tmp_path / ".config")
@@ -57,6 +58,7 @@ def test_old_client_registers_trains_fetches_and_verifies(number, server, new_re
         check_zones_and_bounds(old, new_records, server.home / "shop.parquet")
 
 
+@pytest.mark.in_ci("2", "6")
 @pytest.mark.parametrize("number", range(2, 7))
 def test_old_client_refuses_to_predict_from_readings(number, tmp_path):
     """Releases before 0.7.0 know no windows. Three rows of two machines have the shape of one window."""

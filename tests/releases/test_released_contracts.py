@@ -28,6 +28,6 @@ def test_released_contracts_are_kept(number: int) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [number for number in releases.RELEASES if number > 1])
+@pytest.mark.parametrize("number", releases.SINCE_FORMAT_2)
 def test_the_contracts_of_each_release_are_pinned(number: int) -> None:
     assert digest(releases.checkout(releases.RELEASES[number]) / CONTRACTS) in DIGESTS.values()

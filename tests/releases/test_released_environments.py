@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 LIST = "from polyshare.sandbox.environment import *; print(*(resolve(f'uv:{name}') for name in names()))"
 
 
-@pytest.mark.parametrize("number", [number for number in releases.RELEASES if number > 1])
+@pytest.mark.parametrize("number", releases.SINCE_FORMAT_2)
 def test_empty_machine_gets_the_files_of_a_release(number: int, tmp_path: Path) -> None:
     commit = releases.RELEASES[number]
     version = f"0.{number}.0"

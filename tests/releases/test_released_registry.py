@@ -1,39 +1,33 @@
-"""This checkout opens a registry that an earlier release filled, for each format since 2."""
+"""This checkout opens a registry that an earlier release has just filled, for each format since 2.
+
+In CI, only the oldest of them fills one. test_recorded_registries.py opens the data of the others.
+"""
 
 from __future__ import annotations
 
-import json
 import re
 import shutil
-import subprocess
-import sys
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import numpy as np
 import pytest
 
-from polyshare.errors import PolyshareError
 from polyshare.sandbox import sources
 from polyshare.stack.formats import FORMAT
 from polyshare.stack.layout import read_json
+from tests.releases import registries
 from tests.releases.pages import check_pages
 from tests.support import releases
 from tests.support.machine import Machine, wait_until
 from tests.support.paths import CACHE
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.in_ci("format-2-sqlite")]
 
-PROGRAMS = Path(__file__).with_name("programs")
 TRAIN = ("model", "add", "--dataset", "local/digits", "--image", "uv:sklearn", "--no-translate")
 FOREST = ("--param", "estimator=random_forest", "--param", "n_estimators=2")
-CASES = [
-    *((number, "sqlite") for number in releases.RELEASES if number > 1),
-    # In CI, tests/ports/test_catalogue_migrations.py migrates the releases' databases on PostgreSQL.
-    *(pytest.param((number, "postgresql"), marks=pytest.mark.exhaustive) for number in releases.RELEASES if number > 1),
-]
+CASES = [(number, database) for number in releases.SINCE_FORMAT_2 for database in ("sqlite", "postgresql")]
 
 
 @dataclass(frozen=True)
@@ -55,12 +49,11 @@ def registry(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
     old, new = Machine(home, **own, **releases.environ(commit)), Machine(home, **own)
     try:
         old.up()
-        assert run(old, "-c", "import polyshare; print(polyshare.__file__)").startswith(str(releases.checkout(commit)))
-        fill(old, commit)
+        registries.fill(old, commit)
         with old.without("runner"):
             old.polyshare(*TRAIN, *FOREST, "--name", "queued")
             wait_until(lambda: old.json("status", "local/queued")["state"] == "queued")
-            before = describe(old)
+            before = registries.describe(old)
             if database == "sqlite":
                 old.polyshare("backup", "backup", environ={"POLYSHARE_ENVIRONMENTS": str(own_cache(old))})
             supervisor = old.supervisor()
@@ -68,7 +61,7 @@ def registry(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
             supervisor.terminate()
         old.wait_until_dead()
         new.up()
-        yield UpgradedRegistry(commit, old, new, before, describe(old))
+        yield UpgradedRegistry(commit, old, new, before, registries.describe(old))
     finally:
         new.clean()
 
@@ -80,52 +73,12 @@ def embedded(registry: UpgradedRegistry) -> UpgradedRegistry:
     return registry
 
 
-def run(machine: Machine, *arguments: str | Path) -> str:
-    done = subprocess.run(
-        [sys.executable, *arguments], env=machine.environ, cwd=machine.home, capture_output=True, text=True, timeout=600
-    )
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
-
-
-def fill(old: Machine, commit: str) -> None:
-    run(old, PROGRAMS / "fill.py", releases.checkout(commit) / "examples")
-    old.polyshare("reproduce", "local/forest", "--attest")
-    old.polyshare("prove", "local/packed", "-o", "packed.proof")
-    old.polyshare("disclose", "local/digits", "--field", "licence", "-o", "licence.json")
-    old.polyshare("login", "--user", "pat", "--organisation", "partner", "--save", "partner.json")
-    old.polyshare("audit-ledger")
-    (old.home / "trust.json").write_text(json.dumps(old.json("trust", "show")))
-
-
 def own_cache(old: Machine) -> Path:
     """A cache with only the queued job's environment. A release backs up all of them, and the tests have a hundred."""
     cache = old.home / "own-cache"
     reference = read_json(old.home / "fetched/forest/polyshare.json")["request"]["request"]["environment"]
     shutil.copytree(sources.folder_of(CACHE, reference), sources.folder_of(cache, reference))
     return cache
-
-
-def describe(machine: Machine) -> Any:
-    return json.loads(run(machine, PROGRAMS / "describe.py"))
-
-
-def files(folder: Path) -> dict[Path, bytes]:
-    found = (path for path in folder.rglob("*") if path.is_file() and not path.name.startswith("polyshare."))
-    return {path.relative_to(folder): path.read_bytes() for path in found}
-
-
-def check_assets(machine: Machine, fetched: Path, target: Path) -> None:
-    """Each folder that the old release fetched verifies, and a new download has the same files and verifies."""
-    folders = list(fetched.iterdir())
-    assert len(folders) == 8
-    with machine.client() as client:
-        for folder in folders:
-            client.fetch(read_json(folder / "polyshare.json")["id"], target / folder.name)
-            assert files(target / folder.name) == files(folder) != {}
-            for copy in (folder, target / folder.name):
-                report = client.verify(copy)
-                assert report.verdict == "verified", report
 
 
 def test_answers_are_unchanged(registry: UpgradedRegistry) -> None:
@@ -136,11 +89,9 @@ def test_answers_are_unchanged(registry: UpgradedRegistry) -> None:
 
 
 def test_assets_have_their_files_and_verify(registry: UpgradedRegistry, tmp_path: Path) -> None:
-    check_assets(registry.new, registry.new.home / "fetched", tmp_path)
+    registries.check_assets(registry.new, registry.new.home / "fetched", tmp_path)
     assert registry.new.json("check")["damage"] == []
-    with registry.new.client() as client:
-        wait_until(lambda: client.document("local/forest@production").alias is not None)
-        assert len(client.checked_document("local/forest@production", max_age=60).attestations) == 1
+    registries.check_alias(registry.new)
 
 
 def test_pages_show_the_old_assets(registry):
@@ -149,32 +100,17 @@ def test_pages_show_the_old_assets(registry):
 
 
 def test_old_proofs_verify_with_the_old_trust_root(registry: UpgradedRegistry) -> None:
-    node = read_json(registry.new.layout.profile)["ledger"]["rpc"]
-    for arguments in (
-        ("originals/packed", "--proof", "packed.proof", "--offline"),
-        ("fetched/translation", "--offline"),
-        ("fetched/forest", "--rpc", node),
-        ("licence.json", "--offline"),
-    ):
-        assert registry.new.json("verify", *arguments, "--trust", "trust.json")["verdict"] == "verified"
+    registries.check_proofs(registry.new)
 
 
 def test_revoked_and_erased_assets_stay_so(registry: UpgradedRegistry, tmp_path: Path) -> None:
-    with registry.new.client() as client:
-        client.fetch("local/revoked@1", tmp_path / "revoked")
-        with pytest.raises(PolyshareError, match="erased"):
-            client.fetch("local/erased@1", tmp_path / "erased")
-    assert "wrong labels" in registry.new.polyshare("verify", str(tmp_path / "revoked"), expect=1).stdout
+    registries.check_revoked_and_erased(registry.new, tmp_path)
 
 
 def test_old_profiles_and_tokens_keep_their_rights(registry: UpgradedRegistry) -> None:
-    def names(**environ: str) -> set[str]:
-        listing = registry.new.polyshare("list", "--json", environ=environ).stdout
-        return {asset["name"] for asset in json.loads(listing)["assets"]}
-
     valid, revoked = ((registry.new.home / f"{name}.token").read_text() for name in ("valid", "revoked"))
-    assert names(POLYSHARE_CONFIG="partner.json") == {"shared", "packed"}
-    assert names(POLYSHARE_TOKEN=valid) & {"digits", "private"} == {"digits"}
+    assert registries.listed_names(registry.new, POLYSHARE_CONFIG="partner.json") == {"shared", "packed"}
+    assert registries.listed_names(registry.new, POLYSHARE_TOKEN=valid) & {"digits", "private"} == {"digits"}
     refused = registry.new.polyshare("list", environ={"POLYSHARE_TOKEN": revoked}, expect=None)
     assert refused.returncode != 0
     assert "token" in refused.stderr
@@ -208,12 +144,7 @@ def test_old_model_is_reproduced_without_its_environment(registry: UpgradedRegis
 
 
 def test_old_translation_gives_the_same_answer(embedded: UpgradedRegistry) -> None:
-    command = "run", "fetched/translation/model.onnx", "--input", "digit.csv"
-    shutil.copy(releases.checkout(embedded.commit) / "examples" / "digit.csv", embedded.new.home)
-    embedded.old.polyshare(*command, "--output", "old.npz")
-    embedded.new.polyshare(*command, "--output", "new.npz")
-    with np.load(embedded.new.home / "old.npz") as old, np.load(embedded.new.home / "new.npz") as new:
-        assert {name: new[name].tolist() for name in old} == {name: old[name].tolist() for name in old} != {}
+    registries.check_prediction(embedded.new)
     embedded.new.polyshare("conform", read_json(embedded.new.home / "fetched/translation/polyshare.json")["id"])
 
 
@@ -223,10 +154,10 @@ def test_old_backup_is_restored(embedded: UpgradedRegistry, tmp_path: Path, monk
     try:
         assert restored.json("restore", str(embedded.new.home / "backup"))["assets"] == 11
         restored.up()
-        found = describe(Machine(tmp_path, **releases.environ(embedded.commit)))
+        found = registries.describe(Machine(tmp_path, **releases.environ(embedded.commit)))
         for name in ("assets", "grants", "aliases", "tokens", "audit"):
             assert found[name] == embedded.before[name]
-        check_assets(restored, embedded.new.home / "fetched", tmp_path / "fetched")
+        registries.check_assets(restored, embedded.new.home / "fetched", tmp_path / "fetched")
     finally:
         restored.clean()
 

@@ -23,6 +23,7 @@ RELEASES = {  # the commit that released each format
     6: "9944be19d773c6463da11f93764048fa1058ae99",
     7: "2ac6c9760618e67df7b290142ca0afd5ef538575",
 }
+SINCE_FORMAT_2 = [number for number in RELEASES if number > 1]  # their programs must keep working
 
 
 class Patch(NamedTuple):

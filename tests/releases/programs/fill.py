@@ -12,7 +12,7 @@ def folder(name: str, files: int = 1, size: int = 100) -> Path:
     path = Path("originals", name)
     path.mkdir(parents=True)
     for number in range(files):
-        (path / f"{number}.bin").write_bytes(random.randbytes(size))
+        (path / f"{number}.bin").write_bytes(random.randbytes(100) * (size // 100))  # compresses well
     return path
 
 
