@@ -8,14 +8,14 @@ from tests.translation.programs.trainings import Trainings
 from tests.translation.tables.residents import Residents
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture(scope="package")
 def residents(slow: None) -> Iterator[Residents]:
-    """The programs of trainers, translators and the gate, which the tests of a module share."""
+    """The programs of trainers, translators and the gate, which the tests of this folder share."""
     with Residents() as started:
         yield started
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture(scope="package")
 def trainings(residents: Residents) -> Iterator[Trainings]:
     with Trainings(residents) as started:
         yield started
