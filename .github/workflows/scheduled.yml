@@ -21,7 +21,8 @@ jobs:
           - test-exhaustive TESTS=tests/translation/test_real_models.py
           - test-exhaustive TESTS="tests/translation -k 'not test_models.py and not test_real_models.py'"
           - test-exhaustive TESTS=tests/e2e/test_uploads.py
-          - test-exhaustive TESTS="--deselect tests/translation --deselect tests/e2e/test_uploads.py"
+          - test-exhaustive TESTS="tests/e2e --deselect tests/e2e/test_uploads.py"
+          - test-exhaustive TESTS="--deselect tests/translation --deselect tests/e2e"
           - test-qbft
           - test-contracts test-witness test-inboxes
           - test-keycloak test-podman

@@ -10,7 +10,7 @@ import pytest
 from tests.support.machine import Machine, s3, wait_until
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_restored_registry_goes_on(tmp_path: Path) -> None:
     old, new = (Machine(tmp_path / name) for name in ("old", "new"))
     for machine in (old, new):

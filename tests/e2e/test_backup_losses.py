@@ -164,6 +164,7 @@ def test_backup_replaces_no_other_and_damage_is_named(machine, stack):
     ]
 
 
+@pytest.mark.exhaustive
 def test_way_forward_after_a_restore_that_lost_records(machine):
     home, member = machine.home, {"POLYSHARE_CONFIG": str(machine.home / "member.json")}
 

@@ -26,6 +26,7 @@ def folder(tmp_path: Path) -> Path:
     return made
 
 
+@pytest.mark.in_ci("store")
 @pytest.mark.parametrize(
     ("part", "message"),
     [("functions", "start the stack with polyshare up"), ("store", "object store"), ("runner", "")],

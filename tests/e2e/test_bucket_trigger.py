@@ -78,6 +78,7 @@ def test_files_and_a_marker_become_an_anchored_dataset(stack: Machine, inbox: In
     assert [asset.visibility for asset in stack.client().list(name="sensors").assets] == ["public"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(shutil.which("aws") is None, reason="there is no aws command here")
 def test_files_can_be_uploaded_with_the_aws_cli(stack: Machine, inbox: Inbox, tmp_path: Path) -> None:
     folder = tmp_path / "from-aws"

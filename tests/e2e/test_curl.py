@@ -53,6 +53,7 @@ def test_the_guide_works_as_written(machine):
         assert client.document(same.id).content.root == client.document("local/split").content.root
 
 
+@pytest.mark.exhaustive
 def test_a_program_imports_the_wheels_of_the_guide_and_runs_their_scripts(machine):
     (machine.home / "train.py").write_text(
         "import jmespath, subprocess\n"
@@ -71,6 +72,7 @@ def test_a_program_imports_the_wheels_of_the_guide_and_runs_their_scripts(machin
     assert (machine.home / "a").read_text().strip() == "1"
 
 
+@pytest.mark.exhaustive
 def test_a_large_form_needs_little_memory_and_no_disk(machine):
     data = random.Random(0).randbytes(3_000_001) * 100
     (machine.home / "large").write_bytes(data)

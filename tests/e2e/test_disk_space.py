@@ -72,6 +72,7 @@ def small_disk(tmp_path: Path) -> Iterator[Machine]:
         yield machine
 
 
+@pytest.mark.exhaustive
 def test_full_disk_stops_only_uploads_and_pruning_is_the_way_out(small_disk: Machine) -> None:
     machine, filler = small_disk, small_disk.layout.data / "filler"
     for size in (60 * MIB, 1000):

@@ -13,7 +13,7 @@ from tests.support import packages
 from tests.support.machine import Machine
 from tests.support.paths import ROOT
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.exhaustive
 STEPS, TABLE = Path(__file__).with_name("generated_clients"), ROOT / "examples/digits/test/digits.csv"
 NODE, MODULES = ROOT / ".venv/bin/node", ROOT / "node_modules"
 RUN_STEPS = """

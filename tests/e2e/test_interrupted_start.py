@@ -10,7 +10,7 @@ import pytest
 from tests.support.machine import Machine, polyshare_command, wait_until
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_stack_killed_after_its_first_deployment_accepts_datasets(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     (tmp_path / "data.csv").write_text("1,2,3\n")

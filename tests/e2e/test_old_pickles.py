@@ -68,9 +68,8 @@ def test_a_version_that_cannot_be_installed_is_named(stack: Machine, tmp_path: P
         client.translate(model, requirements=tmp_path / "requirements.txt")
 
 
-@pytest.mark.parametrize(
-    "version", [pytest.param("1.5.2", marks=pytest.mark.slow), pytest.param("1.3.2", marks=pytest.mark.exhaustive)]
-)
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("version", ["1.5.2", "1.3.2"])
 def test_a_trained_pickle_is_translated_with_its_packages(stack: Machine, tmp_path: Path, version: str) -> None:
     (tmp_path / "train.py").write_text(TRAIN)
     (tmp_path / "requirements.txt").write_text(f"scikit-learn=={version}")

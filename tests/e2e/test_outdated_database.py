@@ -53,6 +53,7 @@ class OwnDatabase:
         subprocess.run([postgres_server.BIN / program, "--dbname", self._url, *arguments], check=True)
 
 
+@pytest.mark.in_ci("sqlite")
 @pytest.mark.parametrize("kind", ["sqlite", "postgresql"])
 def test_an_outdated_database_is_refused_until_it_is_rebuilt(kind, tmp_path, request):
     is_own = kind == "postgresql"

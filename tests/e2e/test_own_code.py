@@ -89,6 +89,7 @@ def test_source_behaves_as_in_its_folder(stack: Machine, add: tuple[str, ...], c
     assert seen(stack, "local/folder") == ["7", "50"]
 
 
+@pytest.mark.exhaustive
 def test_many_source_files_travel_in_packs(stack: Machine, add: tuple[str, ...], code: Path, sign: str) -> None:
     (code / "code").mkdir()  # the name of the source's channel
     for number in range(300):
@@ -141,6 +142,7 @@ def test_trial_shows_whether_the_model_translates(stack: Machine, add: tuple[str
     assert (stack.home / "tried/translation/model.onnx").is_file()
 
 
+@pytest.mark.exhaustive
 def test_tensorflow_stays_deterministic_without_a_seed(stack: Machine, add: tuple[str, ...], code: Path) -> None:
     program = """import tensorflow as tf
 from tensorflow.python.framework.config import is_op_determinism_enabled

@@ -108,6 +108,7 @@ def test_another_date_is_the_same_model_and_no_verifier_misreads_that(trainer, s
         assert claim(releases.environ(releases.RELEASES[number])) == ("open", "by nobody, contradicted by nobody")
 
 
+@pytest.mark.exhaustive
 def test_equal_translations_show_the_same_model(trainer, stack):
     model = trainer.train(RIDGE.format("model.seconds = time.perf_counter()"))["id"]
     found = stack.json("reproduce", model)["found"]
@@ -115,6 +116,7 @@ def test_equal_translations_show_the_same_model(trainer, stack):
     assert "model.pkl translates to the same ONNX file (sha256:" in found["shown"][0]
 
 
+@pytest.mark.exhaustive
 def test_one_changed_weight_is_a_mismatch_that_explains_itself(trainer, stack):
     model = trainer.train(RIDGE.format("model.coef_[1] += int.from_bytes(os.urandom(4)) / 2**32"))["id"]
     found = stack.polyshare("reproduce", model, expect=1).stdout
@@ -156,6 +158,7 @@ def with_gpu(home, name):
     return Machine(home, prefix=prefix, PATH=f"{smi.parent}:{os.environ['PATH']}")
 
 
+@pytest.mark.exhaustive
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can add device files for a whole registry")
 def test_training_on_a_gpu_is_repeated_on_the_same_class(tmp_path):
     program = "import os; print(os.path.exists('/dev/nvidia0'), file=open('/opt/ml/model/gpu', 'w'))"

@@ -34,7 +34,7 @@ from tests.support.machine import Machine
 from tests.support.paths import ROOT
 from tests.support.seed import SEED
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.exhaustive
 
 CHECKS = [
     not_a_server_error,

@@ -124,6 +124,7 @@ def test_second_up_in_the_same_folder_is_reported(machine: Machine) -> None:
     assert "polyshare down" in printed(machine, "rebuild", expect=1)
 
 
+@pytest.mark.in_ci("chain")
 @pytest.mark.parametrize("part", PARTS)
 def test_killed_component_restarts_without_data_loss(machine: Machine, part: str) -> None:
     asset = add(machine, f"before-{part}")
@@ -163,6 +164,7 @@ def test_restart_keeps_all_data(machine: Machine) -> None:
     assert assets(machine) == before
 
 
+@pytest.mark.exhaustive
 def test_a_lost_database_is_rebuilt(machine: Machine) -> None:
     before = assets(machine)
     machine.polyshare("down")
@@ -191,6 +193,7 @@ def test_doctor_and_down_report_a_corrupt_database(machine: Machine) -> None:
     machine.polyshare("doctor")
 
 
+@pytest.mark.exhaustive
 def test_occupied_port_is_reported_or_replaced(tmp_path: Path) -> None:
     machine = Machine(tmp_path)
     machine.layout.make()

@@ -5,14 +5,13 @@ import pytest
 from tests.support.paths import TRANSLATION
 from tests.support.translation import workshop
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.exhaustive
 
 
 def labels(stack, model, file):
     return [row["label"] for row in stack.json("run", model, "--input", str(file))["ran"]["rows"]]
 
 
-@pytest.mark.exhaustive
 def test_from_the_hub_to_labels(stack, tmp_path):
     (reviews := tmp_path / "reviews.csv").write_text('text\n"Warm, funny and wise."\nTwo hours of my life wasted\n')
     stack.json("model", "import", "hf://distilbert/distilbert-base-uncased-finetuned-sst-2-english", "--name", "mood")

@@ -111,6 +111,7 @@ def test_cancelled_training_ends_within_seconds(stack: Machine, dataset: str, co
     wait_until(lambda: not list((stack.layout.runner / "running").iterdir()), 5)
 
 
+@pytest.mark.exhaustive
 def test_training_is_reproduced_and_a_random_one_is_not(
     stack: Machine, code: str, dataset: str, tmp_path: Path
 ) -> None:

@@ -59,6 +59,7 @@ def test_trained_model_is_translated_automatically_and_conforms(stack: Machine, 
     assert "MATCH" in stack.polyshare("show", by_itself).stdout
 
 
+@pytest.mark.exhaustive
 def test_table_with_text_dates_and_gaps_is_learned_and_used_as_it_is(stack: Machine, tmp_path: Path) -> None:
     table = tmp_path / "birds.csv"
     islands = ("Biscoe", "Dream", "")

@@ -40,6 +40,7 @@ def own_stack(tmp_path: Path) -> Iterator[Machine]:
         shutil.rmtree(tmp_path)
 
 
+@pytest.mark.exhaustive
 def test_200_mib_file_is_transferred_in_bounded_memory(stack: Machine, tmp_path: Path) -> None:
     _upload_and_download(stack, tmp_path, 200 * MIB)
 
@@ -51,7 +52,7 @@ def test_5_gib_file_is_transferred_in_bounded_memory(own_stack: Machine, tmp_pat
 
 
 @pytest.mark.timeout(900)
-@pytest.mark.parametrize("count", [300, pytest.param(10_000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("count", [300, pytest.param(10_000, marks=pytest.mark.exhaustive)])
 def test_small_files_are_uploaded_and_downloaded(stack: Machine, tmp_path: Path, count: int) -> None:
     folder, name = tmp_path / "small", f"small-{count}"
     for number in range(count):
@@ -88,10 +89,8 @@ def test_files_already_stored_are_not_uploaded_again(stack: Machine, tmp_path: P
     assert (tmp_path / "out" / "renamed").stat().st_size == 40 * MIB
 
 
-@pytest.mark.parametrize(
-    ("ended_by", "status"),
-    [pytest.param(signal.SIGINT, 130, marks=pytest.mark.exhaustive), (signal.SIGKILL, -signal.SIGKILL)],
-)
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("ended_by", "status"), [(signal.SIGINT, 130), (signal.SIGKILL, -signal.SIGKILL)])
 def test_interrupted_upload_resumes(stack: Machine, tmp_path: Path, ended_by: signal.Signals, status: int) -> None:
     name = f"interrupted-{ended_by.name.lower()}"
     _write(tmp_path / "large", 640 * MIB, seed=ended_by)

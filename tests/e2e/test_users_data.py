@@ -7,7 +7,7 @@ import pytest
 from tests.support.parcels import HEADER, changed, from_german_excel, parcels, parquet, photos, text, write
 from tests.support.translation.workshop import run
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.exhaustive
 
 ROWS, NEW = parcels(), parcels(10, seed=2)
 FITTED = """
@@ -57,7 +57,6 @@ def test_semicolon_file_from_excel(stack, tmp_path):
         assert "wrong.csv has no column 'town'" in done.stdout + done.stderr
 
 
-@pytest.mark.exhaustive
 def test_parquet_files_with_a_label_like_a_formula(stack, tmp_path):
     rows = changed(ROWS, "late", lambda late: "=1+1" if late == "yes" else late)
     files = {
@@ -72,7 +71,6 @@ def test_parquet_files_with_a_label_like_a_formula(stack, tmp_path):
     assert [row["label"] for row in found] == ["'=1+1" if row[4] == "yes" else "no" for row in NEW]
 
 
-@pytest.mark.exhaustive
 def test_imported_model_finds_its_columns_by_name(stack, tmp_path):
     write(tmp_path, {"a.csv": text(ROWS), "example.csv": from_german_excel(ROWS)})
     run("uv:sklearn", "-c", FITTED, str(tmp_path / "a.csv"), str(tmp_path / "model.joblib"))
@@ -82,7 +80,6 @@ def test_imported_model_finds_its_columns_by_name(stack, tmp_path):
     assert [row["label"] for row in found] == [row[4] for row in NEW]
 
 
-@pytest.mark.exhaustive
 @pytest.mark.timeout(1800)
 def test_folder_of_jpeg_files(stack, tmp_path):
     model, printed = main_job(stack, tmp_path, photos(120), "--image", "uv:torch", "--param", "max_iter=15")

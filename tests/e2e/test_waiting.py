@@ -81,6 +81,7 @@ async def test_follower_waits_through_a_restart_and_obeys_without_a_token(tmp_pa
                 await publisher.sees(None)
 
 
+@pytest.mark.exhaustive
 async def test_two_instances_behind_a_pooler_stop_a_fleet_with_one_token(tmp_path, postgres):
     with ExitStack() as stack:
         database = stack.enter_context(pooler(postgres, sessions=8))(postgres.make_database(template="migrated"))
@@ -104,6 +105,7 @@ async def test_two_instances_behind_a_pooler_stop_a_fleet_with_one_token(tmp_pat
             assert all(await stops())
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("released", ["registry", "follower"])
 async def test_release_and_this_checkout_work_together(tmp_path, released):
     old, new = releases.environ(releases.RELEASES[5]), {"PYTHONPATH": ":".join(sys.path)}

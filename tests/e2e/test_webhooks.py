@@ -58,6 +58,7 @@ def test_slow_receivers_delay_nobody_else(machine):
             client.remove_webhook(hook.id)
 
 
+@pytest.mark.exhaustive
 def test_the_example_promotes_only_a_model_that_is_no_worse(machine, tmp_path):
     def add(name, rows):
         client.add_dataset(write(tmp_path / name, {"rows.csv": text(rows)}), name=name)

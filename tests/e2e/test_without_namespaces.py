@@ -39,6 +39,7 @@ def check_refused(machine, *arguments, **options):
     assert not (machine.home / "ran").exists()
 
 
+@pytest.mark.exhaustive
 def test_own_script_goes_the_whole_way(machine):
     source = "--source", str(ROOT / "examples/scikit_learn"), "--name", "reader", "--follow"
     machine.polyshare(*TRAINING, *source, "--", "/opt/ml/input/data/train/digits.csv")

@@ -67,6 +67,7 @@ def follow_tutorial(machine: Machine, page: str) -> tuple[str, dict]:
     return shown, json.loads(answer)["predictions"][0]
 
 
+@pytest.mark.exhaustive
 def test_a_plain_pytorch_script_is_served(machine: Machine) -> None:
     shown, answer = follow_tutorial(machine, "pytorch-to-server.md")
     assert "the model translates to ONNX" in shown
@@ -93,6 +94,7 @@ def test_the_forecaster_takes_readings_and_beats_the_previous_value(machine: Mac
         assert mae["high"] < mae["previous"]
 
 
+@pytest.mark.exhaustive
 def test_the_tutorials_of_a_table_work_in_order(machine: Machine) -> None:
     shown, answer = follow_tutorial(machine, "csv-to-server.md")
     assert ("VERIFIED" in shown, "95% INTERVAL" in shown, answer["label"]) == (True, True, "Gentoo")
@@ -124,6 +126,7 @@ def test_the_notebook_runs(machine: Machine) -> None:
     assert ">verified<" in report
 
 
+@pytest.mark.exhaustive
 def test_own_training_code_is_trained_fetched_and_verified(machine: Machine) -> None:
     machine.polyshare("dataset", "add", "examples/digits", "--name", "digits")
     training = ("--image", "uv:sklearn", "--source", "examples/own_training", "--name", "own", "--follow")
@@ -131,6 +134,7 @@ def test_own_training_code_is_trained_fetched_and_verified(machine: Machine) -> 
     assert "proven" in run(machine, "python", "fetch_and_verify.py", "local/own", "own", folder="examples")
 
 
+@pytest.mark.exhaustive
 def test_the_best_trial_of_a_search_gets_the_alias(machine: Machine) -> None:
     assert "local/tuned@best has" in run(machine, "python", "tune.py", "2", folder="examples")
     versions = machine.json("compare", "local/tuned@1", "local/tuned@2").values()
@@ -139,6 +143,7 @@ def test_the_best_trial_of_a_search_gets_the_alias(machine: Machine) -> None:
     assert chosen["metric validation accuracy"] == max(scores) > min(scores)
 
 
+@pytest.mark.exhaustive
 def test_a_recall_reaches_a_fleet_also_after_an_outage(machine: Machine) -> None:
     lines = run(machine, "python", "fleet.py", folder="examples").splitlines()
     assert lines[-3].split()[-3:] == ["stopped", "local/pump@1", "local/pump@2"]

@@ -103,6 +103,7 @@ def test_missing_test_data_is_reported_as_different_inputs(straight: Path) -> No
     assert "test" not in found.rows
 
 
+@pytest.mark.exhaustive
 @on_x86
 def test_openvino_runs_the_certified_inputs(straight: Path, rows: Path) -> None:
     found = conformed(straight, OPENVINO, rows)

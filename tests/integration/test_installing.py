@@ -66,6 +66,7 @@ def check_advice(venv, environ):
     return shlex.split(advice)
 
 
+@pytest.mark.in_ci("checkout")
 @pytest.mark.parametrize("kind", ["checkout", "editable", "git"])
 def test_from_source_code_with_uv(kind, checkout, tmp_path):
     source = {"checkout": [checkout], "editable": ["--editable", checkout], "git": [f"git+{checkout.as_uri()}"]}
@@ -75,6 +76,7 @@ def test_from_source_code_with_uv(kind, checkout, tmp_path):
     assert check_advice(tmp_path, environ)[:4] == ["run", "uv", "pip", "install"]
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("kind", ["wheel", "index"])
 def test_from_a_wheel_with_pip(kind, index, tmp_path):
     (wheel,) = index.glob("polyshare-*")

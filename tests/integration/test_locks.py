@@ -24,6 +24,7 @@ def resolve(source: Path, python: str, platform: str, *options: str) -> None:
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.in_ci("embedded", "dev")
 @pytest.mark.parametrize("lock", sorted((ROOT / "requirements").glob("*.txt")), ids=lambda path: path.stem)
 def test_a_lock_has_wheels_for_linux(lock: Path) -> None:
     for number, (python, platform) in enumerate(itertools.product(PYTHONS, LINUX)):

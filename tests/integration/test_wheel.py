@@ -113,6 +113,7 @@ def test_the_extra_predict_loads_runs_and_serves_without_the_packages_of_a_regis
             assert [row["label"] for row in server.http.post("/predict", json=ROWS).json()["predictions"]] == LABELS
 
 
+@pytest.mark.exhaustive
 def test_the_embedded_extra_runs_a_registry(wheel: Path, tmp_path: Path) -> None:
     user = Installed(tmp_path, wheel, "[embedded]")
     (tmp_path / "data").mkdir()

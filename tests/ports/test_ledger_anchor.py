@@ -309,6 +309,7 @@ def anchor_with_crashes(ledger: Ledger, catalogue: Catalogue, fuses: list[int]) 
     return died
 
 
+@pytest.mark.in_ci("chain")
 @pytest.mark.slow
 def test_crash_at_any_call_loses_and_duplicates_nothing(ledger: Ledger) -> None:
     """Crashes at every call on the fake, and at a sample of calls on real nodes, where blocks take longer."""

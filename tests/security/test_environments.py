@@ -33,7 +33,7 @@ def machine(release: Path, tmp_path: Path) -> Iterator[Machine]:
         yield machine
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_queued_training_waits_for_its_recorded_environment(machine: Machine, release: Path, tmp_path: Path) -> None:
     (tmp_path / "data.csv").write_text("a,b,kind\n" + "".join(f"{i},{i * i % 7},{i % 2}\n" for i in range(60)))
     dataset = machine.json("dataset", "add", str(tmp_path / "data.csv"))["id"]

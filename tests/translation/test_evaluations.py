@@ -113,6 +113,7 @@ def test_outlier_detectors_and_several_targets_get_the_scores_of_scikit_learn(re
     assert {name: scores[name]["value"] for name in expected} == pytest.approx(expected, abs=1e-3)
 
 
+@pytest.mark.exhaustive
 def test_pretrained_classifier_of_texts_in_a_table_or_in_folders(tmp_path):
     workshop.run("uv:gate", str(TRANSLATION / "repositories.py"), "sentiment", str(tmp_path))
     made = workshop.Workshop(tmp_path / "work").translate(tmp_path)

@@ -23,12 +23,7 @@ from tests.support.translation.workshop import run
 pytestmark = pytest.mark.slow
 
 CPU, EXAMPLE = Target(named("cpu")), ConversionOptions(example=True)
-SEEDS = [
-    (0, ""),
-    *(pytest.param(seed, "", marks=pytest.mark.exhaustive) for seed in range(1, 24)),
-    *(pytest.param(seed, "lightgbm", marks=pytest.mark.exhaustive) for seed in range(4)),
-    pytest.param(1, "xgboost", marks=pytest.mark.exhaustive),
-]
+SEEDS = [*((seed, "") for seed in range(24)), *((seed, "lightgbm") for seed in range(4)), (1, "xgboost")]
 
 
 def predictions(model, file):
@@ -38,6 +33,7 @@ def predictions(model, file):
         return list(csv.DictReader(opened))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.filterwarnings("ignore:notice")
 @pytest.mark.parametrize(("seed", "booster"), SEEDS)
 def test_run_answers_as_predict_does(seed, booster, residents, tmp_path):

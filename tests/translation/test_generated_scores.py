@@ -8,10 +8,11 @@ from tests.translation.tables import recorded_scores
 
 pytestmark = pytest.mark.slow
 
-NETWORKS = [pytest.param(name, 9, marks=pytest.mark.exhaustive) for name in ("torch", "tensorflow", "jax")]
 
-
-@pytest.mark.parametrize(("trainer", "cases"), [("sklearn", 11), ("boosting", 7), *NETWORKS])
+@pytest.mark.in_ci("sklearn")
+@pytest.mark.parametrize(
+    ("trainer", "cases"), [("sklearn", 11), ("boosting", 7), ("torch", 9), ("tensorflow", 9), ("jax", 9)]
+)
 def test_recorded_score_agrees_with_the_score_on_fresh_rows(trainer, cases, residents) -> None:
     outcomes = recorded_scores.play(trainer, range(cases), residents)
     assert recorded_scores.problems(outcomes) == [], recorded_scores.summary(outcomes)

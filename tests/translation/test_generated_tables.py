@@ -11,7 +11,12 @@ from tests.translation.tables.journey import travel
 
 pytestmark = pytest.mark.slow
 
-OTHER_TRAINERS = [pytest.param(name, marks=pytest.mark.exhaustive) for name in cases.ESTIMATORS if name != "sklearn"]
+# A trainer's first seeds give one table for each of its estimators.
+EACH_ESTIMATOR = [
+    pytest.param(trainer, range(len(estimators)), id=trainer, marks=pytest.mark.exhaustive)
+    for trainer, estimators in cases.ESTIMATORS.items()
+]
+EVERY_THIRD_ESTIMATOR = pytest.param("sklearn", range(0, len(cases.ESTIMATORS["sklearn"]), 3), id="a third of sklearn")
 ONCE_WRONG_OR_MISSING = [
     "CalibratedClassifierCV", "CategoricalNB", "DummyClassifier", "DummyRegressor", "EllipticEnvelope", "KernelRidge",
     "LinearDiscriminantAnalysis", "NearestCentroid", "NuSVC", "OneClassSVM", "OneVsOneClassifier",
@@ -23,12 +28,10 @@ REFUSED = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("trainer", ["sklearn", *OTHER_TRAINERS])
-def test_generated_tables_go_the_whole_way(trainer, residents, tmp_path_factory) -> None:
-    """One table for each estimator."""
-    seeds = range(len(cases.ESTIMATORS[trainer]))
+@pytest.mark.parametrize(("trainer", "seeds"), [EVERY_THIRD_ESTIMATOR, *EACH_ESTIMATOR])
+def test_generated_tables_go_the_whole_way(trainer, seeds, residents, tmp_path_factory) -> None:
     outcomes = [travel(cases.generate(trainer, seed), residents, tmp_path_factory.mktemp("case")) for seed in seeds]
-    assert {seed: one.detail for seed, one in enumerate(outcomes) if one.kind == "fault"} == {}
+    assert {seed: one.detail for seed, one in zip(seeds, outcomes, strict=True) if one.kind == "fault"} == {}
     refusals = Counter(one.detail for one in outcomes if one.kind == "refused")
     assert refusals.total() <= len(outcomes) // 10, refusals
 

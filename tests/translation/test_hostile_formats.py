@@ -52,6 +52,7 @@ def changed(data: bytes, change: Callable[[dict], None]) -> bytes:
     return json.dumps(document).encode()
 
 
+@pytest.mark.in_ci("cycle", "deep")
 @pytest.mark.parametrize(
     ("kind", "message"),
     [
@@ -80,6 +81,7 @@ def test_a_hostile_xgboost_file_is_reported(kind, message, good, tmp_path) -> No
     assert re.search(message, refusal(tmp_path, "model.json", data))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("kind", "message"),
     [("cut short", "can't read"), ("noise", "can't read|memory"), ("huge sizes", "can't read|memory")],
@@ -96,6 +98,7 @@ def test_a_hostile_ubjson_file_is_reported(kind, message, good, tmp_path) -> Non
     assert re.search(message, refusal(tmp_path, "model.ubj", data))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("kind", "message"),
     [
@@ -128,6 +131,7 @@ def test_a_hostile_lightgbm_file_is_reported(kind, message, good, tmp_path) -> N
     assert re.search(message, refusal(tmp_path, "model.txt", data))
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("kind", ["cut short", "noise", "flipped"])
 def test_a_hostile_catboost_file_is_reported(kind, good, tmp_path) -> None:
     data = good("catboost_binary")
@@ -140,6 +144,7 @@ def test_a_hostile_catboost_file_is_reported(kind, good, tmp_path) -> None:
     assert "CatBoost can't read model.cbm" in refusal(tmp_path, "model.cbm", data)
 
 
+@pytest.mark.in_ci("reads host files", "beyond the end", "bomb")
 @pytest.mark.parametrize(
     ("kind", "message"),
     [

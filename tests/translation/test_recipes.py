@@ -31,21 +31,21 @@ XGBOOST = "from xgboost import XGBRegressor as Ridge, XGBClassifier as LogisticR
 LIGHTGBM = "from lightgbm import LGBMRegressor as Ridge, LGBMClassifier as LogisticRegression\n"
 
 
-def recipes(name, heading, environment, models="", marks=()):
+def recipes(name, heading, environment, models=""):
     """The first and the last block of a section surround each of the others."""
     section = (ROOT / "docs/recipes.md").read_text().split(f"\n## {heading}")[1].split("\n## ")[0]
     first, *middle, last = re.findall(r"```python\n(.*?)```", section, re.DOTALL)
     for title, recipe in zip(re.findall(r"^\*\*(.*?).\*\*", section, re.MULTILINE)[:-1], middle, strict=True):
         program = TABLE + first + models.format(width=4 if "dummies" in recipe else 2) + recipe + last
-        yield pytest.param(environment, program, id=f"{name}: {title}", marks=marks)
+        yield pytest.param(environment, program, id=f"{name}: {title}")
 
 
 RECIPES = [
     *recipes("sklearn", "scikit-learn", "sklearn"),
     *recipes("torch", "PyTorch", "torch", TORCH),
-    *recipes("xgboost", "scikit-learn", "boosting", XGBOOST, pytest.mark.exhaustive),
-    *recipes("lightgbm", "scikit-learn", "boosting", LIGHTGBM, pytest.mark.exhaustive),
-    *recipes("keras", "Keras", "tensorflow", KERAS, pytest.mark.exhaustive),
+    *recipes("xgboost", "scikit-learn", "boosting", XGBOOST),
+    *recipes("lightgbm", "scikit-learn", "boosting", LIGHTGBM),
+    *recipes("keras", "Keras", "tensorflow", KERAS),
 ]
 
 
@@ -59,6 +59,7 @@ def write_pumps(folder):
     table.to_csv(folder / "pumps.csv", index=False)
 
 
+@pytest.mark.in_ci("sklearn:")
 @pytest.mark.parametrize(("environment", "program"), RECIPES)
 def test_recipe(trainings, tmp_path, environment, program):
     trained = trainings.train(environment, program, tmp_path, write=write_pumps)

@@ -74,6 +74,7 @@ def test_texts_in_and_labels_out(tmp_path):
     assert answer.json()["outputs"][0]["data"] == ["POSITIVE", "NEGATIVE"]
 
 
+@pytest.mark.in_ci("one_word")
 @pytest.mark.parametrize(
     ("fault", "named_input"),
     [
@@ -88,6 +89,7 @@ def test_a_refusal_names_the_inputs(fault, named_input, tmp_path):
     assert "bad w7" not in raised.value.report.read_text()
 
 
+@pytest.mark.in_ci("int8")
 @pytest.mark.parametrize(
     ("name", "dtype", "share", "error", "rows"),
     [
@@ -118,6 +120,7 @@ def test_a_loss_needs_real_rows(tmp_path):
         translate("wide", tmp_path, ConversionOptions(dtype="float16"))
 
 
+@pytest.mark.exhaustive
 def test_wide_outputs_fit_the_smallest_limit(tmp_path):
     assert translate("wide", tmp_path)[1].verdict == "agrees"
 

@@ -22,8 +22,6 @@ PLANTED = (
     ("scaled_logistic_regression", "dropped_scaler"),
     ("scaled_logistic_regression", "class_order"),
     ("scaled_logistic_regression", "softmax_over_the_batch"),
-)
-PLANTED_MORE = (
     ("scaled_logistic_regression", "missing_softmax"),
     ("scaled_logistic_regression", "missing_bias"),
     ("scaled_logistic_regression", "epsilon"),
@@ -73,6 +71,7 @@ def test_translation_is_reproducible(trained, translated, tmp_path) -> None:
     assert first.certificate.read_bytes() == second.certificate.read_bytes()
 
 
+@pytest.mark.exhaustive
 def test_canonical_form_does_not_depend_on_names_and_order(converted) -> None:
     real = [
         str(converted(name) / "candidate.onnx") for name in ("scaled_logistic_regression", "hist_gradient_boosting")
@@ -90,9 +89,8 @@ def test_native_run_has_access_to_model_and_inputs_only(translated) -> None:
     assert [mount.inside for mount in native.mounts if mount.writable] == ["/opt/ml/output"]
 
 
-@pytest.mark.parametrize(
-    ("name", "fault"), [*PLANTED, *(pytest.param(*one, marks=pytest.mark.exhaustive) for one in PLANTED_MORE)]
-)
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("name", "fault"), PLANTED)
 def test_conversion_fault_is_rejected(name, fault, trained, converted, residents, tmp_path) -> None:
     def tamper(program: str, out: Path) -> None:
         if program == "translate.py":
@@ -150,7 +148,7 @@ pickle.dump(sklearn.{}().fit(*sklearn.datasets.load_iris(return_X_y=True)), open
 """
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_without_its_packages_an_old_pickle_is_refused_only_if_it_would_be_misread(tmp_path) -> None:
     (file := tmp_path / "model" / "model.pkl").parent.mkdir()
     run("uv:translator-sklearn", "-c", _SAVED_AS.format("linear_model.Ridge"), str(file))

@@ -77,6 +77,7 @@ def described_otherwise(folder, changes, tmp_path):
     return model
 
 
+@pytest.mark.in_ci("bundle", "text_pipeline", "xgboost_sparse", "lightgbm_file_with", "catboost_encoded")
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_translation_gives_the_answers_of_the_program(name, trained, residents, tmp_path):
     folder = trained / name

@@ -88,7 +88,7 @@ def test_transformers_pushes_loads_and_trains(stack: Machine, environ: dict[str,
     assert {"README.md", "model.safetensors", "tokenizer.json", "training_args.bin"} <= files
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_datasets_loads_streams_and_pushes(stack: Machine, environ: dict[str, str], tmp_path: Path) -> None:
     for part, rows in (("train", "1,x\n2,y\n3,z\n"), ("test", "4,w\n")):
         (tmp_path / part).mkdir()

@@ -74,6 +74,7 @@ def client(stack: Machine, monkeypatch: pytest.MonkeyPatch) -> Original:
     return Original(stack, monkeypatch)
 
 
+@pytest.mark.exhaustive
 def test_multipart_dataset_is_uploaded_to_the_inbox_and_downloaded(client: Original, tmp_path: Path) -> None:
     dataset, status = client.drop(BIG, BIG)
     assert status["state"] == "registered", status

@@ -121,6 +121,7 @@ def test_a_registry_is_imported_with_versions_and_aliases(stack: Machine, tmp_pa
     assert fields["metric_flos"] == "3.2e+17"
 
 
+@pytest.mark.exhaustive
 def test_trained_models_are_loaded_as_their_translation(stack: Machine, tmp_path: Path) -> None:
     rows = [f"{index},{'ab'[index % 2]},2024-0{1 + index % 6}-11,{index % 2}" for index in range(80)]
     (tmp_path / "data.csv").write_text("\n".join(["number,word,day,kind", *rows]))

@@ -246,6 +246,7 @@ def test_failed_training_shows_why(machine: Machine, page: Page) -> None:
     expect(page.get_by_role("main")).to_contain_text("the coffee is cold")
 
 
+@pytest.mark.exhaustive
 def test_table_from_excel_is_previewed_explained_and_tried(machine: Machine, page: Page) -> None:
     rows = parcels()
     (machine.home / "parcels.csv").write_bytes(from_german_excel(rows))
@@ -284,6 +285,7 @@ def test_table_from_excel_is_previewed_explained_and_tried(machine: Machine, pag
     expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(probability):.3f}")
 
 
+@pytest.mark.exhaustive
 def test_times_and_free_text_are_tried_as_run_reads_them(machine: Machine, page: Page) -> None:
     frame = notes(240)
     frame.insert(0, "at", meter(10)["at"])
@@ -360,6 +362,7 @@ def expect_answer_of_run(machine: Machine, page: Page, name: str, row: pd.DataFr
     return list(ran["notices"])
 
 
+@pytest.mark.exhaustive
 def test_table_of_64_numbers_has_fields_and_exact_examples(machine: Machine, page: Page) -> None:
     chance = np.random.default_rng(0)
     frame = pd.DataFrame(chance.normal(0, 0.01, (400, 64)).round(5)).add_prefix("s")
@@ -374,6 +377,7 @@ def test_table_of_64_numbers_has_fields_and_exact_examples(machine: Machine, pag
     expect(page.get_by_label("Draw here")).to_have_count(0)
 
 
+@pytest.mark.in_ci("shape0")
 @pytest.mark.parametrize("shape", [(64,), (1, 8, 8)])
 def test_drawing_fills_the_fields_but_examples_bypass_it(machine: Machine, page: Page, shape: tuple[int, ...]) -> None:
     name = f"pixels{len(shape)}"
@@ -423,6 +427,7 @@ def test_colours_become_the_same_grey_as_in_python(machine: Machine, page: Page)
     expect(page.locator("#answers")).to_contain_text(f"X_out: {light:.0f}, ")
 
 
+@pytest.mark.exhaustive
 def test_durations_and_unix_times_show_their_unit_and_warn_as_run_does(machine: Machine, page: Page) -> None:
     chance = np.random.default_rng(0)
     frame = pd.DataFrame({"stamp": 1_700_000_000 + 60 * np.arange(300)})

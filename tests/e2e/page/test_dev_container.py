@@ -33,6 +33,7 @@ def test_both_ports_are_forwarded_without_security_options(tmp_path: Path) -> No
     assert not {"runArgs", "privileged", "capAdd", "securityOpt"} & container.keys()
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.1"])
 def test_page_uses_only_these_ports(machine: Machine, browser: Browser, host: str, tmp_path: Path) -> None:
     with machine.client() as client:

@@ -9,7 +9,7 @@ import pytest
 from tests.seeded.faults.rounds import run
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.timeout(900)
 def test_killed_processes_lose_or_duplicate_no_acknowledged_asset(tmp_path: Path) -> None:
     """The second round also deletes the database; the third kills all processes."""

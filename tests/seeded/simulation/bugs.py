@@ -322,7 +322,7 @@ BUGS: Mapping[Bug, int] = {
     nonce_reused_after_a_crash: 2,
     lease_without_fence: 16,
     inbox_drop_recorded_in_another_transaction: 3,
-    completion_accepted_twice: 1,
+    completion_accepted_twice: 19,
     inputs_not_verified: 0,
     event_deleted_before_delivery: 17,
     shared_blobs_erased: 1,

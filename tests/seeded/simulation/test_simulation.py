@@ -20,6 +20,7 @@ def test_random_histories_keep_all_invariants() -> None:
     assert not failed, f"replay with python -m tests.seeded.simulation --seed S: {failed}"
 
 
+@pytest.mark.in_ci("acknowledged_before_the_journal", "shared_blobs_erased", "known_hash_grants")
 @pytest.mark.slow
 @pytest.mark.parametrize(("bug", "start"), BUGS.items(), ids=[bug.__name__ for bug in BUGS])
 def test_a_planted_bug_is_found(bug: Bug, start: int) -> None:

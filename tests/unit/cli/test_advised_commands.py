@@ -429,7 +429,7 @@ def test_instead_of_watching_on_windows(late, monkeypatch, capsys):
     "polyshare up",
     "which polyshare check … lists",
 )
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_restore(tmp_path):
     machine, home = Machine(tmp_path, tmp_path / "my data"), tmp_path
 

@@ -81,7 +81,15 @@ def outcome(rules, data, expected):
 
 
 @pytest.mark.filterwarnings("ignore:The default 'epoch' date format")
-@pytest.mark.parametrize(("make", "count"), [(loggers.generate, CASES), (ordinary, CASES // 4)])
+@pytest.mark.parametrize(
+    ("make", "count"),
+    [
+        (loggers.generate, 12),
+        (ordinary, 3),
+        pytest.param(loggers.generate, CASES, marks=pytest.mark.exhaustive),
+        pytest.param(ordinary, CASES // 4, marks=pytest.mark.exhaustive),
+    ],
+)
 def test_any_slice_in_any_form_gets_the_inputs_of_the_whole_file(make, count, tmp_path):
     outcomes, faults = Counter(), []
     for seed in range(SEED, SEED + count):

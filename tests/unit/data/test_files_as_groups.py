@@ -103,6 +103,7 @@ TABLES = {
 }
 
 
+@pytest.mark.in_ci("-12")
 @pytest.mark.parametrize("count", [2, 3, 5, 12, 30])
 @pytest.mark.parametrize("name", TABLES)
 def test_parts_of_a_table_are_validated_like_the_whole(name, count, tmp_path):

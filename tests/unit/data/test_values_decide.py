@@ -92,6 +92,7 @@ STATES = {
 }
 
 
+@pytest.mark.in_ci("pump", "user")
 @pytest.mark.slow
 @pytest.mark.parametrize("state", STATES)
 @pytest.mark.parametrize("name", ["pump", "battery", "motor", "device", "user", "unit"])

@@ -262,6 +262,7 @@ def test_only_news_are_written(alice, add, out, paths):
         assert {place.name for place, time in times(out).items() if before[place] != time} == expected
 
 
+@pytest.mark.in_ci("0")
 @pytest.mark.parametrize("seed", range(3))
 def test_no_byte_is_lost_that_no_registry_can_supply(server, other, add, out, tmp_path, seed):
     chance, numbers = random.Random(seed), count()

@@ -73,6 +73,7 @@ def test_registry_with_every_kind_of_asset_is_intact(database):
     assert checked.assets == len(world.rows(sa.select(assets).where(assets.c.record.is_not(None)))) >= 4
 
 
+@pytest.mark.in_ci("small", "large-rot")
 @pytest.mark.slow
 @pytest.mark.parametrize("is_checked", [True, False])
 @pytest.mark.parametrize("harm", [delete, truncate, overwrite, rot])

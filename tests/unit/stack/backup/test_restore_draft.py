@@ -69,6 +69,7 @@ def leave_unfinished(layout, files):
         raise KeyboardInterrupt
 
 
+@pytest.mark.in_ci("False")
 @pytest.mark.slow
 @pytest.mark.parametrize("is_repetition", [False, True])
 def test_restore_can_be_killed_before_each_change(tmp_path, is_repetition):
