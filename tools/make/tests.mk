@@ -19,12 +19,17 @@ test-terraform: .make/terraform/ready  ## the Terraform modules and examples: fo
 test-windows-quick: .make/windows/ready  ## the part of test-windows that CI runs
 	$(BIN)/pytest --timeout 900 tests/systems/windows $(TESTS)
 
+# For .ci/run: makes a target, and adds its duration to the file that TIMES names, even if the target fails.
+timed/%:
+	@began=$$(date +%s); $(MAKE) --no-print-directory $*; code=$$?; \
+	  printf '%5d  %s\n' $$(($$(date +%s) - began)) $* >>"$$TIMES"; exit $$code
+
 # Under coverage, another user can't write the data file, and forked processes can hang.
 UNMEASURABLE := --ignore tests/e2e/test_ordinary_user.py \
   --deselect tests/e2e/test_working_copy.py::test_processes_fetch_into_one_folder \
   --deselect tests/unit/sandbox/test_environment.py::test_installation_that_was_killed_leaves_nothing
 
-coverage: setup-dev  ## the lines that the quick and the slow tests reach, also in the processes that they start (TESTS=… selects some)
+coverage: setup-dev  ## the lines and branches that the quick and the slow tests reach, also in the processes that they start (TESTS=… selects some)
 	$(BIN)/coverage erase
 	$(BIN)/coverage run -m $(PYTEST:$(BIN)/%=%) -n $(WORKERS) --timeout 900 $(UNMEASURABLE) $(TESTS); passed=$$?; \
 	  $(BIN)/coverage combine -q && $(BIN)/coverage report && exit $$passed
