@@ -69,9 +69,9 @@ def checkout(tmp_path):
 def test_each_test_target_runs_in_ci_or_is_a_suite():
     rules = make_rules()
     targets = set(re.findall(r"^(test[a-z0-9-]*):.*##", rules, re.MULTILINE))
-    in_ci = set((ROOT / ".ci/run").read_text().split())
+    in_ci = set(re.findall(r"[\w-]+", (ROOT / ".ci/run").read_text()))
     in_suites = {step[0] for steps in SUITES.values() for step in steps}
-    assert targets - in_ci - in_suites == {"test-release"}
+    assert targets - in_ci - in_suites == {"test-release", "test-changed"}
 
 
 def test_help_lists_each_documented_target():

@@ -3,10 +3,13 @@
 test-release: setup-dev  ## run the suites outside CI that haven't passed on this commit yet (SUITES=… selects some, SUITES=--status only lists)
 	$(BIN)/python -m tools.suites $(SUITES)
 
+test-changed: setup-dev  ## the tests outside CI that cover your uncommitted changes (CHANGED=… names folders, or --since COMMIT)
+	$(BIN)/python -m tools.suites.changed $(CHANGED)
+
 bench: setup-dev .make/bench  ## the benchmarks, as ratios against peers in the same run; fails if a ratio got worse
 	.venv-bench/bin/python -m benchmarks $(BENCH)
 
-test-exhaustive: setup-dev  ## the tests that are too long or too large for CI (TESTS=… selects some)
+test-exhaustive: setup-dev  ## the variants of CI's tests, and the tests that are too large for it (TESTS=… selects some)
 	$(BIN)/pytest -m exhaustive --timeout 3600 $(TESTS)
 
 test-translation: setup-dev  ## every kind of model translated, wrong conversions refused, hostile files contained (see docs/reference/translation-matrix.md)
