@@ -25,6 +25,7 @@ CONFTEST = "from tools.suites.resume import register as pytest_configure"
 MAKEFILE = f"""
 export PYTHONPATH := {ROOT}
 export PYTEST_DISABLE_PLUGIN_AUTOLOAD := 1
+unexport PYTEST_ADDOPTS
 build:
 \techo build >> .make/calls
 check:

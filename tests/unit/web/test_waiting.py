@@ -56,10 +56,23 @@ class HttpWorldWithAlias(HttpWorld):
     async def waiting(self, token, wait=50):
         """A follower's request, once it waits."""
         cursor = (await self.hint(token)).json()["cursor"]
+        others = count_waiting()
         task = asyncio.create_task(self.hint(token, since=cursor, wait=wait))
+        await until_waiting(others + 1)
         await quiet()
         assert not task.done()
         return task
+
+
+def count_waiting():
+    room = waiting._rooms.get(asyncio.get_running_loop())
+    return len(room._waiters) if room else 0
+
+
+async def until_waiting(count):
+    async with asyncio.timeout(40):
+        while count_waiting() < count:
+            await asyncio.sleep(0.01)
 
 
 async def quiet():
@@ -128,12 +141,13 @@ async def test_hidden_asset_is_like_a_missing_one(registry):
 async def test_access_is_decided_again_for_the_answer(registry):
     token = registry.device_token()
     training = await asyncio.to_thread(registry.world.model, registry.dataset.id)
-    status = asyncio.create_task(registry.get("query_status", f"/{training.id}", token, wait=1.5))
-    hint = await registry.waiting(token, wait=1.5)
+    status = asyncio.create_task(registry.get("query_status", f"/{training.id}", token, wait=5))
+    await until_waiting(1)
+    hint = await registry.waiting(token, wait=5)
     tokens.revoke(registry.world.ports, ADMIN, "device", None)
     registry.govern("alias", registry.second.id, alias="production")  # the training ends too
     assert ((await hint).status_code, (await status).status_code) == (204, 404)
-    assert min(hint.result().elapsed, status.result().elapsed).total_seconds() >= 1.4
+    assert min(hint.result().elapsed, status.result().elapsed).total_seconds() >= 4.9
 
 
 async def test_next_request_shows_a_loss_of_access(registry):
@@ -174,7 +188,8 @@ async def test_fleet_with_one_token_passes_the_rate_limit_and_shares_the_work(re
     token = registry.device_token()
     cursor = (await registry.hint(token)).json()["cursor"]
     tasks = [asyncio.create_task(registry.hint(token, since=cursor, wait=50)) for _ in range(50)]
-    await asyncio.sleep(1)
+    await until_waiting(50)
+    await quiet()
     registry.govern("revoke", registry.first.id, reason="backdoor")
     registry.statements.clear()
     hints = [answer.json() for answer in await asyncio.gather(*tasks)]

@@ -217,7 +217,7 @@ def test_an_empty_file_in_a_pack_is_fetched_alone(registry: Any, client: Client,
         root = FileList.read(listed).content_root.hex()
     files = [{**source.entry.to_json(), "parts_root": ""} for source in packed]
     made = registry.add_document({}, content={"salt": "00" * 32, "root": root, "files": files})
-    endpoint = Endpoint(client.profile, Connections(idle=2.0, pause=0.01))
+    endpoint = Endpoint(client.profile, Connections())
     found = client.document(made["id"])
     fetch(endpoint, found, tmp_path / "out", ["007"], part="main", force=False, progress=Silent())
     assert (tmp_path / "out" / "007").read_bytes() == b""

@@ -27,7 +27,7 @@ DATA = bytes(range(256)) * 4096  # 1 MiB
 
 @pytest.fixture
 def connections() -> Connections:
-    return Connections(idle=1.0, pause=0.01)
+    return Connections(pause=0.01)
 
 
 def download(url, file, digest, parts=(), *, connections, on_bytes=lambda n: None):
