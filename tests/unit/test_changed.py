@@ -19,6 +19,12 @@ def test_a_changed_test_covers_itself_and_prose_needs_no_test():
     assert covering(["tests/e2e/test_curl.py", "SECURITY.md"]) == (["tests/e2e/test_curl.py"], [])
 
 
+def test_a_helper_gets_the_tests_around_it():
+    assert "tests/e2e/page/test_browser.py" in covering(["tests/e2e/conftest.py"])[0]
+    assert covering(["tests/support/machine.py"])[0] == covering(["tests"])[0]
+    assert "qbft" in covering(["tests/infra/qbft/network.py"])[1]
+
+
 def test_each_package_belongs_to_a_subject():
     library = ROOT / "shared/polyshare"
     parts = {*library.glob("*.py"), *(path.parent for path in library.glob("*/__init__.py"))}

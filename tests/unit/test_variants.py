@@ -6,6 +6,7 @@ import sys
 
 from tests.support.paths import ROOT
 
+# The marker is filled in, or `make test-changed` would take this file for one with exhaustive tests.
 TEST = """
 import pytest
 

@@ -1,6 +1,7 @@
 """`make test-changed`: runs the tests outside CI that cover some folders or files, according to subjects.toml."""
 
 import argparse
+import functools
 import subprocess
 import sys
 import tomllib
@@ -17,18 +18,24 @@ _LONG_SUITES = {"tables", "simulation", "guarantees", "faults", "images", "clust
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("paths", nargs="*", metavar="PATH", help="folders or files; the changed files if none is named")
-    parser.add_argument("--since", default="HEAD", help="the commit that the changed files differ from")
+    source = parser.add_mutually_exclusive_group()
+    source.add_argument("paths", nargs="*", default=[], type=_in_checkout, metavar="PATH", help="folders or files")
+    source.add_argument("--since", default="HEAD", help="without a PATH, take the files that differ from this commit")
     parser.add_argument("--list", action="store_true", help="only print the tests and suites")
     chosen = parser.parse_args()
-    if missing := [path for path in chosen.paths if not (ROOT / path).exists()]:
-        parser.error(f"the checkout has no {', '.join(missing)}")
+    try:
+        paths = chosen.paths or changed_since(ROOT, chosen.since)
+    except subprocess.CalledProcessError as error:
+        parser.error(error.stderr.strip())
+    if not paths:
+        print(f"no code differs from {chosen.since}")
 
-    tests, suites = covering(chosen.paths or changed_since(ROOT, chosen.since))
+    tests, suites = covering(paths)
     short_suites = [name for name in suites if name not in _LONG_SUITES]
     long_suites = [name for name in suites if name in _LONG_SUITES]
-    print("exhaustive tests in:", *tests or ["no file"])
-    print("suites:", *short_suites or ["none"], flush=True)
+    _print_list("only CI covers", [path for path in paths if covering([path]) == ([], [])])
+    _print_list("exhaustive tests", tests)
+    _print_list("suites", short_suites)
     failed = [] if chosen.list else _run(tests, short_suites)
     if long_suites:
         print(f'long suites, which this command leaves out: make test-release SUITES="{" ".join(long_suites)}"')
@@ -37,9 +44,9 @@ def main():
 
 
 def covering(paths):
-    """The files of tests and the names of suites that cover these paths. A test covers itself."""
+    """The files of tests and the names of suites that cover these paths."""
     changed = [ROOT / path for path in paths]
-    tests, suites = _test_files(changed), set()
+    tests, suites = _test_files(map(_users_of, changed)), set()
     for subject in SUBJECTS.values():
         if any(_overlap(path, part) for path in changed for part in code_of(subject)):
             tests |= files_of(subject)
@@ -55,6 +62,26 @@ def files_of(subject):
     return _test_files(path for pattern in subject.get("tests", ()) for path in ROOT.glob(f"tests/{pattern}"))
 
 
+def _in_checkout(text):
+    path = (ROOT / text).resolve()
+    if not path.exists() or not path.is_relative_to(ROOT):
+        raise argparse.ArgumentTypeError(f"the checkout has no {text}")
+    return path.relative_to(ROOT)
+
+
+def _users_of(path):
+    """A test stands for itself, and a helper of tests for the nearest folder around it that has tests."""
+    is_helper = path.is_relative_to(ROOT / "tests") and not path.name.startswith("test_")
+    if is_helper and not any(path.rglob("test_*.py")):
+        return _users_of(path.parent)
+    return path
+
+
+@functools.cache
+def _all_test_files():
+    return set(filter(_has_exhaustive_tests, ROOT.glob("tests/**/test_*.py")))
+
+
 def _has_exhaustive_tests(file):
     """Whether its text names a marker. tests/infra and tests/systems belong to suites of their own."""
     if file.is_relative_to(ROOT / "tests/infra") or file.is_relative_to(ROOT / "tests/systems"):
@@ -66,12 +93,16 @@ def _has_exhaustive_tests(file):
 def _test_files(paths):
     """The files with exhaustive tests at or below these paths."""
     paths = list(paths)
-    files = ROOT.glob("tests/**/test_*.py")
-    return {file for file in files if any(map(file.is_relative_to, paths)) and _has_exhaustive_tests(file)}
+    return {file for file in _all_test_files() if any(map(file.is_relative_to, paths))}
 
 
 def _overlap(first, second):
     return first.is_relative_to(second) or second.is_relative_to(first)
+
+
+def _print_list(title, names):
+    if names:
+        print(f"{title}:", *names, sep="\n  ", flush=True)
 
 
 def _run(tests, suites):
