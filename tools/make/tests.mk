@@ -24,6 +24,9 @@ timed/%:
 	@began=$$(date +%s); $(MAKE) --no-print-directory $*; code=$$?; \
 	  printf '%5d  %s\n' $$(($$(date +%s) - began)) $* >>"$$TIMES"; exit $$code
 
+costs: setup-dev  ## the CPU time of each test of CI, and the number of branches that only it takes (TESTS=… selects some)
+	$(WITH_PIP_SETTINGS) $(PYTEST:$(BIN)/pytest=$(BIN)/python -m tools.costs) -n $(WORKERS) --timeout 900 $(TESTS)
+
 # Under coverage, another user can't write the data file, and forked processes can hang.
 UNMEASURABLE := --ignore tests/e2e/test_ordinary_user.py \
   --deselect tests/e2e/test_working_copy.py::test_processes_fetch_into_one_folder \
