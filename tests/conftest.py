@@ -22,10 +22,10 @@ from polyshare.catalogue.migrate import upgrade
 from polyshare.jobs.steps import Place
 from polyshare.sandbox import definitions
 from tests.support import job_platform, postgres_server, quick_catalogues
-from tests.support.machine import Machine
 from tests.support.paths import BIN, CACHE, STARTUP
 from tests.support.postgres_server import MakeDatabase
 from tests.support.seed import SEED
+from tests.support.shared_stack import pytest_collection_modifyitems, pytest_runtest_setup, shared_machine, stack  # noqa: F401
 from tests.support.skips import pytest_make_collect_report, pytest_runtest_makereport  # noqa: F401
 from tests.support.variants import pytest_pycollect_makeitem  # noqa: F401
 from tools.suites import resume
@@ -101,19 +101,6 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 def pytest_collection_finish() -> None:
     """Keep the garbage collector away from the imported modules: each full collection would take a second."""
     gc.freeze()
-
-
-@pytest.fixture(scope="session")
-def stack(slow: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
-    """A running stack, shared by all tests that do not stop it.
-
-    Its erasures don't settle: their purge would stop the store during another test, 20 minutes later. Failed sign-ins
-    are not limited, because generated requests have many.
-    """
-    settings = {"POLYSHARE_HUNG_SECONDS": "86400", "POLYSHARE_FAILED_SIGN_IN_LIMIT": "0"}
-    with Machine(tmp_path_factory.mktemp("stack"), **settings).running() as machine:
-        yield machine
-        machine.layout.settings.unlink()  # without them, it stops without purging the folder that pytest then deletes
 
 
 @pytest.fixture(scope="module")

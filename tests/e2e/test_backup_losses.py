@@ -51,7 +51,7 @@ def register(machine, name, content):
 
 
 def lose_disk(machine):
-    machine.clean()
+    machine.discard()
     shutil.rmtree(machine.layout.data)
 
 

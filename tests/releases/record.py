@@ -29,6 +29,7 @@ def record(number):
         with old.running():
             fill(old, commit)
             (old.home / "answers.json").write_text(json.dumps(describe(old)))
+            old.clean()
         with tarfile.open(archive_of(number), "w:xz") as archive:
             archive.add(folder, ".", filter=lambda member: None if member.name in _LEFT_OUT else member)
 

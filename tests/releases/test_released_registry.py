@@ -63,7 +63,7 @@ def registry(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
         new.up()
         yield UpgradedRegistry(commit, old, new, before, registries.describe(old))
     finally:
-        new.clean()
+        new.discard()
 
 
 @pytest.fixture
@@ -159,7 +159,7 @@ def test_old_backup_is_restored(embedded: UpgradedRegistry, tmp_path: Path, monk
             assert found[name] == embedded.before[name]
         registries.check_assets(restored, embedded.new.home / "fetched", tmp_path / "fetched")
     finally:
-        restored.clean()
+        restored.discard()
 
 
 def test_old_backup_names_its_damage_and_the_next_backup_mends_it(embedded: UpgradedRegistry, tmp_path: Path) -> None:

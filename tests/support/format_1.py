@@ -80,7 +80,7 @@ class Embedded:
         subprocess.run([sys.executable, *arguments], env=machine.environ, cwd=self.home, timeout=280, check=True)
 
     def close(self) -> None:
-        self.new.clean()
+        self.new.discard()
 
 
 class Cluster(Embedded):

@@ -85,12 +85,12 @@ class Machine:
 
     @contextmanager
     def running(self) -> Iterator[Machine]:
-        """Start the stack, and stop all its processes at the end of the block."""
+        """Start the stack, and discard it at the end of the block."""
         try:
             self.up()
             yield self
         finally:
-            self.clean()
+            self.discard()
 
     def client(self) -> Client:
         """The SDK with the stack's own profile."""
@@ -157,6 +157,11 @@ class Machine:
         ports = read_json(self.layout.ports)
         if ports:
             remove_sockets(ports)
+
+    def discard(self) -> None:
+        """Stop a stack whose folder is no longer needed. Without its settings, it skips the purge of erased data."""
+        self.layout.settings.unlink(missing_ok=True)
+        self.clean()
 
 
 def choose_port(wanted: int) -> int:
