@@ -8,7 +8,6 @@ import subprocess
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import httpx
 import pytest
@@ -20,7 +19,7 @@ from tests.support.paths import ROOT
 pytestmark = pytest.mark.slow
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def issuer() -> Iterator[str]:
     port = free_port()
     command = ["node", str(ROOT / "tests/support/issuer.mjs"), str(port)]
@@ -31,11 +30,12 @@ def issuer() -> Iterator[str]:
         yield f"http://127.0.0.1:{port}"
 
 
-@pytest.fixture
-def registry(tmp_path: Path, issuer: str) -> Iterator[Machine]:
+@pytest.fixture(scope="module")
+def registry(tmp_path_factory: pytest.TempPathFactory, issuer: str) -> Iterator[Machine]:
     groups = json.dumps({"ml": {"acme": "publisher"}, "guests": {"acme": "reader"}})
     chosen = {"ISSUER": issuer, "CLIENT": "polyshare", "AUDIENCE": "registry", "GROUPS": groups}
-    with Machine(tmp_path, **{f"POLYSHARE_OIDC_{name}": value for name, value in chosen.items()}).running() as machine:
+    settings = {f"POLYSHARE_OIDC_{name}": value for name, value in chosen.items()}
+    with Machine(tmp_path_factory.mktemp("sign-in"), **settings).running() as machine:
         yield machine
 
 
@@ -80,7 +80,7 @@ def test_machines_get_limited_tokens(registry: Machine) -> None:
     token = registry.polyshare("token", "create", "ci", "--role", "reader", "--days", "7").stdout.strip()
     registry.polyshare("dataset", "add", "data.csv", "--name", "shared")
     machine = {"POLYSHARE_TOKEN": token, "POLYSHARE_URL": registry.state["url"]}
-    registry.polyshare("fetch", "local/shared", "-o", "copy", environ=machine)
+    registry.polyshare("fetch", "local/shared", "-o", "by-token", environ=machine)
     assert "publisher" in registry.polyshare("dataset", "add", "data.csv", environ=machine, expect=1).stderr
     assert (
         "log in" in registry.polyshare("token", "create", "more", "--role", "reader", environ=machine, expect=1).stderr

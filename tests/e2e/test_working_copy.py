@@ -29,15 +29,9 @@ with multiprocessing.get_context("fork").Pool(4) as pool:
 """
 
 
-@pytest.fixture(scope="module")
-def machine(tmp_path_factory):
-    with Machine(tmp_path_factory.mktemp("working-copy")).running() as machine:
-        yield machine
-
-
 @pytest.fixture
-def client(machine):
-    with machine.client() as client:
+def client(stack):
+    with stack.client() as client:
         yield client
 
 
@@ -57,9 +51,9 @@ def versions(client, tmp_path, name, *contents):
     return [client.add_dataset(write(tmp_path / f"v{n}", one), name=name).id for n, one in enumerate(contents)]
 
 
-def test_processes_fetch_into_one_folder(machine, client, tmp_path):
+def test_processes_fetch_into_one_folder(stack, client, tmp_path):
     versions(client, tmp_path, "shared", MANY)
-    subprocess.run([sys.executable, "-c", WORKER], env=machine.environ, cwd=tmp_path, check=True)
+    subprocess.run([sys.executable, "-c", WORKER], env=stack.environ, cwd=tmp_path, check=True)
     for number in range(5):
         assert read(tmp_path / f"shared-{number}") == MANY
     assert client.verify(tmp_path / "shared-4").verdict == "verified"
@@ -109,7 +103,7 @@ def test_another_assets_files_stay_and_no_link_is_followed(client, tmp_path):
     (out / "a").rename(tmp_path / "elsewhere")
     (out / "a").symlink_to(tmp_path / "elsewhere")
     client.fetch(second, out)
-    client.fetch(client.add_dataset(write(tmp_path / "other", {"c": "3"}), name="other").id, out, force=True)
+    client.fetch(client.add_dataset(write(tmp_path / "other", {"c": "3"}), name="foreign").id, out, force=True)
     assert (read(tmp_path / "elsewhere"), (out / "b").read_text()) == ({"x": "1"}, "2")
 
 
@@ -135,21 +129,21 @@ def test_an_interrupted_or_partial_update_mixes_no_versions(client, tmp_path):
         client.add_dataset(out)
 
 
-def test_fetch_edit_and_register_the_next_version(machine, client, tmp_path):
+def test_fetch_edit_and_register_the_next_version(stack, client, tmp_path):
     source = write(tmp_path / "source", MANY | {".labels": "x", ".env": "KEY", "x.tmp": ""})
     options = "--name", "cycle", "--include", ".labels", "--exclude", "*.tmp"
-    notes = machine.polyshare("dataset", "add", str(source), *options).stderr
+    notes = stack.polyshare("dataset", "add", str(source), *options).stderr
     assert "--exclude: x.tmp" in notes
     assert "(--include keeps them): .env" in notes
     mine, theirs = (client.fetch("local/cycle", tmp_path / name).folder for name in ("mine", "theirs"))
     (write(mine, {"train/1.txt": "new", "café.txt": "new"}) / "test/2.txt").unlink()
     expected = {"added": ["café.txt"], "removed": ["test/2.txt"], "changed": ["train/1.txt"], "unchanged": 399}
-    assert machine.json("diff", "local/cycle", str(mine)) == expected
+    assert stack.json("diff", "local/cycle", str(mine)) == expected
     with counting() as moved:
         assert client.add_dataset(mine).version == 2
     assert sum(moved.sent) < 60_000, "of 1.5 MB, and less than one pack"
-    assert "changed  train/1.txt" in machine.polyshare("diff", "local/cycle@1", "local/cycle@2").stdout
-    machine.polyshare("verify", str(mine))
+    assert "changed  train/1.txt" in stack.polyshare("diff", "local/cycle@1", "local/cycle@2").stdout
+    stack.polyshare("verify", str(mine))
     with counting() as moved:
         client.fetch("local/cycle", theirs)
     assert read(theirs) == read(mine)
@@ -211,14 +205,14 @@ def test_the_newest_version_is_never_stale(client, tmp_path):
         files.cat(f"{newest}/a")
 
 
-def test_links_stay_below_a_proxys_prefix(machine, client):
-    url = machine.state["url"].removesuffix("/{function}")
+def test_links_stay_below_a_proxys_prefix(stack, client):
+    url = stack.state["url"].removesuffix("/{function}")
     with httpx.Client(headers={"x-forwarded-prefix": "/tools", "accept": "text/html"}, trust_env=False) as proxy:
         assert proxy.get(url).headers["location"] == "page/"
         page = proxy.get(f"{url}/page/").text
         proxy.headers["authorization"] = f"Bearer {client.profile.token}"
-        made = proxy.post(f"{url}/hf/api/repos/create", json={"name": "pushed", "organization": "local"}).json()
-    assert made["url"] == f"{url}/tools/hf/local/pushed"
+        made = proxy.post(f"{url}/hf/api/repos/create", json={"name": "proxied", "organization": "local"}).json()
+    assert made["url"] == f"{url}/tools/hf/local/proxied"
     assert 'href="/tools/page/static/' in page
     assert '="/page/' not in page
 

@@ -91,6 +91,20 @@ def check_prediction(new):
         assert {name: after[name].tolist() for name in before} == {name: before[name].tolist() for name in before} != {}
 
 
+def check_refused(machine, advice, *more):
+    """Each command that would open the data folder gives this advice, and changes nothing."""
+
+    def state():
+        return {path: path.lstat().st_ctime_ns for path in (machine.layout.data, *machine.layout.data.rglob("*"))}
+
+    before = state()
+    for command in (("up",), ("up", "--detach"), ("rebuild",), ("backup", "backup"), ("doctor",), *more):
+        done = machine.polyshare(*command, expect=None, timeout=60)
+        assert done.returncode != 0
+        assert advice in done.stdout + done.stderr
+    assert state() == before
+
+
 def listed_names(machine, **environ):
     listing = machine.polyshare("list", "--json", environ=environ).stdout
     return {asset["name"] for asset in json.loads(listing)["assets"]}

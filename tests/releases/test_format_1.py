@@ -30,6 +30,7 @@ from polyshare.ports import Bucket
 from polyshare.stack.layout import read_json
 from polyshare.verify import Found, verify, verify_document
 from tests.releases.pages import check_pages
+from tests.releases.registries import check_refused
 from tests.support.format_1 import Cluster, Embedded
 from tests.support.machine import polyshare_command, wait_until
 from tests.support.verdicts import in_javascript
@@ -42,7 +43,7 @@ Before = dict[str, Any]  # the answers of the old release
 def test_embedded_registry_on_sqlite(tmp_path: Path) -> None:
     with closing(Embedded(tmp_path)) as registry:
         before = fill(registry)
-        assert "polyshare upgrade" in registry.new.polyshare("up", "--detach", expect=None).stderr
+        check_refused(registry.new, "polyshare upgrade")
         upgrade(registry)
         interrupt_exchange(registry)
         check_upgraded(registry, before)

@@ -12,32 +12,12 @@ import sqlalchemy as sa
 from polyshare.catalogue import migrate
 from polyshare.errors import Conflict
 from polyshare.stack.formats import FORMAT
-from tests.support import format_1, releases
+from tests.releases.registries import check_refused
+from tests.support import releases
 from tests.support.machine import Machine
 from tests.support.postgres_server import MakeDatabase
 
 pytestmark = pytest.mark.slow
-
-
-def check_refused(machine: Machine, advice: str, *more: tuple[str, ...]) -> None:
-    def state() -> dict[Path, int]:
-        return {path: path.lstat().st_ctime_ns for path in (machine.layout.data, *machine.layout.data.rglob("*"))}
-
-    before = state()
-    for command in (("up",), ("up", "--detach"), ("rebuild",), ("backup", "backup"), ("doctor",), *more):
-        done = machine.polyshare(*command, expect=None, timeout=60)
-        assert done.returncode != 0
-        assert advice in done.stdout + done.stderr
-    assert state() == before
-
-
-def test_folder_of_format_1(tmp_path: Path) -> None:
-    old = format_1.Embedded(tmp_path).old
-    try:
-        old.up()
-    finally:
-        old.clean()
-    check_refused(Machine(tmp_path), "polyshare upgrade")
 
 
 @pytest.mark.parametrize(("marker", "advice"), [(f'{{"format": {FORMAT + 1}}}', "newer release"), ("{", "unreadable")])
