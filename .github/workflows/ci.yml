@@ -17,8 +17,8 @@ jobs:
       fail-fast: false
       matrix:
         make: # together, all that .ci/run runs without arguments
-          - lint docs test test-contracts-quick test-demo-without-namespaces
-          - test-terraform test-newest-python test-windows-quick
+          - lint docs test test-contracts-quick
+          - test-terraform test-demo test-windows-quick
           - test-slow TESTS=tests/translation
           - test-slow TESTS=tests/releases
           - test-slow TESTS=tests/e2e

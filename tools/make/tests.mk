@@ -1,10 +1,7 @@
 ## Further checks of CI, and coverage
 
-test-newest-python: .make/newest-python/ready  ## the demo on the newest Python that pyproject.toml claims
-	VENV=$(CURDIR)/$(<D)/venv examples/demo.sh examples/quickstart.sh
-
-test-demo-without-namespaces: .make/dev  ## the demo as in a default container, which refuses namespaces
-	tools/without_namespaces.py $(WITH_PIP_SETTINGS) examples/demo.sh examples/quickstart.sh
+test-demo: .make/newest-python/ready  ## the demo on the newest Python, as in a default container, which refuses namespaces
+	VENV=$(CURDIR)/$(<D)/venv tools/without_namespaces.py $(WITH_PIP_SETTINGS) examples/demo.sh examples/quickstart.sh
 
 # On a fresh clone, the tests' workers would download and compile the same packages at the same time.
 compile-tests: .make/dev

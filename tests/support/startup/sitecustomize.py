@@ -1,6 +1,6 @@
 """Shortens the start of the Python processes that tests run, also those of earlier releases. Sandboxes don't get it.
 
-CI's demos run without this module.
+CI's demo runs without this module.
 """
 
 import atexit
