@@ -9,7 +9,7 @@ from tests.support.faas import freezing
 from tests.support.machine import Machine, wait_until
 from tests.support.paths import ROOT
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
 
 
 @pytest.fixture

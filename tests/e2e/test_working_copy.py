@@ -150,6 +150,7 @@ def test_fetch_edit_and_register_the_next_version(stack, client, tmp_path):
     assert 0 < sum(moved.received) < 150_000, "of 1.5 MB"
 
 
+@pytest.mark.exhaustive
 def test_a_released_registry_and_its_folders_work(tmp_path):
     """It takes no patches, and its client wrote the folder's document."""
     old = Machine(tmp_path, **releases.environ(releases.RELEASES[2]))

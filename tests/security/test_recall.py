@@ -5,7 +5,6 @@ from contextlib import closing
 import pytest
 
 from polyshare.catalogue.assets import get_asset
-from polyshare.catalogue.migrate import upgrade
 from polyshare.catalogue.tables import files
 from polyshare.domain.assets import ANONYMOUS
 from polyshare.errors import Conflict, Forbidden, NotFound
@@ -14,12 +13,14 @@ from polyshare.operations.reading.status import status
 from polyshare.ports import Bucket
 from tests.support.world import ALICE, BOB, CAROL, Files, World, listed_for, rebuilt
 
+pytestmark = pytest.mark.in_ci("sqlite")
+
 
 @pytest.fixture(params=["sqlite", pytest.param("postgresql", marks=pytest.mark.slow)])
 def world(request):
     database = "sqlite://"
     if request.param == "postgresql":
-        upgrade(database := request.getfixturevalue("postgres").make_database())
+        database = request.getfixturevalue("postgres").make_database(template="migrated")
     world = World(settings={"database": database})
     with closing(world.catalogue):
         yield world
@@ -76,6 +77,7 @@ def test_partner_translates_without_gaining_rights_or_replacing_the_owners_trans
     assert "carol" not in listed_for(world, theirs)
 
 
+@pytest.mark.in_ci("sqlite", "postgresql")
 def test_erasure_deletes_finished_and_queued_translations(world):
     dataset = world.dataset().id
     before = list(world.store.list(Bucket.BLOBS))
@@ -144,6 +146,7 @@ def test_only_readers_of_a_name_add_versions_even_if_their_upload_began_earlier(
     assert world.dataset(caller=BOB, name="mine").version == 2
 
 
+@pytest.mark.in_ci("sqlite", "postgresql")
 def test_recall_of_a_poisoned_dataset(world):
     dataset = world.dataset(name="rows").id
     world.govern("share", dataset, {"organisation": "other"})

@@ -163,6 +163,7 @@ def test_a_hostile_onnx_file_is_reported(kind, message, tmp_path) -> None:
     assert re.search(message, refusal(tmp_path, "model.onnx", data))
 
 
+@pytest.mark.exhaustive
 def test_jax_model_source_cannot_access_files_or_network(tmp_path) -> None:
     secret = tmp_path / "secret"
     secret.write_text("ledger key")

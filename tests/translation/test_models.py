@@ -21,10 +21,15 @@ from tests.support.translation.workshop import Workshop, run, train
 
 AGAIN = TRANSLATION / "again.py"
 MODELS = declared.models()
-IN_CI = (  # at least one model of each framework
-    "scaled_logistic_regression", "xgboost_digits", "lightgbm_digits", "catboost_digits", "keras_dense", "pt2_dense",
-    "jax_dense", "onnx_dense_with_a_map",
-)  # fmt: skip
+# One model for each translator. In CI, test_observed_programs.py also trains and translates LightGBM and CatBoost.
+IN_CI = (
+    "scaled_logistic_regression",
+    "xgboost_digits",
+    "keras_dense",
+    "pt2_dense",
+    "jax_dense",
+    "onnx_dense_with_a_map",
+)
 
 
 def test_ci_covers_every_translator() -> None:

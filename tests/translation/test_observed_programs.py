@@ -61,7 +61,7 @@ def test_program_goes_the_whole_way(trainings, tmp_path, environment, program, t
     check_own_answers(answers, trained.own)
 
 
-@pytest.mark.in_ci("joblib", "checkpoint")
+@pytest.mark.in_ci("joblib")
 @pytest.mark.parametrize(
     ("environment", "program"),
     [

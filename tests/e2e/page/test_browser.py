@@ -311,6 +311,7 @@ def test_times_and_free_text_are_tried_as_run_reads_them(machine: Machine, page:
     expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(probability):.3f}")
 
 
+@pytest.mark.exhaustive
 def test_zones_far_values_and_empty_categories_are_tried_as_run_reads_them(machine: Machine, page: Page) -> None:
     chance, at = np.random.default_rng(0), pd.date_range("2024-01-01", periods=400, freq="5h", tz="America/Los_Angeles")
     frame = pd.DataFrame({"at": at, "degrees": chance.uniform(10, 40, 400), "filter": ["None", "Fine"] * 200})

@@ -94,6 +94,7 @@ def test_object_changed_during_ingest_fails_the_job(platform: Platform, client: 
     assert (completion["outcome"], completion["reason"]) == ("failed", "object changed while it was read: a.csv")
 
 
+@pytest.mark.exhaustive
 def test_training_is_reproducible_and_recorded(platform: Platform, client: httpx.Client, place: Place) -> None:
     data = {"train": {"d.csv": CSV}, "test": {"t.csv": CSV}}
     jobs = [platform.add("train", data, environment=sklearn(), parameters={"C": 0.5}) for _ in range(2)]
@@ -229,6 +230,7 @@ def test_log_folder_contains_only_the_run_log(platform: Platform, client: httpx.
     assert sorted(p.name for p in Path(place.work, "log").iterdir()) == ["run.log"]
 
 
+@pytest.mark.exhaustive
 def test_trained_model_is_translated_with_a_certificate(platform: Platform, client: httpx.Client, place: Place) -> None:
     training = platform.add("train", {"train": {"d.csv": CSV}}, environment=sklearn())
     perform(training, client, another(place, "training"))
@@ -281,6 +283,7 @@ def test_translation_of_an_unrecognised_model_fails_with_a_reason(
     assert "notes.txt" in completion["reason"]
 
 
+@pytest.mark.exhaustive
 def test_failed_translation_publishes_its_logs(platform: Platform, client: httpx.Client, place: Place) -> None:
     pins = {"environment": environment.resolve("uv:translator-sklearn"), "gate": environment.resolve("uv:gate")}
     model = {"model.pkl": b"\x80\x04csklearn.nothing\nEstimator\n."}

@@ -13,7 +13,7 @@ from tests.support.scored_models import add_bad_model, add_model, add_rows, eval
 from tests.support.scored_models import translation as translation_files
 from tests.support.world import ADMIN, ALICE, CAROL, World
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.in_ci("sqlite")]
 
 
 @pytest.fixture
@@ -67,6 +67,7 @@ def rebuilt(world):
 
 
 @pytest.mark.parametrize("alias", ["production", "stage.production"])
+@pytest.mark.in_ci("sqlite", "postgresql-production")
 def test_a_job_that_ends_after_the_move_replaces_nothing(world, model, dataset, alias):
     evaluated = served(world, model)
     late = world.post("translate", "/", {"model": model.id, "opset": 15})
@@ -83,6 +84,7 @@ def test_a_job_that_ends_after_the_move_replaces_nothing(world, model, dataset, 
     assert served(world, model) == late.id
 
 
+@pytest.mark.in_ci("sqlite", "postgresql")
 def test_an_admins_replacement_is_served_when_it_meets_the_requirements_of_all_aliases(world, model, dataset):
     first, april = served(world, model), add_rows(world, name="april")
     require(world, april, "edge")

@@ -56,6 +56,7 @@ def test_plan_changes_nothing_and_its_confirmation_can_be_repeated(world):
     assert (stored(world), numbers(prune(world, keep=2))) == (120, [])
 
 
+@pytest.mark.in_ci("sqlite")
 def test_age_never_takes_the_newest_usable_version(world):
     ids = add(world, 4)
     world.govern("revoke", ids[3], {"reason": "wrong"})
@@ -65,6 +66,7 @@ def test_age_never_takes_the_newest_usable_version(world):
     assert numbers(prune(world, older_than=500, keep=2)) == [1]
 
 
+@pytest.mark.in_ci("sqlite")
 def test_private_drafts_replace_no_version_that_others_use(world):
     add(world, 2, visibility="public")
     add(world, 2, visibility="organisation")
@@ -78,6 +80,7 @@ def test_private_drafts_replace_no_version_that_others_use(world):
     }
 
 
+@pytest.mark.in_ci("sqlite")
 def test_versions_of_colleagues_are_left_to_admins(world):
     hidden = add(world, 1, BOB, visibility="private") + add(world, 1, BOB, visibility="organisation")
     mine = add(world, 2, visibility="organisation")
@@ -133,6 +136,7 @@ def test_models_go_with_their_translations_unless_these_are_sources(world):
     assert ([row.id for row in world.rows(erased)], done.bytes) == (translations[:1], before - stored(world))
 
 
+@pytest.mark.in_ci("sqlite")
 def test_only_an_explicit_erasure_waits_for_a_purge(database, tmp_path):
     world = World(settings={"database": database, "data": str(tmp_path)})
     dataset = world.dataset().id
@@ -162,6 +166,7 @@ def test_unclear_requests_are_refused(name, body):
 
 
 @pytest.mark.parametrize("job", ["evaluate", "translate"])
+@pytest.mark.in_ci("sqlite")
 def test_a_job_that_is_queued_after_the_plan_keeps_its_model_until_it_ends(world, job):
     old, _, dataset = add_model(world), add_model(world), add_rows(world)
     assert numbers(prune(world, name="late", keep=1)) == [1]
@@ -189,6 +194,7 @@ def test_no_evaluation_is_queued_for_a_model_that_is_pruned_at_the_same_time(wor
             assert bool(queued.result()) != bool(pruned.result().versions)
 
 
+@pytest.mark.in_ci("sqlite")
 def test_the_version_with_which_a_requirement_compares_is_kept(world):
     rival, _, dataset = add_model(world), add_model(world), add_rows(world)
     world.govern("alias", rival.id, {"alias": "production"})
@@ -197,6 +203,7 @@ def test_the_version_with_which_a_requirement_compares_is_kept(world):
     assert reasons(prune(world, name="late", keep=1))[1] == "the requirement of production compares with it"
 
 
+@pytest.mark.in_ci("sqlite")
 def test_an_upload_sends_the_reused_files_that_are_pruned_before_its_confirmation(world):
     old = world.dataset({"a": b"old"}, name="data")
     world.dataset({"a": b"new"}, name="data")
