@@ -6,6 +6,7 @@ import json
 import os
 import random
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -34,6 +35,7 @@ PARTS = ("store", "chain", "functions", "runner")
 _PAUSE_FACTOR = 5  # of the time that a check takes
 _SHORTEST_PAUSE, _LONGEST_PAUSE = 0.05, 1.0  # seconds
 _run_process = partial(subprocess.run, capture_output=True, text=True, check=False)
+_reservations: list[socket.socket] = []
 
 
 class Machine:
@@ -165,9 +167,22 @@ class Machine:
 
 
 def choose_port(wanted: int) -> int:
-    while not is_free(wanted):
+    """The next free port that no test has chosen. A stack doesn't listen on its port while it starts or is down."""
+    while not (is_free(wanted) and _reserve(wanted)):
         wanted += 1
     return wanted
+
+
+def _reserve(port: int) -> bool:
+    """Reserve a port among all workers until this one ends, by binding an abstract Unix socket."""
+    lock = socket.socket(socket.AF_UNIX)
+    try:
+        lock.bind(f"\0polyshare-test-port-{port}")
+    except OSError:
+        lock.close()
+        return False
+    _reservations.append(lock)
+    return True
 
 
 def polyshare_command() -> str:
