@@ -5,8 +5,8 @@ inherit even if a test replaces their environment.
 """
 
 import ast
+import marshal
 import py_compile
-from importlib._bootstrap_external import _code_to_timestamp_pyc
 from pathlib import Path
 
 from tests.support.paths import ROOT
@@ -22,6 +22,7 @@ try:
 except OSError:
     builtins.__hits__ = bytearray({MAP_BYTES})
 """
+_HEADER_BYTES = 16  # of a .pyc file (PEP 552)
 _PREAMBLE = f"try: __hits__\nexcept NameError: exec({OPEN_MAP!r}, {{}})"
 
 
@@ -33,7 +34,8 @@ def install():
         tree.body.insert(_count_leading_statements(tree), ast.parse(_PREAMBLE).body[0])
         code = compile(ast.fix_missing_locations(tree), source, "exec", dont_inherit=True)
         cached = Path(py_compile.compile(source, doraise=True))
-        cached.write_bytes(_code_to_timestamp_pyc(code, source.stat().st_mtime, source.stat().st_size))
+        header = cached.read_bytes()[:_HEADER_BYTES]
+        cached.write_bytes(header + marshal.dumps(code))
     return branches
 
 
