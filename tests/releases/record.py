@@ -26,9 +26,11 @@ def record(number):
     commit = releases.RELEASES[number]
     with tempfile.TemporaryDirectory() as folder:
         old = Machine(Path(folder), **releases.environ(commit))
-        with old.running():
+        try:
+            old.up()
             fill(old, commit)
             (old.home / "answers.json").write_text(json.dumps(describe(old)))
+        finally:
             old.clean()
         with tarfile.open(archive_of(number), "w:xz") as archive:
             archive.add(folder, ".", filter=lambda member: None if member.name in _LEFT_OUT else member)
