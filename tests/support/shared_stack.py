@@ -4,6 +4,7 @@ An idle registry uses about 4% of a core. So the files that use it run first, an
 """
 
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
@@ -14,7 +15,7 @@ _SETTINGS = {
     "POLYSHARE_FAILED_SIGN_IN_LIMIT": "0",  # generated requests have many failed sign-ins
 }
 _RUNNING = pytest.StashKey[Machine]()
-_FILES = pytest.StashKey[set]()
+_FILES = pytest.StashKey[set[Path]]()
 
 
 @pytest.fixture(scope="session")

@@ -49,6 +49,7 @@ def test_evaluation_keeps_the_positive_class_of_the_training(residents, tmp_path
     ("estimator", "options"),
     [("xgboost", {"eval_metric": "map"}), ("lightgbm", {}), ("catboost", {"eval_metric": "PRAUC"})],
 )
+@pytest.mark.in_ci("xgboost")
 def test_continued_model_gets_the_score_of_its_validation(estimator, options, residents, tmp_path):
     files = {"train/a.csv": rows(600), "validation/a.csv": rows(100, seed=1)}
     train(residents, tmp_path / "base", "uv:boosting", files, estimator=estimator, n_estimators=1)
