@@ -87,9 +87,19 @@ def inner_ports(layout: Layout, names: Iterable[str]) -> dict[str, int]:
     known = read_json(layout.ports) or {}
     chosen: dict[str, int] = {}
     for name in names:
-        chosen[name] = unused_port(chosen.values(), known.get(name, 0))
+        chosen[name] = _inner_port(chosen.values(), known.get(name, 0))
     write_json(layout.ports, {**known, **chosen})
     return chosen
+
+
+def _inner_port(taken: Collection[int], last: int) -> int:
+    """Choose a port, and reserve it against other stacks that start at the same time."""
+    port = unused_port(taken, last)
+    while not _claim(port):
+        if port == last:  # the process that stopped this stack may not have ended yet
+            break
+        port = unused_port(taken)
+    return port
 
 
 def unused_port(taken: Collection[int], port: int = 0) -> int:

@@ -1,7 +1,9 @@
 from __future__ import annotations
 
+import json
 import subprocess
 import sys
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -39,3 +41,28 @@ def test_store_does_not_get_the_port_of_the_functions(tmp_path: Path) -> None:
     port = unused_port(())
     reserve_store_port(layout, str(port), taken=port)
     assert inner_ports(layout, ["weed_s3"])["weed_s3"] > port
+
+
+_CHOOSE_INNER = """
+import json, pathlib, random, sys
+from polyshare.stack.layout import Layout
+from polyshare.stack.listening import inner_ports
+random.seed(0)
+print(json.dumps(inner_ports(Layout(pathlib.Path(sys.argv[1])), "abc")), flush=True)
+sys.stdin.read()
+"""
+
+
+def test_stacks_that_draw_the_same_inner_ports_get_different_ones_and_keep_them(tmp_path: Path) -> None:
+    """No stack listens yet, and all three processes are still running."""
+    with ExitStack() as running:
+
+        def start(name):
+            (tmp_path / name).mkdir(exist_ok=True)
+            command, pipe = [sys.executable, "-c", _CHOOSE_INNER, tmp_path / name], subprocess.PIPE
+            process = running.enter_context(subprocess.Popen(command, stdin=pipe, stdout=pipe))
+            return json.loads(process.stdout.readline())
+
+        first, second = start("first"), start("second")
+        assert set(first.values()).isdisjoint(second.values())
+        assert start("first") == first
