@@ -33,6 +33,8 @@ class Listed(Shown, kw_only=True):
     """The metadata fields, metrics and parameters that the request names."""
     validation_scores: list[str] = []
     """The names in `fields` that have the value of the metric validation_NAME, because there is no test score."""
+    cancelled: bool = False
+    """Whether the state is `failed` because somebody cancelled the asset."""
 
     def labelled_fields(self) -> dict[str, Any]:
         """`fields` for display, with a label on each validation score."""

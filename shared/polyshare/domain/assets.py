@@ -255,9 +255,13 @@ def reference_of(asset: Named) -> str:
     return str(asset.id)
 
 
+def is_cancelled(state: str, reason: str | None) -> bool:
+    return state == State.FAILED and (reason or "").startswith(CANCELLED_BY)
+
+
 def shown_state(state: str, reason: str | None) -> str:
     """The state for people. In the API, a cancelled asset has failed."""
-    return "cancelled" if state == State.FAILED and (reason or "").startswith(CANCELLED_BY) else state
+    return "cancelled" if is_cancelled(state, reason) else state
 
 
 def alias_reference(asset: Named, alias: str) -> str:

@@ -27,8 +27,8 @@ class Job:
     requires: Mapping[str, str] = field(default_factory=dict)
     """Of the runner: organisation (they take turns), backlog (its earlier unfinished jobs of this action), most_jobs
     and most_gpus (that it may use at a time), gpus, gpu_type, cuda ("13" if its GPUs must support that version), cpus
-    (if requested) or useful_cpus (for its inputs), volume (bytes for inputs and outputs), and on a personal registry
-    trusted and imported."""
+    (if requested) or useful_cpus (for its inputs), volume (bytes for inputs and outputs), translated_trainer, and on a
+    personal registry trusted and imported."""
 
     @property
     def is_trusted(self) -> bool:
@@ -39,6 +39,11 @@ class Job:
     def imported_roles(self) -> list[str]:
         """The inputs of a trusted job that are imported models. Their files may contain other people's code."""
         return self.requires.get("imported", "").split()
+
+    @property
+    def translated_trainer(self) -> str:
+        """The pinned `uv:` environment of a training whose model will be translated. Empty for all other jobs."""
+        return self.requires.get("translated_trainer", "")
 
 
 class RunState(enum.StrEnum):

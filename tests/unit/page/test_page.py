@@ -188,6 +188,7 @@ def test_publishers_train_share_revoke_and_cancel(http: HttpWorld) -> None:
     assert "data-live" in get(http, f"/assets/{model}").body.decode()
     assert send(http, f"/assets/{model}/cancel").status == 303
     assert "cancelled" in get(http, f"/assets/{model}/progress").body.decode()
+    assert ">cancelled<" in get(http, "/", query={"q": "small"}).body.decode()
     assert send(http, f"/assets/{dataset.id}/share", organisation="other").status == 303
     assert "Shared with other" in tab(http, dataset.id, "settings")
     assert send(http, f"/assets/{dataset.id}/unshare", organisation="other").status == 303

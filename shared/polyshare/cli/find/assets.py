@@ -90,6 +90,8 @@ def _row(asset: Listed, columns: Sequence[str]) -> list[str]:
         state = "revoked"
     elif asset.erased:
         state = "erased"
+    elif asset.cancelled:
+        state = "cancelled"
     else:
         state = asset.state
     rounded = msgspec.structs.replace(asset, fields={field: show_value(one) for field, one in asset.fields.items()})

@@ -179,6 +179,9 @@ def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset
         needs["useful_cpus"] = str(min(useful, maxima.get("cpus", useful)))
     if limits.gpus and _needs_cuda_13(connection, asset):
         needs["cuda"] = "13"
+    trainer = training["environment"] if training and training["translate"] else ""
+    if trainer.startswith("uv:"):
+        needs["translated_trainer"] = trainer
     if ports.settings.personal_user:
         needs |= trust_in(connection, asset, ports.settings.personal_user)
     return needs

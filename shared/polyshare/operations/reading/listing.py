@@ -17,7 +17,7 @@ from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
 from polyshare.data.stored_report import StoredReport
-from polyshare.domain.assets import Caller, Kind, check_name, reference_of
+from polyshare.domain.assets import Caller, Kind, State, check_name, is_cancelled, reference_of
 from polyshare.domain.conditions import read_conditions
 from polyshare.domain.metadata import DATA_REPORT, Metadata
 from polyshare.errors import Invalid
@@ -87,10 +87,11 @@ def listing(
         rows = select_page(connection, caller, now, wanted, filters)
         page = standing(connection, caller, rows[:size])
         models = _translated_models(connection, caller, page, now)
+        cancelled = _cancelled(connection, page)
         whole = get_assets(connection, [row.id for row in page]) if field_names else []
         fields = search.shown(connection, whole, field_names) if whole else {}
         notice = _INCOMPARABLE if by and _mixes_test_sets(connection, whole, by) else None
-    listed = [_listed(row, models.get(row.id), fields.get(row.id, {})) for row in page]
+    listed = [_listed(row, models.get(row.id), fields.get(row.id, {}), cancelled) for row in page]
 
     if len(rows) <= size:
         return Listing(listed, None, notice=notice)
@@ -179,7 +180,16 @@ def _translated_models(
     return {model.asset: reference_of(model) for model in found}
 
 
-def _listed(row: BriefAsset, translation_of: str | None, fields: dict[str, search.FieldValue]) -> Listed:
+def _cancelled(connection: sa.Connection, page: Sequence[BriefAsset]) -> set[str]:
+    failed = [row.id for row in page if row.state == State.FAILED]
+    if not failed:
+        return set()
+    return {asset.id for asset in get_assets(connection, failed) if is_cancelled(asset.state, asset.reason)}
+
+
+def _listed(
+    row: BriefAsset, translation_of: str | None, fields: dict[str, search.FieldValue], cancelled: set[str]
+) -> Listed:
     return Listed(
         id=row.id,
         kind=row.kind.label,
@@ -192,6 +202,7 @@ def _listed(row: BriefAsset, translation_of: str | None, fields: dict[str, searc
         address=row.address,
         revoked=row.revoked is not None,
         erased=row.erased is not None,
+        cancelled=row.id in cancelled,
         translation_of=translation_of,
         fields={name: found.value for name, found in fields.items()},
         validation_scores=[name for name, found in fields.items() if found.is_validation_score],
