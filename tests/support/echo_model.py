@@ -32,6 +32,13 @@ def operator_model(path, operator, takes, gives):
     return _saved(path, graph)
 
 
+def pair_model(path, operator):
+    """One operator, which takes the constant [1, 2] and the input x. All have the type int64."""
+    graph = _field(2, "pair") + _node(operator, ["pair", "x"], "y") + _constant("pair", np.array([1, 2], np.int64))
+    unknown_shape = _field(1, "y") + _field(2, _field(1, _field(1, _TYPES["int64"])))
+    return _saved(path, graph + _field(11, _value("x", "int64", (None,))) + _field(12, unknown_shape))
+
+
 def weighted_model(path, name, weights):
     """Answers the sum of its input times the weights, so each misplaced value shows. A row has their shape."""
     graph = _node("Flatten", [name], "flat") + _node("MatMul", ["flat", "weights"], "logits")

@@ -4,12 +4,14 @@ import base64
 import json
 import marshal
 import sysconfig
+import warnings
 from collections import Counter
 
 import numpy as np
 import pandas as pd
 import pytest
 
+from polyshare.client.mlflow_model import OnnxModel
 from polyshare.hardware.model_folder import read_certificate
 from polyshare.inference import Predictor, Refused
 from polyshare.inference.evaluation.failure import Failure
@@ -18,8 +20,9 @@ from polyshare.translation.answers import OtherAnswers
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.runs import TranslationFailed
 from tests.support.predictions.doors import Doors, Refusal
+from tests.support.served_model import as_model, call
 from tests.support.translation.workshop import Workshop
-from tests.translation.programs import final_answers, series
+from tests.translation.programs import final_answers, later_rows, series
 from tests.translation.programs import generated as ways
 from tests.translation.programs.generated import cases
 
@@ -207,15 +210,17 @@ MAY_BE_RECODED = (
 )
 
 
-def final_outcome(trainings, trained):
+def final_outcome(trainings, trained, rows=None):
     """Right, refused or wrong; and the refusal or the warnings."""
     try:
-        answers = trainings.translate(trained)[0].predict(trained.data)
+        answers = trainings.translate(trained)[0].predict(trained.data if rows is None else rows)
     except Refused as refusal:
         return "refused", str(refusal)
     values = answers.outputs.get("label", next(iter(answers.outputs.values())))
-    warnings = " ".join(line for line in answers.notices if line.startswith("warning"))
-    return "right" if np.allclose(values.ravel(), trained.own["final"], atol=1e-3) else "wrong", warnings
+    said = " ".join(line for line in answers.notices if line.startswith("warning"))
+    final = trained.own["final"]
+    is_right = values.size == final.size and np.allclose(values.ravel(), final, atol=1e-3)
+    return "right" if is_right else "wrong", said
 
 
 @pytest.mark.parametrize("rounds", [1, pytest.param(8, marks=pytest.mark.exhaustive)])
@@ -229,6 +234,20 @@ def test_final_answer_is_right_or_refused_or_its_missing_step_is_named(trainings
         is_expected = words in said if words else (outcome, said) == ("right", "")
         if not is_expected or (name == "averaged" and outcome != "right"):
             faults.append(f"{name}: {outcome}: {said}")
+    print(counts)
+    assert not faults, "\n".join(faults)
+
+
+@pytest.mark.parametrize("count", [6, pytest.param(80, marks=pytest.mark.exhaustive)])
+def test_later_readings_never_get_a_silently_wrong_answer(trainings, tmp_path, count):
+    counts, faults = Counter(), []
+    for case in later_rows.cases(count):
+        trained = trainings.train("sklearn", case.program(), tmp_path, write=case.write)
+        outcome, said = final_outcome(trainings, trained, case.later()[:: -1 if case.is_reversed else 1])
+        counts[outcome, "with a warning" if said and outcome != "refused" else ""] += 1
+        must_be_quiet = case.is_ordinary and not case.changed
+        if (outcome, said) == ("wrong", "") or (must_be_quiet and (outcome, said) != ("right", "")):
+            faults.append(f"{case}: {outcome}: {said}")
     print(counts)
     assert not faults, "\n".join(faults)
 
@@ -298,11 +317,11 @@ def test_readings_get_the_programs_final_answers(trainings, tmp_path, environmen
     predictor, made = trainings.translate(trained)
     assert (made.metadata["preprocessing"], made.metadata["test_data"]) == ("raw", "registered")
     answers = predictor.predict(trained.data)
-    warnings = " ".join(line for line in answers.notices if line.startswith("warning"))
+    said = " ".join(line for line in answers.notices if line.startswith("warning"))
     if warning:
-        assert warning in warnings
+        assert warning in said
         return
-    assert not warnings
+    assert not said
     final = trained.own["final"]
     np.testing.assert_allclose(next(iter(answers.outputs.values()))[: len(final)].flat, final.flat, rtol=1e-4)
 
@@ -360,7 +379,13 @@ def test_steady_columns_get_a_warning_only_when_they_change(trainings, tmp_path,
     table = pd.read_csv(trained.data / "readings.csv")
     assert made.metadata["notes"].startswith("warning: some columns never changed")
     assert "warning" not in str(predictor.predict(table).notices)
-    assert "'gear', 'mains' may be mixed up" in " ".join(predictor.predict(table.assign(mains=228)).notices)
+    changed, warning = table.assign(mains=228), "'gear', 'mains' may be mixed up"
+    assert warning in " ".join(predictor.predict(changed).notices)
+    served = call(as_model(predictor), "/predict", json=changed.to_dict("records"))
+    assert warning in " ".join(served.json()["notices"])
+    with warnings.catch_warnings(record=True, action="always") as shown:
+        OnnxModel(str(made.model)).predict(changed)
+    assert warning in " ".join(str(each.message) for each in shown)
 
 
 AUTOLOG = """

@@ -53,7 +53,7 @@ def _recipe(checked: PreprocessingRules) -> str:
 
 
 def tie(names: Iterable[str]) -> str:
-    """The warning about the columns in `tied`."""
+    """The warning about the columns in `tied`. The predictor finds it in stored certificates, so keep its words."""
     listed = ", ".join(repr(name[:60]) for name in sorted(names)[:8])
     return (
         f"some columns never changed in the training, so the inputs {listed} may be mixed up, and the answers wrong "

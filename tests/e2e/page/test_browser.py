@@ -23,7 +23,7 @@ from tests.support.machine import Machine
 from tests.support.measurements import csv, meter, notes
 from tests.support.parcels import from_german_excel, parcels, text
 from tests.support.paths import ROOT
-from tests.support.predictions.models import Readings
+from tests.support.predictions.models import Readings, certify
 from tests.support.seed import SEED
 
 OWN = re.compile(r"(blob:)?http://(127\.0\.0\.1|[0-9a-f]+\.localhost):")
@@ -414,6 +414,23 @@ def test_readings_get_an_answer_for_each_window(machine: Machine, page: Page) ->
         page.get_by_label("Readings", exact=True).fill(rows.to_csv(index=False))
         page.get_by_role("button", name="Run").click()
         expect(page.locator("#trial")).to_contain_text(refusal)
+
+
+@pytest.mark.exhaustive
+def test_readings_can_have_the_date_and_the_time_apart(machine: Machine, page: Page) -> None:
+    (machine.home / "apart").mkdir()
+    model = Readings(machine.home / "apart")
+    series = {"day": "day", "clock": "clock", "group": "pump"}
+    certify(model.folder, model.inputs | {"series": series}, schema="polyshare/agreement/4")
+    table = model.table(np.random.default_rng(0))
+    table[["day", "clock"]] = table.pop("at").str.split(expand=True)
+    machine.polyshare("model", "import", "apart", "--name", "apart")
+    open_asset(page, "local/apart/try")
+    last_answer = f"logits: {model.answers(table).iloc[-1]:.6g}"
+    for rows, words in ((table, last_answer), (table[::-1], "is not later than")):
+        page.get_by_label("Readings", exact=True).fill(rows.to_csv(index=False))
+        page.get_by_role("button", name="Run").click()
+        expect(page.locator("#trial")).to_contain_text(words)
 
 
 def test_colours_become_the_same_grey_as_in_python(machine: Machine, page: Page) -> None:
