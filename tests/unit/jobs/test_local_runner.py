@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import socket
 import subprocess
 import sys
 import time
@@ -23,12 +24,14 @@ from tests.support.paths import CACHE
 
 # A runner on a machine with one GPU, which is too old for CUDA 13. Any device file will do.
 PROGRAM = """
-import sys
+import signal, sys
 from pathlib import Path
 from polyshare.jobs.local import Daemon
 from polyshare.sandbox.gpus import GraphicsCard
 card = GraphicsCard("Tesla V100", (7, 0), Path("/dev/full"))
-Daemon(Path(sys.argv[1]), Path(sys.argv[2]), int(sys.argv[3]), gpus=(card.device,), cards=[card]).run()
+daemon = Daemon(Path(sys.argv[1]), Path(sys.argv[2]), int(sys.argv[3]), gpus=(card.device,), cards=[card])
+signal.signal(signal.SIGTERM, lambda *_: daemon.stop())
+daemon.run()
 """
 BUSY = b"""
 import json, os, time
@@ -45,8 +48,8 @@ def spool(tmp_path: Path) -> Path:
     return tmp_path / "spool"
 
 
-def running(spool: Path, slots: int) -> subprocess.Popen[bytes]:
-    return subprocess.Popen([sys.executable, "-c", PROGRAM, str(spool), str(CACHE), str(slots)])
+def running(spool: Path, slots: int, cache: Path = CACHE) -> subprocess.Popen[bytes]:
+    return subprocess.Popen([sys.executable, "-c", PROGRAM, str(spool), str(cache), str(slots)])
 
 
 @pytest.fixture
@@ -65,6 +68,60 @@ def train(platform: Platform, spool: Path, gpus: int, **requires: str) -> Job:
     job = replace(job, requires={"organisation": "acme", "gpus": str(gpus), **requires})
     LocalRunner(spool).submit(job)
     return job
+
+
+def cache_with(folder: Path, *references: str) -> Path:
+    """A cache in which only these environments are installed."""
+    folder.mkdir()
+    for reference in references:
+        home = environment.prepare(environment.resolve(reference), CACHE).programs.parent
+        (folder / home.name).symlink_to(home)
+    return folder
+
+
+def test_a_translator_is_installed_during_the_training(
+    platform: Platform, spool: Path, started: list[subprocess.Popen[bytes]], tmp_path: Path
+) -> None:
+    cache = cache_with(tmp_path / "cache", "uv:sklearn", "uv:gate")
+    (cache / ".packages").symlink_to(CACHE / ".packages")
+    trainer, translator = environment.resolve("uv:sklearn"), environment.resolve("uv:translator-sklearn")
+    started.append(running(spool, 2, cache))
+
+    untranslated = train(platform, spool, 0)
+    without_room = train(platform, spool, 0, translated_trainer=trainer, volume=str(2**60))
+    for job in (untranslated, without_room):
+        assert platform.wait(job, 60)["outcome"] == "trained"
+    assert not list(cache.glob("*translator*"))
+
+    train(platform, spool, 0, translated_trainer=trainer)
+    wait_until(lambda: environment.is_installed(translator, cache), 120, "the translator is not installed")
+    assert len(list(cache.glob("*translator*"))) == 1
+
+
+def test_a_stuck_preparation_delays_neither_the_training_nor_a_stop(
+    platform: Platform,
+    spool: Path,
+    started: list[subprocess.Popen[bytes]],
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    cache = cache_with(tmp_path / "cache", "uv:sklearn")
+    with socket.create_server(("127.0.0.1", 0)) as silent_index:
+        silent_index.settimeout(60)
+        monkeypatch.setenv("UV_DEFAULT_INDEX", f"http://127.0.0.1:{silent_index.getsockname()[1]}")
+        monkeypatch.setenv("NO_PROXY", "127.0.0.1")
+        runner = running(spool, 1, cache)
+        started.append(runner)
+        job = train(platform, spool, 0, translated_trainer=environment.resolve("uv:sklearn"))
+        with silent_index.accept()[0] as download:
+            assert platform.wait(job, 60)["outcome"] == "trained"
+            assert list(cache.glob(".building-gate-*"))
+            runner.terminate()
+            assert runner.wait(timeout=10) == 0
+            download.settimeout(10)
+            while download.recv(4096):  # until uv has ended
+                pass
+    assert not list(cache.glob("*gate*"))
 
 
 def test_organisations_take_turns(platform: Platform, spool: Path, started: list[subprocess.Popen[bytes]]) -> None:

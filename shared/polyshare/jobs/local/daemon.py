@@ -23,10 +23,12 @@ from typing import TYPE_CHECKING
 import httpx
 
 from polyshare.disk.folder_cache import FolderCache
+from polyshare.domain.job import Job
 from polyshare.domain.manifest import Entry
-from polyshare.errors import Conflict, Unavailable
+from polyshare.errors import Conflict, Invalid, Unavailable
 from polyshare.jobs import working_state
 from polyshare.jobs.folders import JobFolders
+from polyshare.jobs.local import preparation
 from polyshare.jobs.local.schedule import Allocation, Schedule
 from polyshare.jobs.local.spool import SpooledJob, make_spool, read_entries
 from polyshare.jobs.sizing import Capacity
@@ -92,6 +94,8 @@ class Daemon:
         self._running: dict[str, ForkProcess] = {}  # by spool name
         self._tries: dict[str, _Tries] = {}  # by spool name
         self._orphaned: dict[Path, float] = {}  # folders of checkpoints without a job, and since when
+        self._unprepared: dict[str, Job] = {}  # running trainings that will be translated, by spool name
+        self._preparation: ForkProcess | None = None
 
     def run(self) -> None:
         """Run jobs until stop() is called. Raises Conflict if another daemon uses this spool."""
@@ -109,11 +113,15 @@ class Daemon:
             with httpx.Client(trust_env=False) as client:  # each job's process uses its own copy
                 while not self._ending:
                     self._look(client)
+                    with contextlib.suppress(OSError, Invalid):  # the translation can do without it
+                        self._prepare_translation()
                     time.sleep(_POLL)
             for one in self._running.values():
                 one.terminate()
             for one in self._running.values():
                 one.join(timeout=30)
+            if self._preparation:  # last, or a translation that waits for it would begin the installation again
+                preparation.stop(self._preparation)
 
     def stop(self) -> None:
         """Stop soon. Running jobs are ended, and stay in the spool with their checkpoints."""
@@ -186,10 +194,25 @@ class Daemon:
         (self._spool / "running" / name).touch()
         self._running[name] = _FORK.Process(target=self._work, args=(grant, client, os.getpid()), name=name)
         self._running[name].start()
+        if grant.entry.job.translated_trainer:
+            self._unprepared[name] = grant.entry.job
+
+    def _prepare_translation(self) -> None:
+        """Prepare one translation at a time. The trainer is installed first, and the others reuse its packages."""
+        if self._preparation and self._preparation.is_alive():
+            return
+        for name, job in self._unprepared.items():
+            if environment.is_installed(job.translated_trainer, self._cache):
+                del self._unprepared[name]
+                arguments = (job, self._cache, os.getpid())
+                self._preparation = _FORK.Process(target=preparation.install, args=arguments, daemon=True)
+                self._preparation.start()
+                return
 
     def _end(self, name: str, code: int) -> None:
         """Handle the exit of a job's process. A status other than 0 leads to a retry."""
         del self._running[name]
+        self._unprepared.pop(name, None)
         if code < 0:  # killed, so it has not cleaned up
             try:
                 container.remove_leftovers(self._owner_of(name))

@@ -98,13 +98,20 @@ def test_limits_are_the_operators_unless_requested() -> None:
         world.model(digits, gpus=1, gpu_type="a100")
 
 
+def test_the_runner_learns_that_a_training_will_be_translated(world: World) -> None:
+    world.model(world.dataset().id, image="uv:sklearn")
+    world.deliver()
+    (job,) = world.runner.queue.values()
+    assert job.translated_trainer.startswith("uv:sklearn@sha256:")
+
+
 def test_the_runner_learns_what_a_job_needs() -> None:
     types: dict[str, dict[str, str]] = {"a100": {}, "t4": {}}
     world = World("needs", {"gpu_types": types})
     with pytest.raises(Invalid, match="no GPUs of type 'h100': choose a100 or t4"):
         world.model(world.dataset().id, gpus=1, gpu_type="h100")
     digits = world.dataset({"a.csv": b"x" * 1000})
-    model = world.model(digits.id, gpus=2, gpu_type="t4", disk=2**30)
+    model = world.model(digits.id, gpus=2, gpu_type="t4", disk=2**30, translate=False)
     world.deliver()
     (job,) = world.rows(sa.select(jobs.c.id).where(jobs.c.asset == model.id))
     needs = {"organisation": "acme", "gpus": "2", "gpu_type": "t4", "volume": str(2**30 + 1000 + 2**14)}
