@@ -35,6 +35,7 @@ BENCHES = (
     "translation",
     "pretrained",
     "predict",
+    "run_tables",
     "windows",
     "evaluate",
     "tables",

@@ -4,25 +4,32 @@ The peer is a bare script with pandas, ONNX Runtime and numpy, which computes th
 Both are whole processes, and take turns. Ours runs without its sandbox and the rest of its job. Each time is the best
 of several rounds.
 
-polyshare is slower, because it checks each cell, and computes more metrics and their intervals.
+An evaluation's job has one core, and runs the model in one thread, so that its scores don't depend on the machine. So
+polyshare is slower on several cores, which the peer uses. It also checks each cell, and computes more metrics and their
+intervals.
 """
 
 from __future__ import annotations
 
 import json
 import math
+import os
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 
 from benchmarks import predict
 from benchmarks.measure import Row, cost, python, reported, row
+from polyshare.data.report import counted
 from tests.support.translation import evaluations
 
 ROUNDS = 5
 _BARE = """
-import json, sys, numpy, onnxruntime, pandas
+import json, os, sys, numpy, onnxruntime, pandas
 frame = pandas.read_csv(sys.argv[2])
-session = onnxruntime.InferenceSession(sys.argv[1])
+options = onnxruntime.SessionOptions()
+options.intra_op_num_threads = len(os.sched_getaffinity(0))  # otherwise it ignores taskset
+session = onnxruntime.InferenceSession(sys.argv[1], options)
 types = {"tensor(string)": object, "tensor(double)": "float64", "tensor(float)": "float32"}
 feed = {one.name: frame[one.name].to_numpy(types[one.type]).reshape(-1, 1) for one in session.get_inputs()}
 (predicted,), true = session.run(["label"], feed), frame["late"].to_numpy()
@@ -35,18 +42,21 @@ print(json.dumps(dict(zip(("accuracy", "balanced_accuracy", "f1"), scores))))
 
 def run() -> list[Row]:
     with tempfile.TemporaryDirectory(prefix="polyshare-bench-") as folder:
-        return [_row(name, Path(folder, name)) for name in predict.MODELS]
+        return [one for name in predict.MODELS for one in _rows(name, Path(folder, name))]
 
 
-def _row(name: str, folder: Path) -> Row:
+def _rows(name: str, folder: Path) -> Iterator[Row]:
     frame = predict.parcels()
     made, _ = predict.translated(name, frame, folder)
     data = folder / "data" / "rows.csv"
     data.parent.mkdir()
     frame.assign(late=(frame.weight + frame.length > 2) ^ (frame.town == "town 1")).to_csv(data, index=False)
     commands = evaluations.command(made, data.parent, folder / "out"), python("-c", _BARE, made.model, data)
-    ours, bare = zip(*([cost(command) for command in commands] for _ in range(ROUNDS)), strict=True)
-    scores = json.loads((folder / "out" / "evaluation.json").read_bytes())["scores"]
-    assert all(math.isclose(scores[metric]["value"], value) for metric, value in reported(bare[0]).items())
-    what = f"evaluate, {name}: {len(frame):,} rows, s (peer: a script with pandas and ONNX Runtime)"
-    return row(what, min(one.wall for one in ours), min(one.wall for one in bare))
+    cores = sorted(os.sched_getaffinity(0))
+    for count in sorted({1, len(cores)}):
+        pinned = ["taskset", "-c", ",".join(map(str, cores[:count]))]
+        ours, bare = zip(*([cost([*pinned, *command]) for command in commands] for _ in range(ROUNDS)), strict=True)
+        scores = json.loads((folder / "out" / "evaluation.json").read_bytes())["scores"]
+        assert all(math.isclose(scores[metric]["value"], value) for metric, value in reported(bare[0]).items())
+        what = f"evaluate, {name}: {len(frame):,} rows, {counted(count, 'core')}, s (peer: pandas and ONNX Runtime)"
+        yield row(what, min(one.wall for one in ours), min(one.wall for one in bare))

@@ -4,7 +4,8 @@ Both sides run with the packages of uv:sklearn. Reading is timed after the impor
 pandas with a frame. A training is the whole process, and fits twice: on all rows, and without a tenth for the score.
 Ours runs without its sandbox and the rest of its job.
 
-Our reader is slower, because Arrow's parsing of numbers alone takes longer than pandas. It also builds the features.
+Our reader is slower, because Arrow's parsing of numbers alone takes longer than pandas, even with known types. The
+rest of our time builds X, and checks the columns, the labels and the validation.
 """
 
 from __future__ import annotations

@@ -3,19 +3,19 @@
 The model is a small network with a scaler: 300 inputs, 64 hidden units and one answer. The peer is a script that reads
 the file with pandas, passes batches of numpy's sliding view to ONNX Runtime, and writes each time with its answer. It
 checks neither the order nor the gaps. Both times include the start of Python. The second pair of times is for a frame
-in a running process. The memory is the peak of the same work without its sandbox, which would hide it.
+in a running process. The memory is the peak of the same work without its sandbox, which would hide it. A tenth
+of the readings is only one of the reader's blocks, of which it holds several.
 """
 
 from __future__ import annotations
 
 import json
-import sys
 import tempfile
 from pathlib import Path
 
-from benchmarks.measure import Cost, Row, cost, python, reported, row
+from benchmarks.measure import Row, cost, python, reported, row
+from benchmarks.run_tables import UNBOXED, ours
 from polyshare.translation.options import ConversionOptions
-from tests.support.paths import CACHE
 from tests.support.translation import workshop
 
 ROWS, ROUNDS = 1_000_000, 3
@@ -43,13 +43,6 @@ def by_hand():
     return np.concatenate([session.run(None, {"X": batch})[0] for batch in batches])[:, 0]
 """
 _PEER = _BY_HAND + 'table[["at"]][99:].assign(prediction=by_hand()).to_csv(sys.argv[3], index=False)'
-_UNBOXED = """
-import pathlib, sys
-from polyshare.hardware import providers, run, unsandboxed
-model, readings = map(pathlib.Path, sys.argv[1:])
-target = providers.Target(providers.PROVIDERS["cpu"])
-unsandboxed.run(model, [run.InputPath("", readings)], target, output=readings.with_suffix(".out.csv"))
-"""
 _IN_MEMORY = """
 import pathlib, timeit
 from polyshare.hardware.model_folder import read_certificate
@@ -67,8 +60,8 @@ def run() -> list[Row]:
         folder = Path(name)
         model = _translated(folder)
         by_hand = python("-c", _PEER, model, folder / "all.csv", folder / "peer.csv")
-        rounds = [(_ours(model, folder / "all.csv").wall, cost(by_hand).wall) for _ in range(ROUNDS)]
-        peaks = [cost(python("-c", _UNBOXED, model, folder / file)).peak / 2**20 for file in ("all.csv", "tenth.csv")]
+        rounds = [(ours(model, folder / "all.csv").wall, cost(by_hand).wall) for _ in range(ROUNDS)]
+        peaks = [cost(python("-c", UNBOXED, model, folder / file)).peak / 2**20 for file in ("all.csv", "tenth.csv")]
         in_memory = reported(cost(python("-c", _BY_HAND + _IN_MEMORY, model, folder / "all.csv")))
     peer = "peer: numpy's sliding view and ONNX Runtime"
     return [
@@ -84,11 +77,3 @@ def _translated(folder: Path) -> Path:
     workshop.run("uv:translator-sklearn", "-c", _MAKE, str(folder))
     (folder / "model/signature.json").write_text(json.dumps(_DESCRIPTION | _SCALER))
     return workshop.Workshop(folder / "work").translate(folder, ConversionOptions(dtype="float32")).model
-
-
-def _ours(model: Path, readings: Path) -> Cost:
-    output = readings.with_name("ours.csv")
-    output.unlink(missing_ok=True)
-    command = Path(sys.executable).with_name("polyshare")
-    environ = {"POLYSHARE_ENVIRONMENTS": str(CACHE)}
-    return cost([command, "run", model, "--input", readings, "--output", output], environ)
