@@ -12,7 +12,7 @@ import numpy as np
 import pyarrow as pa
 
 from polyshare.data.report import Refused, Totals
-from polyshare.inference import saving
+from polyshare.inference import csv_lines, saving
 from polyshare.inference.answers import Answers, Batch, unused_name
 from polyshare.inference.files import Given
 from polyshare.inference.predictor import Predictor
@@ -140,4 +140,4 @@ def _abridged(text: str) -> str:
 def _cells(column: Any) -> list[str]:
     if isinstance(column, np.ndarray) and column.dtype.kind == "f":
         return [f"{one:.4f}" if one == 0 or 1e-3 <= abs(one) < 1e12 else f"{one:.2e}" for one in column.tolist()]
-    return [text[:_CELL_LENGTH] for text in saving.as_texts(column)]
+    return [text[:_CELL_LENGTH] for text in csv_lines.as_texts(column)]

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import csv
+import itertools
 import json
 import math
-import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -14,12 +13,12 @@ from typing import Any
 import numpy as np
 import pyarrow as pa
 
+from polyshare.data.ahead import map_ahead
 from polyshare.data.report import Refused
+from polyshare.inference import csv_lines
 from polyshare.inference.answers import Answers, joined, unused_name
+from polyshare.inference.csv_lines import as_text, values_of
 
-_CAST_TO_TEXT = pa.types.is_floating, pa.types.is_integer, pa.types.is_string
-_FORMULA = re.compile(r"\s*[-+=@]")
-_SIGNED_NUMBER = re.compile(r"[-+]([\d.,]*|[\d.]+[eE][-+]?\d+)")
 _JSON_TYPES = {frozenset([int]): pa.int64(), frozenset([bool]): pa.bool_()} | dict.fromkeys(
     (frozenset([float]), frozenset([int, float])), pa.float64()
 )
@@ -51,22 +50,12 @@ def save(path: Path, batches: Iterable[AnswerRows]) -> None:
     {".csv": _csv, ".jsonl": _json_lines, ".parquet": _parquet, ".npz": _arrays}[path.suffix](path, batches)
 
 
-def as_texts(column: Any) -> list[str]:
-    """The cells of a column as texts. A missing value is empty."""
-    if isinstance(column, np.ndarray) and column.dtype != object:
-        return list(map(str, column.tolist() if column.dtype == np.float64 else column))
-    if not isinstance(column, np.ndarray) and any(has_type(column.type) for has_type in _CAST_TO_TEXT):
-        return list(column.cast(pa.string()).fill_null("").to_pylist())  # float32 stays short
-    return list(map(_as_text, _values(column)))
-
-
 def _csv(path: Path, batches: Iterable[AnswerRows]) -> None:
-    with path.open("w", newline="", encoding="utf-8") as file:
-        writer = csv.writer(file)
-        for number, columns in enumerate(_tables(batches)):
-            if not number:
-                writer.writerow(map(_escaped, columns))
-            writer.writerows(zip(*map(_csv_cells, columns.values()), strict=True))
+    tables = _tables(batches)
+    with path.open("wb") as file:
+        for first in itertools.islice(tables, 1):
+            file.write(csv_lines.header(first))
+            file.writelines(map_ahead(csv_lines.rows, itertools.chain([first], tables)))
 
 
 def _json_lines(path: Path, batches: Iterable[AnswerRows]) -> None:
@@ -75,7 +64,7 @@ def _json_lines(path: Path, batches: Iterable[AnswerRows]) -> None:
         for rows in batches:
             records = rows.answers.records()
             names = list(rows.before(records[0])) if records else []
-            leading = [list(map(_finite, _values(column))) for column in rows.leading.values()]
+            leading = [list(map(_finite, values_of(column))) for column in rows.leading.values()]
             for record, *cells in zip(records, *leading, strict=True):
                 file.write(encode(dict(zip(names, [*cells, *record.values()], strict=True))) + "\n")
 
@@ -109,30 +98,8 @@ def _tables(batches: Iterable[AnswerRows]) -> Iterator[dict[str, Any]]:
         yield columns
 
 
-def _values(column: Any) -> list[Any]:
-    return list(column.tolist() if isinstance(column, np.ndarray) else column.to_pylist())
-
-
 def _finite(value: Any) -> Any:
     return None if isinstance(value, float) and not math.isfinite(value) else value
-
-
-def _as_text(value: Any) -> str:
-    if value is None:
-        return ""
-    return json.dumps(value, ensure_ascii=False, default=str) if isinstance(value, list | dict) else str(value)
-
-
-def _csv_cells(column: Any) -> Iterable[str]:
-    is_number = isinstance(column, np.ndarray) and column.dtype.kind in "fiub"
-    texts = as_texts(column)
-    return map(_escaped, texts) if not is_number and any(map(_FORMULA.match, texts)) else texts
-
-
-def _escaped(text: str) -> str:
-    """The text, escaped so that a spreadsheet doesn't take it for a formula."""
-    is_formula = _FORMULA.match(text) and not _SIGNED_NUMBER.fullmatch(text)
-    return f"'{text}" if is_formula else text
 
 
 def _arrow(name: str, column: Any, kind: Any) -> Any:
@@ -152,7 +119,7 @@ def _of_json(values: Sequence[Any], kind: Any) -> Any:
     own = _JSON_TYPES.get(frozenset(type(value) for value in values if value is not None), pa.string())
     kind = own if kind is None else kind
     if kind == pa.string():
-        return pa.array([None if value is None else _as_text(value) for value in values], kind)
+        return pa.array([None if value is None else as_text(value) for value in values], kind)
     found = pa.array(values)
     if pa.types.is_string(found.type):  # a cast would turn "007" into 7
         raise pa.ArrowTypeError("texts follow numbers")
