@@ -31,6 +31,7 @@ Features = Sequence[Mapping[str, Any]]
 _ISO = re.compile(r"\d{4}-\d\d-\d\d([T ]([01]\d|2[0-3]):\d\d(:\d\d(\.\d{1,6})?)?(Z|[-+]\d\d:\d\d)?)?", re.ASCII)
 _EPOCH = datetime.date(1970, 1, 1).toordinal()
 _DATES_AT_ONCE = 2**14  # their waves need several times the memory of their features
+_MANY_DATES = 1000
 _CURRENCY_SIGNS = {"usd": "$", "us$": "$", "eur": "€", "gbp": "£"}
 _MISSING = -2  # instead of the position of a category
 
@@ -92,6 +93,7 @@ class Numbers:
         self._pack = struct.Struct(f"{len(features)}d").pack
         lowest, highest = zip(*map(bounds.limits, features), strict=True)
         self._lowest, self._highest = np.array([lowest]), np.array([highest])
+        self._has_bounds = any(map(math.isfinite, (*lowest, *highest)))
         self._fillings = np.array([[feature.get("missing", np.nan) for feature in features]])
         self._percentages = [at for at, feature in enumerate(features) if feature.get("unit") == "%"]
         codes = (words.missing_numbers(options.for_column(feature["column"])) for feature in features)
@@ -116,9 +118,9 @@ class Numbers:
         """Fill the gaps among these numbers. Report the gaps, and the values far outside the training's bounds."""
         for at, codes in self._codes:
             block[words.are_codes(block[:, at], codes), at] = np.nan
-        is_far = (block < self._lowest) | (block > self._highest)
-        for at, marked in _marked_columns(is_far):
-            reading.count_far(marked, reading.names[self.span.start + at], self._features[at])
+        if self._has_bounds:
+            for at, marked in _marked_columns((block < self._lowest) | (block > self._highest)):
+                reading.count_far(marked, reading.names[self.span.start + at], self._features[at])
         is_gap = np.isnan(block)
         if gaps := _marked_columns(is_gap):
             np.copyto(block, self._fillings, where=is_gap)
@@ -260,9 +262,16 @@ class Dates:
         for first in range(0, len(x), _DATES_AT_ONCE):
             part = x[first : first + _DATES_AT_ONCE]
             days = values[start + first : start + first + len(part)]
-            found = self._of_days(days)
-            found[np.isnan(days)] = self._of_gaps
-            part[:, self._positions] = found
+            if len(days) < _MANY_DATES:
+                part[:, self._positions] = self._features_of(days)
+            else:  # most columns repeat their dates
+                different, rows = np.unique(days, return_inverse=True)
+                part[:, self._positions] = self._features_of(different).T.take(rows, axis=1).T
+
+    def _features_of(self, days: np.ndarray) -> np.ndarray:
+        found = self._of_days(days)
+        found[np.isnan(days)] = self._of_gaps
+        return found
 
     def _of_objects(self, reading: Reading, rows: ObjectRows, name: str) -> np.ndarray | None:
         """The days of dates and of their form in JSON; None if the column needs the reader of tables."""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -208,8 +207,7 @@ class Tally:
 
     @classmethod
     def of(cls, predicted: np.ndarray, true: np.ndarray) -> Tally:
-        classes = np.union1d(true, predicted)
-        pairs = np.searchsorted(classes, np.stack([true, predicted]))
+        classes, pairs = _numbered(predicted, true)
         labels, answers = pairs
         is_hit = labels == answers
         count = partial(np.bincount, minlength=len(classes))
@@ -296,16 +294,27 @@ def _is_gain(gain: float, noise: float, trivial_error: float) -> bool:
 
 def _confusion(predicted: np.ndarray, true: np.ndarray, classes: np.ndarray) -> dict[str, Any]:
     """Rows by true and predicted class. Classes beyond the most frequent ones, and unknown labels, count as one."""
-    frequency = Counter(true.tolist())
-    kept = sorted(sorted(classes.tolist(), key=lambda one: -frequency[one])[:_MOST_CLASSES])
-    places = {one: at for at, one in enumerate(kept)}
+    found, (labels, answers) = _numbered(predicted, true)
+    frequency = dict(zip(found.tolist(), np.bincount(labels, minlength=len(found)).tolist(), strict=True))
+    kept = sorted(sorted(classes.tolist(), key=lambda one: -frequency.get(one, 0))[:_MOST_CLASSES])
+    by_class = {one: at for at, one in enumerate(kept)}
+    places = np.array([by_class.get(one, -1) for one in frequency], int)
     matrix = np.zeros((len(kept) + 1, len(kept) + 1), int)
-    for (label, answer), count in Counter(zip(true.tolist(), predicted.tolist(), strict=True)).items():
-        matrix[places.get(label, -1), places.get(answer, -1)] += count
+    np.add.at(matrix, (places[labels], places[answers]), 1)
     names = [str(one) for one in kept]
     if matrix[-1].any() or matrix[:, -1].any():
         names.append("(other)")
     return {"classes": names, "confusion": matrix[: len(names), : len(names)].tolist()}
+
+
+def _numbered(predicted: np.ndarray, true: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """The classes that occur, and the positions of each row's label and answer among them: (2, rows)."""
+    both = np.stack([true, predicted])
+    if both.dtype.kind == "i" and 0 <= both.min(initial=0) <= both.max(initial=0) < both.size:  # no need to sort
+        occurs = np.bincount(both.ravel()) > 0
+        return np.flatnonzero(occurs), (np.cumsum(occurs) - 1)[both]
+    classes = np.unique(both)
+    return classes, np.searchsorted(classes, both)
 
 
 def _residuals(predicted: np.ndarray, true: np.ndarray) -> dict[str, Any]:

@@ -11,6 +11,7 @@ from typing import Any, TypeAlias
 
 import numpy as np
 import pyarrow as pa
+import pyarrow.compute as pc
 
 from polyshare.data.conventions import Conventions
 from polyshare.data.names import key
@@ -18,6 +19,7 @@ from polyshare.data.report import Unreadable, listed
 
 MAX_COLUMNS = 100_000
 MAX_CELLS = 2_000_000_000
+_FIRST_ROWS = 16  # Python searches so few cells faster than it calls Arrow
 
 Cells: TypeAlias = Any  # a pyarrow.ChunkedArray: of numbers if the format has types, else of strings without nulls
 Row: TypeAlias = tuple[int, list[str]]  # a line's number and its cells
@@ -173,6 +175,17 @@ def distinct(cells: Cells) -> tuple[Any, np.ndarray]:
     """The different texts of a column as an Arrow array, and for each row the position of its text there."""
     encoded = texts(cells).dictionary_encode().combine_chunks()
     return encoded.dictionary, encoded.indices.to_numpy()
+
+
+def first_with(cells: Cells, character: str) -> int:
+    """The first row of a column of strings that has this character, or -1."""
+    for row, text in enumerate(cells[:_FIRST_ROWS].to_pylist()):
+        if character in text:
+            return row
+    buffers = (bytes(chunk.buffers()[2] or b"") for chunk in cells.chunks)  # far faster to search than each cell
+    if len(cells) <= _FIRST_ROWS or not any(character.encode() in buffer for buffer in buffers):
+        return -1
+    return int(pc.index(pc.match_substring(cells, character), True).as_py())
 
 
 def flags(array: Any) -> np.ndarray:

@@ -30,7 +30,8 @@ CELLS = [
     "a\0",
     'a"b',
 ]
-ODD_CELLS = [' "a"', ' "a,b"', '"a\nb"', '"a" ', '"a"b', '"open', '"a\\"b"', '"a\\""b"', "a,b"]
+ODD_CELLS = [' "a"', ' "a,b"', '"a" ', '"a"b', '"open', 'shut"', '"a\\"b"', '"a\\""b"', "a,b"]
+TALL_CELLS = ['"a\nb"', '"a\r\n\r\nb,""c"""', '"\n"', '"a\r"', '"a,\n1,2,3,4\n,b"', '"1,2\n1,2"']
 LINES = ["", " ", "\x1a", "# a comment", "Source: our own records"]
 PLACES = st.one_of(st.integers(0, 900), st.sampled_from([0, 1, 199, 200, 201, 399, 400, 401, -1, -2]))
 
@@ -45,7 +46,10 @@ def files(draw):
     if draw(st.booleans()):
         names.append("")
         rows = [[*row, ""] for row in rows]
-    for place, column, cell in draw(st.lists(st.tuples(PLACES, st.integers(0, 4), st.sampled_from(CELLS + ODD_CELLS)))):
+    for row in rows[:: draw(st.sampled_from([2, 7, 150]))] * draw(st.booleans()):  # so some span two blocks
+        row[chance.randrange(width)] = chance.choice(TALL_CELLS[:4])
+    odd_cells = st.sampled_from(CELLS + ODD_CELLS + TALL_CELLS)
+    for place, column, cell in draw(st.lists(st.tuples(PLACES, st.integers(0, 4), odd_cells))):
         rows[place % count][column % len(names)] = cell
     lines = list(map(",".join, rows))
     empty, total = "," * (len(names) - 1), ",".join(["Total", *["7"] * (len(names) - 1)])
@@ -54,7 +58,8 @@ def files(draw):
         lines[place:place] = [line] * copies
     lines = [",".join(names)] * draw(st.booleans()) + lines + draw(st.lists(odd_lines, max_size=3))
     separator, end = draw(st.sampled_from(",\t;")), draw(st.sampled_from(["\n", "\r\n", "\r"]))
-    return (end.join(lines) + end * draw(st.booleans())).replace(",", separator).encode()
+    charset = draw(st.sampled_from(["utf-8", "utf-8", "utf-8-sig", "utf-16"]))
+    return (end.join(lines) + end * draw(st.booleans())).replace(",", separator).encode(charset)
 
 
 def outcome(read):
@@ -79,7 +84,7 @@ def outcomes(content, size, expected):
 
 @pytest.mark.slow
 @settings(max_examples=200, deadline=None)
-@given(files(), st.sampled_from([1, 1500, 4000]), st.booleans())
+@given(files(), st.sampled_from([7, 61, 1500, 4000]), st.booleans())
 def test_any_file_is_the_same_whole_and_in_parts(content, size, every_row):
     whole, in_parts, by_csv_module = outcomes(content, size, Expected(every_row=every_row))
     assert whole == in_parts

@@ -7,6 +7,7 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from typing import Any
 
 import numpy as np
 import pyarrow as pa
@@ -14,7 +15,7 @@ import pyarrow.compute as pc
 
 from polyshare.data.cells import stamps, words, zones
 from polyshare.data.options import Options
-from polyshare.data.table import Table, distinct
+from polyshare.data.table import Cells, Table, distinct, texts
 
 ORDERS = ("dmy", "mdy", "ymd")
 _CLOCK = r"(?:T|,? +(?:at )?)\d\d?:\d\d(?::\d\d(?:[.,:]\d+)?)?"
@@ -72,13 +73,21 @@ def looks_like(text: str) -> bool:
 
 
 def read(table: Table, name: str, options: Options) -> Dates:
-    moments, rows = distinct(table.columns[name])
-    values, codes = distinct(pa.chunked_array([pc.replace_substring_regex(stamps.usual(moments), _TIME, "")]))
+    values, codes = _without_times(texts(table.columns[name]))
     trimmed = [text.strip() for text in values.to_pylist()]
     absent = words.missing_values(options.for_column(name))
     readings = [{} if text.lower() in absent else _readings(text) for text in trimmed]
     days = {order: np.array([one.get(order, np.nan) for one in readings], np.float64) for order in ORDERS}
-    return Dates(days, np.array([text.lower() in absent for text in trimmed], bool), codes[rows])
+    return Dates(days, np.array([text.lower() in absent for text in trimmed], bool), codes)
+
+
+def _without_times(cells: Cells) -> tuple[Any, np.ndarray]:
+    """The different dates of a column, and for each row the position of its date."""
+    if stamps.seconds(cells) is not None:
+        return distinct(pc.utf8_slice_codeunits(cells, 0, len("2025-01-31")))
+    moments, rows = distinct(cells)
+    values, codes = distinct(pa.chunked_array([pc.replace_substring_regex(stamps.usual(moments), _TIME, "")]))
+    return values, codes[rows]
 
 
 def orders(columns: Sequence[Dates]) -> list[str]:

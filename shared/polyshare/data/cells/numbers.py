@@ -13,7 +13,7 @@ import pyarrow.compute as pc
 from polyshare.data.cells import spelling, time_units, words
 from polyshare.data.options import Options
 from polyshare.data.report import Unreadable
-from polyshare.data.table import Cells, Table, distinct, flags
+from polyshare.data.table import Cells, Table, distinct, first_with, flags
 
 _CURRENCY = r" ?(?:(?:us|r)?\$|[€£¥₹₽₩₺]|eur\b|usd\b|gbp\b|chf\b) ?"
 _UNIT = r"\d ?(?P<unit>%|[a-zμ°][a-zμ°/]{0,9})$"
@@ -23,6 +23,8 @@ _LOOKS_LIKE = re.compile(
 )
 _PLAIN = re.compile(r"-?\d+(\.\d+)?(e[-+]?\d{1,2})?", re.ASCII)
 _PLAIN_GAPS = ("", "NA", "N/A", "?", "null", "NULL")
+_WITH_COMMAS = "0123456789-,"
+_POWERS = np.array([1, 10, 100])  # the least numbers of one, two and three digits
 _FEW_ROWS = 16  # Python reads so few cells faster than it calls Arrow
 SAMPLE = 200  # rows that show how a file writes numbers
 _MAX_LENGTH = 64  # a longer text is not a number
@@ -90,10 +92,10 @@ def _as_written(table: Table, name: str, options: Options, room: np.ndarray | No
         found = Numbers(cells.cast(pa.float64(), safe=False).to_numpy())
     elif _can_be_plain(table, name, options):
         found = _plain(cells, room)
-        if found and table.conventions and (row := _first_with_point(cells)) >= 0:
+        if found and table.conventions and (row := first_with(cells, ".")) >= 0:
             table.conventions.marks[name] = {"."}
             table.conventions.use(name, ".", table.where(row, name))
-    return found or _spelled(table, name, options)
+    return found or _plain_with_commas(table, name, options) or _spelled(table, name, options)
 
 
 def _can_be_plain(table: Table, name: str, options: Options) -> bool:
@@ -141,11 +143,37 @@ def _plain(cells: Cells, room: np.ndarray | None) -> Numbers | None:
     return Numbers(values)
 
 
-def _first_with_point(cells: Cells) -> int:
-    """The first row whose text has a point, or -1."""
-    if len(cells) <= _FEW_ROWS:
-        return next((row for row, text in enumerate(cells.to_pylist()) if "." in text), -1)
-    return int(pc.index(pc.match_substring(cells, "."), True).as_py())
+def _plain_with_commas(table: Table, name: str, options: Options) -> Numbers | None:
+    """The fast way to the result of `_spelled`, for cells of only digits, a minus and a decimal comma."""
+    cells = table.columns[name]
+    if options.missing or len(cells) <= _FEW_ROWS:
+        return None
+    if any(text.strip(_WITH_COMMAS) and text not in _PLAIN_GAPS for text in cells[:_FEW_ROWS].to_pylist()):
+        return None
+    rows = np.flatnonzero(~flags(pc.is_in(cells, pa.array(_PLAIN_GAPS))))
+    filled = cells.take(rows).combine_chunks()
+    _, offsets, data = filled.buffers()
+    written = bytes(data or b"")
+    if not written or written.translate(None, _WITH_COMMAS.encode()):
+        return None
+    with_points = pa.StringArray.from_buffers(len(filled), offsets, pa.py_buffer(written.replace(b",", b".")))
+    try:
+        parsed = with_points.cast(pa.float64()).to_numpy()
+    except pa.ArrowInvalid:
+        return None
+
+    comma = pc.find_substring(filled, ",").to_numpy()
+    digits, decimals = comma - (parsed < 0), pc.binary_length(filled).to_numpy() - comma - 1
+    starts_like_thousands = (digits >= 1) & (digits <= 3) & (np.abs(parsed) >= _POWERS.take(digits - 1, mode="clip"))
+    is_unclear = starts_like_thousands & (decimals == 3)  # such as 1,234
+    needed = {","} if np.any((comma >= 0) & ~is_unclear) else set()
+    unclear_row = int(rows[is_unclear.argmax()]) if is_unclear.any() else None
+    mark, assumed, ambiguous = _settle(table, name, options, needed, unclear_row, has_commas=True)
+    if unclear_row is not None and mark != ",":
+        return None
+    values = np.full(len(cells), np.nan)
+    values[rows] = parsed
+    return Numbers(values, assumed=assumed, ambiguous=ambiguous, mark=mark)
 
 
 def _spelled(table: Table, name: str, options: Options) -> Numbers:
@@ -161,22 +189,30 @@ def _spelled(table: Table, name: str, options: Options) -> Numbers:
     point, comma = point & ~missing, comma & ~missing
     as_point, as_comma = _parsed(values, point, "."), _parsed(values, comma, ",")
     unclear = point & comma & (as_point != as_comma)  # such as 1,234
-    needed = _needed(point, comma) | _needed_earlier(table, name)
-    if table.conventions and needed:
-        table.conventions.marks[name] = needed
-        table.conventions.check(name, [_only(needed) or options.decimal], table.where(0), _ADVICE)
-    mark, assumed, ambiguous = _only(needed), "", None
-    if unclear.any():
-        has_commas = pc.any(pc.match_substring(values.filter(unclear), ",")).as_py()
-        row = int(np.argmax(unclear[codes]))
-        mark, assumed, ambiguous = _decide(table, name, row, needed, options, has_commas=has_commas)
+    has_commas = bool(unclear.any() and pc.any(pc.match_substring(values.filter(unclear), ",")).as_py())
+    unclear_row = int(np.argmax(unclear[codes])) if unclear.any() else None
+    needed = _needed(point, comma)
+    mark, assumed, ambiguous = _settle(table, name, options, needed, unclear_row, has_commas=has_commas)
     parsed = np.where(comma & (~point | (mark == ",")), as_comma, as_point)
     for sign, infinity in ((r"\+?", np.inf), ("-", -np.inf)):
         parsed[flags(pc.match_substring_regex(values, f"^{sign}inf(inity)?$")) & ~missing] = infinity
     others = np.flatnonzero((np.isnan(parsed) & ~missing)[codes])
     if unit == "%":
         parsed /= 100
-    return Numbers(parsed[codes], others, unit, assumed, ambiguous, mark if unclear.any() else "", currency)
+    return Numbers(parsed[codes], others, unit, assumed, ambiguous, mark, currency)
+
+
+def _settle(
+    table: Table, name: str, options: Options, needed: set[str], unclear_row: int | None, *, has_commas: bool
+) -> tuple[str, str, Unreadable | None]:
+    """Record the marks that a column's cells need, and decide on cells such as 1,234, if there are any."""
+    needed = needed | _needed_earlier(table, name)
+    if table.conventions and needed:
+        table.conventions.marks[name] = needed
+        table.conventions.check(name, [_only(needed) or options.decimal], table.where(0), _ADVICE)
+    if unclear_row is None:
+        return "", "", None
+    return _decide(table, name, unclear_row, needed, options, has_commas=has_commas)
 
 
 def _decide(

@@ -5,9 +5,11 @@ from __future__ import annotations
 import re
 from typing import Any
 
+import numpy as np
+import pyarrow as pa
 import pyarrow.compute as pc
 
-_IS_USUAL = r"^\d{4}-\d\d-\d\d(?:[Tt ]\d\d:|$)"
+_IS_USUAL = r"^\d{4}-\d\d-\d\d(?:[Tt ]\d\d:|$)|^\D*$"
 _DATE = r"^\s*(\d{1,4}[-/.]\w{1,3}[-/.]\d{2,4}|\d\d[A-Za-z]{3}\d{4})"
 _HOUR, _SIXTY = r"([01]\d|2[0-4])", r"([0-5]\d)"
 _REST = r"(\D.*)?$"  # such as a fraction or a zone
@@ -35,6 +37,19 @@ def usual(texts: Any) -> Any:
     for pattern, replacement in _REWRITES:
         texts = pc.replace_substring_regex(texts, pattern, replacement)
     return texts
+
+
+def seconds(texts: Any) -> np.ndarray | None:
+    """The seconds since 1970, if all texts are empty or have exactly the usual form. Arrow reads that far faster."""
+    lengths = pc.binary_length(texts).to_numpy()
+    if not lengths.any() or not np.isin(lengths, (0, len("2025-01-31 17:30:00"))).all():
+        return None
+    try:
+        texts[int(lengths.argmax())].cast(pa.timestamp("s"))  # so that another form fails at once
+        found = pc.if_else(lengths > 0, texts, None).cast(pa.timestamp("s"))
+    except pa.ArrowInvalid:
+        return None
+    return np.asarray(found.cast(pa.int64()).cast(pa.float64()).to_numpy())
 
 
 def usual_text(text: str) -> str:

@@ -11,7 +11,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from polyshare.data.cells import dates, stamps, zones
-from polyshare.data.table import Cells, distinct, flags
+from polyshare.data.table import Cells, distinct, flags, texts
 
 HOURS = 24
 PERIODS = {"hour": HOURS, "weekday": 7, "month": 12}
@@ -43,6 +43,9 @@ class Clocks:
 
 def after_date(cells: Cells) -> Clocks:
     """The times in cells that have dates."""
+    if (seconds := stamps.seconds(texts(cells))) is not None:
+        minutes = np.floor(seconds / 60)
+        return Clocks(minutes % (60 * HOURS), seconds - 60 * minutes, [""], np.zeros(len(cells), np.int32))
     values, rows = distinct(cells)
     found = pc.extract_regex(stamps.usual(values), _AFTER_DATE)
     joined = pc.binary_join_element_wise(pc.struct_field(found, "name"), pc.struct_field(found, "rest"), "")

@@ -13,7 +13,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from polyshare.data.files import delimited, grid
+from polyshare.data.files import blocks, grid
 from polyshare.data.report import ReadingReport, Unreadable, counted
 from polyshare.data.table import Cells, Row, Table, as_text, check_size, columns_of, distinct
 
@@ -50,7 +50,7 @@ class _Attribute:
 
 def read(file: str, text: Any, report: ReadingReport, most: int | None) -> Table:
     """The table in an Arrow buffer of UTF-8; see `formats.read`."""
-    stripped = enumerate((line.strip().strip("\x1a") for line in delimited.lines(file, text)), 1)
+    stripped = enumerate((line.strip().strip("\x1a") for line in blocks.lines(file, text)), 1)
     lines = ((number, line) for number, line in stripped if line and not line.startswith("%"))
     attributes = _header(file, lines)
     rows = _rows(file, itertools.islice(lines, most), attributes, report)

@@ -17,6 +17,7 @@ import pyarrow as pa
 from polyshare.data.files.sources import BEGINNING, Bytes, Source
 from polyshare.data.report import ReadingReport, Unreadable
 
+UTF8 = "utf-8-sig"  # with a byte order mark, or without
 _MARKS = {
     codecs.BOM_UTF32_LE: "utf-32",
     codecs.BOM_UTF32_BE: "utf-32",
@@ -83,7 +84,7 @@ class Text:
         if charset is None:
             _check_text(source.name, start)
             if _first_bad_line(source, "utf-8") is None:
-                return cls(source, "utf-8-sig")
+                return cls(source, UTF8)
             foreign = (chunk for chunk in source.chunks() if not chunk.isascii())
             charset = stated or _guessed(source.name, b"".join(itertools.islice(foreign, _SAMPLED_CHUNKS)), report)
         if line := _first_bad_line(source, charset):
@@ -113,13 +114,13 @@ def _guessed(file: str, data: Bytes, report: ReadingReport) -> str:
 
 
 def _first_bad_line(source: Source, charset: str) -> int | None:
-    decoder, line = codecs.getincrementaldecoder(charset)(), 1
-    for chunk in itertools.chain(source.chunks(), [b""]):
+    decoder = codecs.getincrementaldecoder(charset)()
+    for number, chunk in enumerate(itertools.chain(source.chunks(), [b""])):
         try:
             decoder.decode(chunk, final=not chunk)
         except UnicodeDecodeError as error:
-            return line + error.object[: error.start].count(b"\n")
-        line += chunk.count(b"\n")
+            above = itertools.chain(itertools.islice(source.chunks(), number), [error.object[: error.start]])
+            return 1 + sum(chunk.count(b"\n") for chunk in above)
     return None
 
 

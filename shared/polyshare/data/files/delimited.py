@@ -1,20 +1,22 @@
-"""Delimited text. Arrow parses a file that has one row per line; Python's csv module takes the irregular ones."""
+"""Delimited text. Arrow parses its regular blocks, and Python's csv module takes the others."""
 
 from __future__ import annotations
 
 import csv
-import io
 import itertools
 import re
 from collections import Counter, deque
-from collections.abc import Callable, Iterable, Iterator
-from functools import partial
+from collections.abc import Callable, Generator, Iterable, Iterator
+from dataclasses import dataclass
 from typing import Any, TypeVar
 
+import numpy as np
 import pyarrow as pa
 
+from polyshare.data.ahead import map_ahead
 from polyshare.data.cells import numbers
-from polyshare.data.files import grid, header, regular
+from polyshare.data.files import blocks, grid, header, regular
+from polyshare.data.files.blocks import MAX_LINE, lines
 from polyshare.data.files.charsets import Text
 from polyshare.data.files.left_out import LeftOut
 from polyshare.data.names import key
@@ -22,7 +24,6 @@ from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Unreadable
 from polyshare.data.table import MAX_COLUMNS, Row, Table, check_size, columns_of
 
-MAX_LINE = 16 * 1024**2  # characters of a line, and of a cell that spans lines
 _SEPARATORS = "\t;|,"  # of two that fit equally well, the first is less likely to occur in cells
 _NONE = "\x1f"  # the separator of a single column
 _HEAD_SIZE = 256 * 1024  # the characters that are examined for the separator
@@ -46,35 +47,82 @@ def read(
 ) -> Table:
     """The table in an Arrow buffer of UTF-8; see `formats.read`."""
     top, rows, separator, is_spaced = _start(file, text, options, report, expected)
-    left_out, piece = LeftOut(), None
-    if not is_spaced and most is None:
-        piece = regular.parse(text, separator, top, top.line, left_out, skip=top.line - 1)
-    piece = piece or columns_of(grid.whole_rows(file, itertools.islice(rows, most), top, left_out), top.width)
+    left_out = LeftOut()
+    if is_spaced or most is not None or len(text) < regular.MIN_BYTES_PER_COLUMN * top.width:
+        piece = columns_of(grid.whole_rows(file, itertools.islice(rows, most), top, left_out), top.width)
+    else:
+        body = _Body(file, text, top, separator, is_spaced, report, blocks.SIZE, threads=pa.cpu_count())
+        piece = _joined([columns_of([], top.width), *body.pieces(left_out)])
     return grid.table(file, top, piece, left_out, separator, report)
 
 
 def parts(
     file: str, text: Text, options: Options, report: ReadingReport, expected: header.Expected, size: int
 ) -> Iterator[Table]:
-    """Like `read`, in parts of about `size` characters."""
+    """Like `read`, in parts of about `size` bytes."""
     top, _, separator, is_spaced = _start(file, text, options, report, expected)
+    body = _Body(file, text, top, separator, is_spaced, report, size)
+    return grid.tables(file, top, body.pieces, LeftOut(), separator, report)
 
-    def pieces(left_out: LeftOut) -> Iterator[grid.Piece]:
-        rest, line = itertools.islice(lines(file, text), top.line - 1, None), top.line
-        block = take(rest, size)
-        while block and not is_spaced:
-            piece = regular.parse("".join(block).encode(), separator, top, line, left_out)
-            if piece is None:
-                break
-            yield piece
-            line += len(block)
-            block = take(rest, size)
-        numbered = records(file, itertools.chain(block, rest), separator, report, first=line, is_spaced=is_spaced)
-        rows = grid.whole_rows(file, numbered, top, left_out)
-        while some := take(rows, size, lambda row: sum(map(len, row[1])) + top.width):
-            yield columns_of(some, top.width)
 
-    return grid.tables(file, top, pieces, LeftOut(), separator, report)
+@dataclass(frozen=True)
+class _Body:
+    """The lines from a table's first row on."""
+
+    file: str
+    text: Any
+    top: header.Top
+    separator: str
+    is_spaced: bool
+    report: ReadingReport
+    size: int  # of a block
+    threads: int = 1  # that parse the next blocks
+
+    def pieces(self, left_out: LeftOut) -> Iterator[grid.Piece]:
+        line = self.top.line
+        parsed = map_ahead(self._parse, blocks.blocks(self.file, self.text, line, self.size), self.threads)
+        for block, found in parsed:
+            if found is None:
+                later = (block for block, _ in parsed)
+                line = yield from self._irregular(itertools.chain([block], later), line, left_out)
+                continue
+            left_out.empty += (line + found.blank).tolist()
+            yield found.columns, line + found.rows
+            line += found.line_count
+
+    def _parse(self, block: bytes) -> tuple[bytes, regular.Parsed | None]:
+        return block, None if self.is_spaced else regular.parse(block, self.separator, self.top)
+
+    def _irregular(self, rest: Iterator[bytes], first: int, left_out: LeftOut) -> Generator[grid.Piece, None, int]:
+        """Read blocks until the last line of one is a whole row. Returns the number of the next line."""
+        next_line, last_row = first, 0
+
+        def source() -> Iterator[str]:
+            nonlocal next_line
+            for block in rest:
+                for line in lines(self.file, block, next_line):
+                    next_line += 1
+                    yield line
+                if last_row == next_line - 1:
+                    return
+
+        def rows() -> Iterator[Row]:
+            nonlocal last_row
+            found = records(self.file, source(), self.separator, self.report, first=first, is_spaced=self.is_spaced)
+            for row in grid.whole_rows(self.file, found, self.top, left_out):
+                last_row = row[0]
+                yield row
+
+        waiting = rows()
+        while some := take(waiting, self.size, lambda row: sum(map(len, row[1])) + self.top.width):
+            yield columns_of(some, self.top.width)
+        return next_line
+
+
+def _joined(pieces: list[grid.Piece]) -> grid.Piece:
+    by_column = zip(*(columns for columns, _ in pieces), strict=True)
+    chunks = ([chunk for cells in column for chunk in cells.chunks] for column in by_column)
+    return [pa.chunked_array(own, pa.string()) for own in chunks], np.concatenate([rows for _, rows in pieces])
 
 
 def take(rows: Iterator[_T], size: int, length: Callable[[Any], int] = len) -> list[_T]:
@@ -84,16 +132,6 @@ def take(rows: Iterator[_T], size: int, length: Callable[[Any], int] = len) -> l
         found += more
         size -= sum(map(length, more))
     return found
-
-
-def lines(file: str, text: Any) -> Iterator[str]:
-    """The lines of a Text or of an Arrow buffer, with their ends. Raises Unreadable at one that is too long."""
-    opened = text.open() if isinstance(text, Text) else io.TextIOWrapper(pa.BufferReader(text), "utf-8", newline="")
-    with opened as reader:
-        for number, line in enumerate(iter(partial(reader.readline, MAX_LINE + 1), ""), 1):
-            if len(line) > MAX_LINE:
-                raise Unreadable(f"{file}, line {number} is longer than {MAX_LINE >> 20} MiB, which is the limit")
-            yield line
 
 
 def records(

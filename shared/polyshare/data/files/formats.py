@@ -11,7 +11,7 @@ from urllib.parse import unquote
 import numpy as np
 import pyarrow as pa
 
-from polyshare.data.files import arff, charsets, delimited, records
+from polyshare.data.files import arff, blocks, charsets, delimited, records
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import BEGINNING, MAX_UNPACKED, Bytes, Source, check_container, naming
 from polyshare.data.options import Options
@@ -98,7 +98,7 @@ def sample(source: Source) -> np.ndarray | None:
     """The numbers of a CSV file that is one sample, such as the pixels of an image; None if it has anything else."""
     text = pa.py_buffer(source.read())
     try:
-        lines = (line.lstrip("\ufeff") for line in delimited.lines(source.name, text))
+        lines = (line.lstrip("\ufeff") for line in blocks.lines(source.name, text))
         rows = delimited.records(source.name, lines, ",", ReadingReport())
         return np.array([[float(cell.strip() or "nan") for cell in cells] for _, cells in rows if cells], ndmin=2)
     except ValueError:

@@ -7,14 +7,14 @@ from dataclasses import replace
 
 from polyshare.data.cells import numbers
 from polyshare.data.conventions import Conventions
-from polyshare.data.files import charsets, delimited, formats, records
+from polyshare.data.files import blocks, charsets, delimited, formats, records
 from polyshare.data.files.header import Expected
 from polyshare.data.files.sources import BEGINNING, Source, naming
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport
 from polyshare.data.table import Table
 
-SIZE = BEGINNING  # of a part: the characters of a text, or the bytes of numbers in memory
+SIZE = blocks.SIZE  # of a part: the bytes of a text, or of numbers in memory
 
 
 def read(
@@ -36,13 +36,13 @@ def _parts(source: Source, options: Options, report: ReadingReport, expected: Ex
         with source.unpacked() as file:
             yield from records.parquet_parts(source.name, file, options, report, size)
         return
-    if kind is None and len(start) >= size:
+    if kind is None and len(start) >= min(size, BEGINNING):
         text = charsets.Text.of(source, options.charset, report)
         kind = formats.text_format(source, beginning := text.beginning())
         if kind == "delimited":
             yield from delimited.parts(source.name, text, options, report, expected, size)
             return
         if kind == "json" and records.has_lines(beginning):
-            yield from records.json_parts(source.name, text, options, report, size)
+            yield from records.json_parts(source.name, text, options, report, min(size, BEGINNING))
             return
     yield formats.read(source, options, report, expected)

@@ -14,7 +14,7 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from polyshare.data.files import delimited, documents, grid, header, timestamps
+from polyshare.data.files import blocks, delimited, documents, grid, header, timestamps
 from polyshare.data.files.charsets import Text
 from polyshare.data.files.sources import Bytes, check_unpacked
 from polyshare.data.options import Options
@@ -95,7 +95,7 @@ def json_parts(file: str, text: Text, options: Options, report: ReadingReport, s
 
 
 def _filled_lines(file: str, text: Any) -> Iterator[tuple[int, str]]:
-    return ((number, line) for number, line in enumerate(delimited.lines(file, text), 1) if line.strip())
+    return ((number, line) for number, line in enumerate(blocks.lines(file, text), 1) if line.strip())
 
 
 def _parsed(file: str, lines: Iterable[tuple[int, str]]) -> Iterator[tuple[int, Any]]:
@@ -145,7 +145,7 @@ def parse(file: str, text: str | bytes, line: int = 1) -> Any:
 
 def has_lines(text: Any) -> bool:
     """Whether a text is JSON Lines: its first line is a whole document, and more lines follow."""
-    first, *rest = bytes(text[: delimited.MAX_LINE]).strip().replace(b"\r", b"\n", 1).split(b"\n", 1)
+    first, *rest = bytes(text[: blocks.MAX_LINE]).strip().replace(b"\r", b"\n", 1).split(b"\n", 1)
     try:
         return bool(rest) and json.loads(first) is not None
     except ValueError:

@@ -39,7 +39,9 @@ class Files:
         self._each = RowKey(np.repeat(np.arange(len(self._sizes)), self._sizes), unit="file")
         self._x = x
         self._columns = dict(list(columns.items())[:_MAX_FEATURES])
-        self._classes = None if classes is None else np.unique(classes, return_inverse=True)[1]
+        self._classes = None
+        if classes is not None and len(self._paths) > 1:
+            self._classes = np.unique(classes, return_inverse=True)[1]
 
     def groups(self, neighbours: Neighbours, known: RowKey | None) -> RowKey | None:
         """The largest groups of files whose rows resemble each other, beyond the `known` groups of a column."""

@@ -6,12 +6,11 @@ import re
 from collections.abc import Iterator
 
 import pyarrow as pa
-import pyarrow.compute as pc
 
 from polyshare.data.cells import durations, numbers, time_units, words
 from polyshare.data.options import Options
 from polyshare.data.rules import ReadingRules
-from polyshare.data.table import Table, texts
+from polyshare.data.table import Table, first_with, texts
 from polyshare.data.training import keys
 from polyshare.data.training.identifiers import ID_NAME
 
@@ -49,7 +48,7 @@ def _marks(table: Table, heads: dict[str, list[str]], options: Options) -> Itera
     for name, head in heads.items():
         if not any(map(numbers.looks_like, head)) or table.columns[name].type != pa.string():
             continue
-        has_commas = pc.any(pc.match_substring(table.columns[name], ",")).as_py()
+        has_commas = first_with(table.columns[name], ",") >= 0
         if (can_be_regional or has_commas) and (mark := numbers.read(table, name, options).mark):
             yield name, mark
 

@@ -13,7 +13,7 @@ import pyarrow as pa
 from polyshare.data import encoding, layout
 from polyshare.data.files import parts
 from polyshare.data.files.header import Expected
-from polyshare.data.files.sources import Source
+from polyshare.data.files.sources import BEGINNING, Source
 from polyshare.data.names import key
 from polyshare.data.options import Options
 from polyshare.data.report import ReadingReport, Unreadable, as_typed, listed
@@ -153,7 +153,7 @@ class EvaluationTables:
         return parts.read(source, options, report, self._expected)
 
     def _first_part(self, source: Source, options: Options) -> Table:
-        return next(self._parts(source, options, ReadingReport()))
+        return next(parts.read(source, options, ReadingReport(), self._expected, BEGINNING))
 
     def _fits_training(self, part: Table) -> bool:
         """Whether a table has the labels, and a header only if the training data had one."""

@@ -15,7 +15,7 @@ import numpy as np
 import pyarrow as pa
 
 from polyshare.data.cells import numbers
-from polyshare.data.files import charsets, delimited, formats, parts
+from polyshare.data.files import blocks, charsets, delimited, formats, parts
 from polyshare.data.files.header import Expected
 from polyshare.data.files.left_out import LeftOut
 from polyshare.data.files.sources import Source, naming
@@ -155,7 +155,7 @@ def _filled_lines(
 ) -> Iterator[tuple[int, str]]:
     """The lines with their numbers. The report names the blank lines among them, which get no answer."""
     left_out, last = LeftOut(), 0
-    for number, line in itertools.islice(enumerate(delimited.lines(source.name, text), 1), options.skip, None):
+    for number, line in itertools.islice(enumerate(blocks.lines(source.name, text), 1), options.skip, None):
         if line.strip():
             last = number
             yield number, line.rstrip("\r\n")
