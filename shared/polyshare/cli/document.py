@@ -7,12 +7,11 @@ from typing import TYPE_CHECKING
 
 from polyshare.api import AssetDocument, Relative, Status
 from polyshare.cli.output import echo, fields, heading, label, style, when
-from polyshare.data.report import MESSAGES, Line
-from polyshare.data.stored_report import StoredReport
 from polyshare.domain.assets import COMPLETE, shown_state
 from polyshare.domain.inheritance import stated
 from polyshare.domain.metadata import Metadata, Scalar
 from polyshare.domain.reader_messages import explained
+from polyshare.toolkit.reports import MESSAGES, Line, StoredReport
 from polyshare.verify.document import data_report
 
 if TYPE_CHECKING:

@@ -67,9 +67,9 @@ def columns_of(client: Client, dataset: str, parameters: Mapping[str, str]) -> d
     """The columns of the first table that an evaluation reads. Needs the extra `tables`. Raises Invalid."""
     from polyshare.data import columns, layout
     from polyshare.data.files.sources import Source, is_clutter
-    from polyshare.data.report import ReadingReport, Refused
-    from polyshare.inference.evaluation.request import reading_of
     from polyshare.inference.evaluation.rows import SPLITS
+    from polyshare.toolkit.evaluation_options import reading_of
+    from polyshare.toolkit.reports import ReadingReport, Refused
 
     document = client.checked_document(dataset)
     files = [Source(file.path, Path()) for file in client.files(document) if not is_clutter(file.path)]

@@ -11,10 +11,10 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from polyshare.data.report import respelled
-from polyshare.data.rules import Rules
 from polyshare.errors import Invalid
 from polyshare.inference import Predictor, Refused, session
+from polyshare.toolkit.reports import respelled
+from polyshare.toolkit.rules import Rules
 from polyshare.translation import certificate
 
 

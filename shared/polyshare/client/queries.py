@@ -8,11 +8,11 @@ from collections.abc import Iterator
 from polyshare import api
 from polyshare.client.connection import Connection
 from polyshare.client.endpoint import read, segment
-from polyshare.data.report import MESSAGES
 from polyshare.domain.assets import Reference
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Mismatch, NotFound, Unavailable
+from polyshare.toolkit.reports import MESSAGES
 
 _LONG_POLL = 25.0  # seconds
 

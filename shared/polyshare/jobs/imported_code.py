@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from polyshare.model_files.formats import BOOSTERS, Format, format_of
-from polyshare.pickles import recognition
+from polyshare.toolkit import pickled
 from polyshare.translation import isolated_find
 from polyshare.translation.options import ConversionOptions
 
@@ -31,7 +31,7 @@ def in_folder(folder: Path) -> bool:
     for path in filter(Path.is_file, folder.rglob("*")):
         saved_as = format_of(path)
         is_text = saved_as is None and path.name.endswith(_TEXTS)
-        is_named_as_code = path.suffix == ".py" or recognition.by_name([path.name])  # loaders go by the name
+        is_named_as_code = path.suffix == ".py" or pickled.by_name([path.name])  # loaders go by the name
         if is_named_as_code or not (is_text or saved_as in _WITHOUT_CODE):
             return True
     return False

@@ -9,7 +9,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from polyshare.data.report import MESSAGES, Line, Topic
 from polyshare.domain.metadata import DATA_REPORT, LONGEST_VALUE, Scalar, check_fields
 from polyshare.domain.metrics import as_field, flatten
 from polyshare.domain.selection import few
@@ -18,6 +17,7 @@ from polyshare.jobs import outputs
 from polyshare.jobs.folders import JobFolders
 from polyshare.jobs.launcher.arguments import WARNING
 from polyshare.sandbox.run import Finished
+from polyshare.toolkit.reports import MESSAGES, Line, Topic
 
 _MOST_METRICS = 128
 _MAX_BYTES = 1024 * 1024

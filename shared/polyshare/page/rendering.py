@@ -10,7 +10,6 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from starlette.requests import Request
 from starlette.responses import Response
 
-from polyshare.data.report import Line
 from polyshare.domain.assets import ANONYMOUS, reference_of, shown_state
 from polyshare.domain.scores import show_ranks, show_score
 from polyshare.domain.sizes import show_bytes
@@ -18,6 +17,7 @@ from polyshare.errors import PolyshareError, Unauthenticated
 from polyshare.page import formats
 from polyshare.page.answers import Page, Redirect, ShownFile
 from polyshare.page.visitors import COOKIE, SIGN_IN_COOKIE, publishes, wants_json
+from polyshare.toolkit.reports import Line
 
 _SIGN_IN_SECONDS = 600
 

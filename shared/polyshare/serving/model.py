@@ -17,11 +17,11 @@ from polyshare.client.copies import CopiedRegistry, Copy, Policy, required, veri
 from polyshare.client.files.cache import Cache
 from polyshare.client.notebook import default_progress
 from polyshare.client.profile import Profile, profile_path, read_profile
-from polyshare.data.report import Refused, respelled
 from polyshare.errors import Invalid, Undecided
 from polyshare.ledger.record import pinned_trust_root
 from polyshare.ports import TrustRoot
 from polyshare.serving.runtime import Download, RuntimeOptions, VerifiedFiles
+from polyshare.toolkit.reports import Refused, respelled
 from polyshare.verify.document import DOCUMENT
 from polyshare.verify.report import minute
 

@@ -8,10 +8,10 @@ import msgspec
 import rfc8785
 from msgspec import UNSET, UnsetType
 
-from polyshare.data.rules import Rules
 from polyshare.domain import decoding
 from polyshare.domain.notebook_tables import table
 from polyshare.domain.sizes import show_bytes
+from polyshare.toolkit.rules import Rules
 from polyshare.translation.agreement import Answered, Bound, Loss, Output, Tolerance, Verdict
 
 # The limits that every certificate states. docs/agreement.md explains them.

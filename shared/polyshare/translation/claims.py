@@ -6,9 +6,9 @@ from dataclasses import dataclass
 
 import msgspec
 
-from polyshare.data.preprocessing import real_values, tie
 from polyshare.domain.selection import few
 from polyshare.programs.signature import Conversion
+from polyshare.toolkit.rules import real_values, tie
 from polyshare.translation.answers import Checked
 from polyshare.translation.certificate import Answers, Preprocessing, Series
 from polyshare.translation.model_search import NativeModel

@@ -18,7 +18,7 @@ from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.model_files import content, formats
 from polyshare.model_files.thresholds import has_threshold
-from polyshare.pickles import versions
+from polyshare.toolkit.pickled import versions
 from polyshare.translation import description, mlmodel, observed
 from polyshare.translation.description import Signature
 from polyshare.translation.observed import ObservedModel

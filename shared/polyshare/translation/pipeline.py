@@ -15,12 +15,12 @@ from typing import TypeVar
 
 import msgspec
 
-from polyshare.data.report import Topic, counted
 from polyshare.disk.hashing import hash_file
 from polyshare.errors import Invalid
 from polyshare.model_files import content, formats
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
+from polyshare.toolkit.reports import Topic, counted
 from polyshare.translation import (
     agreement,
     certificate,

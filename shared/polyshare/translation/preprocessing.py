@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from polyshare.data import preprocessing
+from polyshare.toolkit.rules import preprocessing
 from polyshare.translation.model_search import NativeModel
 
 

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from polyshare.data.decisions import TIME_UNITS, Decisions
-from polyshare.data.names import key
-from polyshare.data.report import counted
 from polyshare.domain.selection import few
+from polyshare.toolkit.reports import counted
+from polyshare.toolkit.rules import TIME_UNITS, Decisions, key
 from polyshare.translation.certificate import Certificate, Feature, Input, TextRule
 
 _LONGEST_NAME = 80

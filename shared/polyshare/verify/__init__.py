@@ -31,8 +31,8 @@ from polyshare.api import AssetDocument, LedgerProof
 from polyshare.disk.progress import Progress
 from polyshare.errors import Invalid, Mismatch, PolyshareError
 from polyshare.ledger.moves import move_address
-from polyshare.pickles import recognition
 from polyshare.ports import TrustRoot, Validators
+from polyshare.toolkit import pickled
 from polyshare.verify.document import content_of, files_of
 from polyshare.verify.freshness import with_freshness
 from polyshare.verify.local_files import LocalFiles as LocalFiles
@@ -213,7 +213,7 @@ def _worst_first(report: Report) -> tuple[int, bool, bool]:
 
 
 def _pickles(found: LocalFiles, document: AssetDocument) -> tuple[str, ...]:
-    by_name = recognition.by_name(file.path for file in files_of(document))
+    by_name = pickled.by_name(file.path for file in files_of(document))
     return tuple(sorted({*found.pickles, *by_name}))
 
 

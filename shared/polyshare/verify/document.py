@@ -12,7 +12,6 @@ from typing import Any, NamedTuple
 import msgspec
 
 from polyshare.api import AssetDocument, ContentDocument, FileDocument, FileProof, Relative
-from polyshare.data.stored_report import StoredReport
 from polyshare.domain.assets import reference_of
 from polyshare.domain.hashing import Digest
 from polyshare.domain.job_request import TRAINING_SCHEMA, JobRequest, read_request
@@ -33,6 +32,7 @@ from polyshare.domain.signature import (
 )
 from polyshare.domain.tree import Tree, check
 from polyshare.errors import Invalid, Mismatch
+from polyshare.toolkit.reports import StoredReport
 
 DOCUMENT = "polyshare.json"
 PARTIAL = ".polyshare-partial"  # folder of incomplete downloads

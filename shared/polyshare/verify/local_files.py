@@ -18,8 +18,8 @@ from polyshare.domain.listing import ListedFile
 from polyshare.domain.manifest import LIST, Entry, content_root
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid, PolyshareError, Undecided
-from polyshare.pickles import recognition
 from polyshare.ports import LARGEST_DOCUMENT
+from polyshare.toolkit import pickled
 from polyshare.verify.document import (
     DOCUMENT,
     PARTIAL,
@@ -121,7 +121,7 @@ def _documented(
     present = comparison.present
     detail = f"{_count(len(present))}, {sum(one.size for one in present):,} bytes, as registered"
     matching = _matching(document, detail, len(present), len(expected), comparison.missing)
-    return replace(matching, pickles=recognition.on_disk({one.path: f"{folder}/{one.path}" for one in present}))
+    return replace(matching, pickles=pickled.on_disk({one.path: f"{folder}/{one.path}" for one in present}))
 
 
 @dataclass(frozen=True, slots=True)
@@ -214,7 +214,7 @@ def _alone(path: Path, file: Path, client: DocumentSource | None, progress: Prog
         document,
         [Check(CheckName.FILES, Outcome.PROVEN, f"this is {known}, as registered")],
         partial=(sealed_count(document) or len(listed)) > 1,
-        pickles=recognition.on_disk({known: str(path)}),
+        pickles=pickled.on_disk({known: str(path)}),
     )
 
 
@@ -240,7 +240,7 @@ def _unnamed(path: Path, client: DocumentSource | None, progress: Progress) -> L
     if not matches:
         named = f"this file (SHA-256 {known[:16]}…)" if alone else f"these files (content root {known[:16]}…)"
         return LocalFiles(None, [Check(CheckName.FILES, Outcome.OPEN, f"no asset that you can read has {named}")])
-    pickles = recognition.on_disk({name: str(file) for name, file in found})
+    pickles = pickled.on_disk({name: str(file) for name, file in found})
     first, *others = (replace(one, pickles=pickles) for one in matches)
     return replace(first, others=others)
 

@@ -1,7 +1,7 @@
 """The stored reports of released trainers stay readable."""
 
 from polyshare.data.report import Line, ReadingReport, Topic
-from polyshare.data.stored_report import StoredReport
+from polyshare.toolkit.reports import StoredReport
 
 STORED = """\
 rows: 1,200 train, 300 test

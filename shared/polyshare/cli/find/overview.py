@@ -12,8 +12,6 @@ from polyshare.cli.document import print_data_report, print_summary, result_of, 
 from polyshare.cli.evaluate.lists import outcome
 from polyshare.cli.find.stages import print_inbox_failure
 from polyshare.cli.output import echo, fields, following, heading, label, show_value, style, table, warn
-from polyshare.data.report import Topic
-from polyshare.data.stored_report import StoredReport
 from polyshare.domain import migrated
 from polyshare.domain.assets import COMPLETE, INBOX_OWNER
 from polyshare.domain.manifest import LIST
@@ -21,6 +19,7 @@ from polyshare.domain.metadata import DATA_REPORT, Metadata, Scalar
 from polyshare.domain.scores import CLASS, METRICS, show_score
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import NotFound, PolyshareError
+from polyshare.toolkit.reports import StoredReport, Topic
 from polyshare.verify.document import arguments_of, data_report, files_of, inputs_of
 
 if TYPE_CHECKING:

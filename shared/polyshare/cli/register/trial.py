@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 from polyshare.cli.document import print_data_report
 from polyshare.cli.find.translation_outcome import print_translated
 from polyshare.cli.output import Output, echo, fields, show_value, style
-from polyshare.data.stored_report import StoredReport
 from polyshare.domain.metadata import DATA_REPORT
+from polyshare.toolkit.reports import StoredReport
 
 if TYPE_CHECKING:
     from polyshare.client.local.trial import Trial

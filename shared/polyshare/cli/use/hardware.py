@@ -21,11 +21,11 @@ from polyshare.cli.options import pairs
 from polyshare.cli.output import Output, echo, fields, style, table, with_json
 from polyshare.cli.units import duration, size
 from polyshare.cli.use.trust_root import pinned
-from polyshare.data.report import Line
 from polyshare.domain.assets import COMPLETE
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.stack.layout import Layout
+from polyshare.toolkit.reports import Line
 from polyshare.verify.document import DOCUMENT, files_of, inputs_of
 
 if TYPE_CHECKING:

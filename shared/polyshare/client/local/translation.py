@@ -9,13 +9,12 @@ from dataclasses import replace
 from pathlib import Path
 
 from polyshare.client.local.job import LocalJob
-from polyshare.data.report import MESSAGES, Topic
-from polyshare.data.stored_report import StoredReport
 from polyshare.domain.reader_messages import explained
 from polyshare.jobs import contract, sizing
-from polyshare.pickles import versions
 from polyshare.sandbox import environment
 from polyshare.sandbox.run import Finished, Run, never
+from polyshare.toolkit.pickled import versions
+from polyshare.toolkit.reports import MESSAGES, StoredReport, Topic
 from polyshare.translation import isolated_find, pipeline
 from polyshare.translation.options import ConversionOptions
 

@@ -17,7 +17,6 @@ from polyshare.client.packages.resolve import for_gpus
 from polyshare.client.registration.package_dataset import build_packages
 from polyshare.client.registration.training import TrainingPlan
 from polyshare.client.registration.training_packages import replace_packages
-from polyshare.data.report import MESSAGES
 from polyshare.disk import data_folder
 from polyshare.disk.progress import Progress
 from polyshare.domain.channels import PACKAGES, check_channels
@@ -34,6 +33,7 @@ from polyshare.jobs import contract, outputs, packages, results, saved, sizing
 from polyshare.sandbox import environment
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Prepared
+from polyshare.toolkit.reports import MESSAGES
 from polyshare.translation.answers import OtherAnswers
 from polyshare.translation.options import ConversionOptions
 from polyshare.verify.document import training_of

@@ -18,7 +18,7 @@ from polyshare.domain.channels import PACKAGES
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, PolyshareError
 from polyshare.jobs import requested_signature, requirements
-from polyshare.pickles import versions
+from polyshare.toolkit.pickled import versions
 from polyshare.translation import excerpts, model_search, translators
 from polyshare.verify.document import job_request_of
 

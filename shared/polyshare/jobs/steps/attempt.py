@@ -11,7 +11,6 @@ from typing import Literal
 
 from polyshare.api import CompleteJob, File, JobDocument, KeepCheckpoints
 from polyshare.api.complete_job import WORK_UPLOAD_PREFIX
-from polyshare.data.report import MESSAGES, counted
 from polyshare.disk.folder_cache import FolderCache
 from polyshare.domain import decoding
 from polyshare.domain.assets import Action
@@ -30,6 +29,7 @@ from polyshare.sandbox import environment
 from polyshare.sandbox.choose import NEEDS_ISOLATION, trusts_all
 from polyshare.sandbox.isolation.remedy import remedy
 from polyshare.sandbox.run import Finished, Overloaded, Prepared, Run, Sandbox, never
+from polyshare.toolkit.reports import MESSAGES, counted
 
 _TRACKERS = {"tfevents": "TensorBoard", "mlruns/": "MLflow", "mlflow.db": "MLflow", "wandb/": "Weights & Biases"}
 _LONGEST_REASON = 4000  # characters that complete_job accepts

@@ -12,7 +12,6 @@ from typing import Any
 from msgspec.structs import asdict
 
 from polyshare.api import CompleteJob, JobDocument
-from polyshare.data.report import MESSAGES
 from polyshare.domain.channels import PACKAGES
 from polyshare.domain.manifest import Entry
 from polyshare.domain.saved import INTERRUPTED, LOST_ATTEMPT, RESUMED, RESUMED_WORK
@@ -25,6 +24,7 @@ from polyshare.jobs.steps.attempt import Attempt
 from polyshare.jobs.steps.place import log_path
 from polyshare.sandbox.run import Finished, Prepared, Run
 from polyshare.sandbox.supervision import scratch
+from polyshare.toolkit.reports import MESSAGES
 
 
 @dataclass(frozen=True, slots=True)

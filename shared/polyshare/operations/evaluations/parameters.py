@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from polyshare.errors import Invalid
-from polyshare.inference.evaluation import request
-from polyshare.inference.evaluation.failure import Failure
+from polyshare.toolkit import evaluation_options
 
 
 def check_parameters(parameters: Mapping[str, str]) -> None:
     """Raises Invalid for a parameter that the evaluator would refuse."""
     try:
-        request.check_parameters(parameters)
-    except Failure as failure:
+        evaluation_options.check_parameters(parameters)
+    except evaluation_options.Failure as failure:
         raise Invalid(str(failure)) from failure

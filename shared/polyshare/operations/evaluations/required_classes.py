@@ -11,8 +11,8 @@ from polyshare.domain.assets import Caller
 from polyshare.domain.scores import find_class, split_metric
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
-from polyshare.inference.evaluation.request import items_of
 from polyshare.operations.evaluations.views import usable_on
+from polyshare.toolkit.evaluation_options import items_of
 
 
 def scored_classes(

@@ -16,7 +16,6 @@ from polyshare.catalogue.assets import Asset, BriefAsset, get_assets
 from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
-from polyshare.data.stored_report import StoredReport
 from polyshare.domain.assets import Caller, Kind, State, check_name, is_cancelled, reference_of
 from polyshare.domain.conditions import read_conditions
 from polyshare.domain.metadata import DATA_REPORT, Metadata
@@ -24,6 +23,7 @@ from polyshare.errors import Invalid
 from polyshare.operations.reading.listing_query import Search, select_page
 from polyshare.operations.reading.overview import View
 from polyshare.operations.rule import READABLE, caller_values, standing
+from polyshare.toolkit.reports import StoredReport
 
 MAX_PAGE = 100
 KINDS = [kind.label for kind in Kind if kind != Kind.EVALUATION]  # evaluations have lists of their own

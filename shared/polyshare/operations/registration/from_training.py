@@ -21,7 +21,7 @@ from polyshare.errors import Conflict
 from polyshare.operations.access import check_work_reader, is_work_reader
 from polyshare.operations.rule import READABLE, caller_values
 from polyshare.operations.uploads.stored_files import stored_paths
-from polyshare.pickles import versions
+from polyshare.toolkit.pickled import versions
 from polyshare.translation.translators import Translator
 
 

@@ -10,7 +10,6 @@ from msgspec import Meta
 
 from polyshare import api
 from polyshare.api.logs import resumed_trainings
-from polyshare.data.report import MESSAGES
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.reader_messages import explained
 from polyshare.domain.selection import few
@@ -33,7 +32,8 @@ from polyshare.page import formats
 from polyshare.page.answers import Page
 from polyshare.page.views import charts, curves, sections, trial
 from polyshare.page.visitors import wants_json
-from polyshare.pickles import recognition
+from polyshare.toolkit import pickled
+from polyshare.toolkit.reports import MESSAGES
 from polyshare.verify.document import content_of, data_report, facts, files_of, inputs_of
 from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call
@@ -142,7 +142,7 @@ def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> 
         "data_report": (_reader_messages(call, status) or data_report(document).text).splitlines(),
         "scored_on": data_report(document).scored_on(),
         "files": files_of(document)[:_FILES],
-        "pickles": few(recognition.by_name(file.path for file in files_of(document))),
+        "pickles": few(pickled.by_name(file.path for file in files_of(document))),
         "totals": {name: sealed[name] for name in ("files", "bytes") if isinstance(sealed.get(name), int | float)},
         "generations": sections.generations(document.lineage, document.address),
         "children": made_from_it,

@@ -22,11 +22,11 @@ from polyshare.api import AssetDocument
 from polyshare.context import Ports
 from polyshare.data import layout
 from polyshare.data.files.sources import BEGINNING, Source, is_clutter
-from polyshare.data.report import ReadingReport
-from polyshare.data.rules import Rules
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
 from polyshare.operations.reading.fetch_asset import read_file
+from polyshare.toolkit.reports import ReadingReport
+from polyshare.toolkit.rules import Rules
 from polyshare.translation.certificate import Feature
 
 LARGEST_WHOLE = 16 * 1024 * 1024  # bytes, of formats that can't be read from their beginning alone

@@ -11,12 +11,6 @@ import msgspec
 
 from polyshare.api import AssetDocument
 from polyshare.context import Ports
-from polyshare.data import bounds, preprocessing
-from polyshare.data.cells.spelling import BY_MARK
-from polyshare.data.decisions import TIME_UNITS, Decisions
-from polyshare.data.options import Options
-from polyshare.data.report import Unreadable
-from polyshare.data.rules import ObservedColumn, Rules, SeriesRules, WindowRules
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
 from polyshare.domain.sizes import show_bytes
@@ -24,6 +18,19 @@ from polyshare.errors import NotFound, PolyshareError
 from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import note_read, read_file
 from polyshare.page.views import sections, tables
+from polyshare.toolkit.reports import Unreadable
+from polyshare.toolkit.rules import (
+    BY_MARK,
+    TIME_UNITS,
+    Decisions,
+    ObservedColumn,
+    Options,
+    Rules,
+    SeriesRules,
+    WindowRules,
+    bounds,
+    preprocessing,
+)
 from polyshare.translation.certificate import Feature, decode
 from polyshare.verify.document import files_of
 

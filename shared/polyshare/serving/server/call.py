@@ -10,11 +10,11 @@ from urllib.parse import quote
 import msgspec
 from starlette.responses import Response
 
-from polyshare.data.report import respelled
 from polyshare.domain import decoding
 from polyshare.errors import Invalid
 from polyshare.inference import Answers
 from polyshare.serving.model import Model
+from polyshare.toolkit.reports import respelled
 
 LARGEST_BODY = 8 * 1024**2  # bytes
 MOST_ROWS = 100_000  # as JSON, the answers to short rows take a hundred times their memory

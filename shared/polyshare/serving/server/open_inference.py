@@ -11,7 +11,6 @@ import msgspec
 import numpy as np
 from starlette.responses import Response
 
-from polyshare.data.options import PARAMETERS
 from polyshare.domain import decoding
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid, NotFound, PolyshareError
@@ -19,6 +18,7 @@ from polyshare.inference import Tensor
 from polyshare.serving.model import Model, as_parameters
 from polyshare.serving.server import tensors
 from polyshare.serving.server.call import ModelCall, as_json, for_http, read_json, sent_columns
+from polyshare.toolkit.rules import PARAMETERS
 from polyshare.web.problems import retry_headers
 
 _JSON_LENGTH = "inference-header-content-length"

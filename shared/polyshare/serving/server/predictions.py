@@ -13,11 +13,11 @@ from cloudevents.sdk.converters import is_binary
 from starlette.responses import Response
 
 from polyshare import events
-from polyshare.data.report import encodable
 from polyshare.errors import Invalid, UnsupportedMedia
 from polyshare.inference import Answers
 from polyshare.serving.model import Model
 from polyshare.serving.server.call import ModelCall, as_json, for_http, read_json, sent_columns
+from polyshare.toolkit.reports import encodable
 
 JSON = "application/json"
 PREDICTED = "polyshare.model.predicted"  # the type of the events that answer

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from polyshare.model_files import content
 from polyshare.model_files.formats import Format, format_of
-from polyshare.pickles import versions
+from polyshare.toolkit.pickled import versions
 
 _BOOSTERS = re.compile(rb"(xgboost|lightgbm|catboost)\.")  # a module, not a word of a vocabulary
 _PACKAGE = re.compile(rb"sklearn\.([a-z_]+)")

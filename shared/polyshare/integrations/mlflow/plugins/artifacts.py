@@ -16,10 +16,10 @@ from mlflow.store.artifact.artifact_repo import ArtifactRepository
 from polyshare.api import AssetDocument
 from polyshare.client import Client
 from polyshare.client.untranslated import why_untranslated
-from polyshare.data.options import PARAMETERS
 from polyshare.domain.assets import COMPLETE, split_path
 from polyshare.integrations.mlflow.destination import Destination
 from polyshare.integrations.mlflow.plugins.connection import connect
+from polyshare.toolkit.rules import PARAMETERS
 
 _MLMODEL = "MLmodel"
 _MODEL_UUID = re.compile(r"^model_uuid: .*$", re.MULTILINE)

@@ -1,19 +1,42 @@
-"""The report that a training stored with its result.
-
-It is sealed text, from the trainers of any release or from the user's own code. Only this module looks into its
-sentences, and it must keep understanding those of earlier releases.
-"""
+"""The messages of the data's reader, and the report that a training stored with its result."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
-from polyshare.data.report import Line, Topic
+from polyshare.data.report import (
+    MESSAGES,
+    Line,
+    ReadingReport,
+    Refused,
+    Topic,
+    Unreadable,
+    counted,
+    encodable,
+    respelled,
+)
+
+__all__ = [
+    "MESSAGES",
+    "Line",
+    "ReadingReport",
+    "Refused",
+    "StoredReport",
+    "Topic",
+    "Unreadable",
+    "counted",
+    "encodable",
+    "respelled",
+]
 
 
 @dataclass(frozen=True, slots=True)
 class StoredReport:
-    """How a training read its data, and what its scores mean."""
+    """How a training read its data, and what its scores mean.
+
+    It is sealed text, from the trainers of any release or from the user's own code. Only this class looks into its
+    sentences, and it must keep understanding those of earlier releases.
+    """
 
     text: str
 

@@ -1,4 +1,7 @@
-"""Finds the pickles among an asset's files. Loading a pickle can run any code; nothing here judges that code."""
+"""Finds the pickles among an asset's files, and the `versions` of the packages that saved them.
+
+Loading a pickle can run any code; nothing here judges that code.
+"""
 
 from __future__ import annotations
 
@@ -8,6 +11,9 @@ from contextlib import suppress
 from pathlib import Path
 
 from polyshare.model_files.formats import TORCH_ARCHIVES, Format, format_of
+from polyshare.pickles import versions
+
+__all__ = ["by_name", "on_disk", "versions"]
 
 # verify/javascript/page.html has the same pattern.
 _NAME = re.compile(
