@@ -53,7 +53,7 @@ test-slow: setup-dev .make/stores  ## the tests that need servers, sandboxes or 
 	$(WITH_PIP_SETTINGS) $(PYTEST) -n $(WORKERS) -m 'slow and not exhaustive' --timeout 900 --junit-xml .make/durations/$@.xml $(TESTS)
 
 # The modules that a client on Windows never runs. In all others, mypy finds the names that Windows lacks.
-NOT_ON_WINDOWS := ^functions/ polyshare/(operations|observer|page|programs|ledger/embedded|client/local)/ stack/(?!layout). \
+NOT_ON_WINDOWS := ^functions/ polyshare/(operations|page|toolkit/observer|toolkit/programs|ledger/embedded|client/local)/ stack/(?!layout). \
   jobs/(local/|argo/offline|launcher/(child|repeatable)|files|outputs) sandbox/(isolation/|supervision/|environment|install) data/preview isolated_find serving/hook web/process
 
 lint: setup-dev  ## style, types for Linux and for Windows, and the layers of imports

@@ -20,7 +20,7 @@ from pathlib import Path
 
 from benchmarks import predict
 from benchmarks.measure import Row, cost, python, reported, row
-from polyshare.data.report import counted
+from polyshare.toolkit.data.report import counted
 from tests.support.translation import evaluations
 
 ROUNDS = 5

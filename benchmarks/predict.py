@@ -18,7 +18,7 @@ import pandas as pd
 
 from benchmarks.measure import Row, row
 from polyshare.hardware.model_folder import read_certificate
-from polyshare.inference import Predictor
+from polyshare.toolkit.inference import Predictor
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.pipeline import Translated
 from tests.support.translation import workshop

@@ -27,7 +27,7 @@ frame.to_csv(sys.argv[1] + "/input/data/train/rows.csv", index=False)
 """
 TIMED = """
 import pathlib, sys, time, pandas
-from polyshare.data.training.dataset import Dataset
+from polyshare.toolkit.data.training.dataset import Dataset
 data, begun = pathlib.Path(sys.argv[1], "input/data"), time.perf_counter()
 {}
 print(time.perf_counter() - begun)

@@ -46,7 +46,7 @@ _PEER = _BY_HAND + 'table[["at"]][99:].assign(prediction=by_hand()).to_csv(sys.a
 _IN_MEMORY = """
 import pathlib, timeit
 from polyshare.hardware.model_folder import read_certificate
-from polyshare.inference import Predictor
+from polyshare.toolkit.inference import Predictor
 model = pathlib.Path(sys.argv[1])
 predictor = Predictor(model, read_certificate(model.with_name("certificate.json")).rules())
 ours = lambda: predictor.predict(table).outputs["prediction"][:, 0]

@@ -16,10 +16,10 @@ import pytest
 from opentelemetry.proto.collector.metrics.v1.metrics_service_pb2 import ExportMetricsServiceRequest
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
-from polyshare.inference import Predictor
 from polyshare.telemetry import logs, tracing
 from polyshare.telemetry.metrics import HISTOGRAMS, STATE
 from polyshare.telemetry.opentelemetry import Telemetry
+from polyshare.toolkit.inference import Predictor
 from tests.support.echo_model import echo_model
 from tests.support.http_server import QuietHandler
 from tests.support.http_world import HttpWorld

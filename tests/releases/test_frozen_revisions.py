@@ -19,9 +19,9 @@ KEPT = {  # the present path of each module that chose files in 0.7.0
     "jobs/launcher/checkpoints.py": "jobs/launcher/frozen/checkpoints.py",
     "model_files/inventory.py": "jobs/launcher/frozen/inventory.py",
     "jobs/launcher/file_kinds.py": "jobs/launcher/file_kinds.py",
-    "model_files/content.py": "model_files/content.py",
-    "model_files/formats.py": "model_files/formats.py",
-    "model_files/outline.py": "model_files/outline.py",
+    "model_files/content.py": "toolkit/model_files/content.py",
+    "model_files/formats.py": "toolkit/model_files/formats.py",
+    "model_files/outline.py": "toolkit/model_files/outline.py",
 }
 
 
@@ -46,6 +46,7 @@ def test_each_revision_gets_its_own_observer(tmp_path, release, revision, expect
     (job.code / "train.py").touch()
     prepared = Prepared(reference)
     contract.training(prepared, job, contract.Invocation(revision=revision), [], Limits(), tmp_path / "log")
-    library = ROOT if expected == "current" else releases.checkout(releases.RELEASES[7])
-    supplied = tmp_path / "launcher/library/polyshare/observer/notes.py"
-    assert supplied.read_text() == (library / LIBRARY / "observer/notes.py").read_text()
+    library, file = ROOT, "toolkit/observer/notes.py"
+    if expected != "current":
+        library, file = releases.checkout(releases.RELEASES[7]), "observer/notes.py"
+    assert (tmp_path / "launcher/library/polyshare" / file).read_text() == (library / LIBRARY / file).read_text()

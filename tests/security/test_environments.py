@@ -40,7 +40,7 @@ def test_queued_training_waits_for_its_recorded_environment(machine: Machine, re
     with machine.without("runner"):
         model = machine.json("model", "add", "--dataset", dataset, "--image", "uv:sklearn", "--no-translate")["id"]
         wait_until(lambda: machine.json("status", model)["position"] == 1)
-        with (release / "shared/polyshare/programs/trainers/sklearn/train.py").open("a") as program:
+        with (release / "shared/polyshare/toolkit/programs/trainers/sklearn/train.py").open("a") as program:
             program.write("# a comment\n")
         (tmp_path / "environments").rename(tmp_path / "aside")
     wait_until(lambda: "waiting" in [stage["stage"] for stage in machine.json("status", model)["stages"]])

@@ -3,11 +3,11 @@
 import numpy as np
 import pandas as pd
 
-from polyshare.data.files import records
-from polyshare.data.files.sources import Source
-from polyshare.data.inputs import Reader
-from polyshare.data.object_rows import ObjectRows
-from polyshare.data.report import ReadingReport
+from polyshare.toolkit.data.files import records
+from polyshare.toolkit.data.files.sources import Source
+from polyshare.toolkit.data.inputs import Reader
+from polyshare.toolkit.data.object_rows import ObjectRows
+from polyshare.toolkit.data.report import ReadingReport
 
 
 def inputs(rules, data, report=None, **parameters):

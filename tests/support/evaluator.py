@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 
 from polyshare.hardware.model_folder import read_certificate
-from polyshare.inference.evaluation.evaluating import evaluate
-from polyshare.inference.evaluation.failure import Failure
-from polyshare.inference.evaluation.request import ScoringRequest
+from polyshare.toolkit.inference.evaluation.evaluating import evaluate
+from polyshare.toolkit.inference.evaluation.failure import Failure
+from polyshare.toolkit.inference.evaluation.request import ScoringRequest
 from tests.support.echo_model import echo_model, naming_model, operator_model
 from tests.support.parcels import text, write
 from tests.support.paths import VECTORS

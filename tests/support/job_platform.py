@@ -14,13 +14,13 @@ from io import BytesIO
 from typing import Any
 from urllib.parse import quote, unquote
 
-from polyshare.data.report import MESSAGES
 from polyshare.domain.assets import Action
 from polyshare.domain.hashing import part_count
 from polyshare.domain.job import Job
 from polyshare.domain.listing import Dropped, write
 from polyshare.domain.manifest import LIST
 from polyshare.domain.reader_messages import explained
+from polyshare.toolkit.data.report import MESSAGES
 from tests.support.fakes.runner import entry_of
 from tests.support.http_server import QuietHandler, listening
 

@@ -12,8 +12,8 @@ import pyarrow as pa
 import pyarrow.parquet
 from PIL import Image, ImageDraw
 
-from polyshare.data.training.dataset import Dataset
 from polyshare.domain.channels import channel_files
+from polyshare.toolkit.data.training.dataset import Dataset
 
 HEADER = ["town", "shipped", "weight", "price", "late"]
 TOWNS = ("Ashby", "Brook End", "Köln")

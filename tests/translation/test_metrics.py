@@ -5,7 +5,7 @@ import json
 import numpy as np
 import pytest
 
-from polyshare.data.scores import ClassScores, Finds, LabelledAnswers, baseline
+from polyshare.toolkit.data.scores import ClassScores, Finds, LabelledAnswers, baseline
 from tests.support.translation import workshop
 
 pytestmark = pytest.mark.slow

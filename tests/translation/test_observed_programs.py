@@ -13,8 +13,8 @@ import pytest
 
 from polyshare.client.mlflow_model import OnnxModel
 from polyshare.hardware.model_folder import read_certificate
-from polyshare.inference import Predictor, Refused
-from polyshare.inference.evaluation.failure import Failure
+from polyshare.toolkit.inference import Predictor, Refused
+from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.translation import model_search
 from polyshare.translation.answers import OtherAnswers
 from polyshare.translation.options import ConversionOptions
@@ -253,8 +253,9 @@ def test_later_readings_never_get_a_silently_wrong_answer(trainings, tmp_path, c
 
 
 def test_last_model_of_two_processes_is_taken(trainings, tmp_path):
-    drafts = "import polyshare.observer; polyshare.observer.start('..')" + final_answers.sklearn_program(
-        "folds in files"
+    drafts = (
+        "import polyshare.toolkit.observer; polyshare.toolkit.observer.start('..')"
+        + final_answers.sklearn_program("folds in files")
     )
     first = "import os, subprocess, sys; os.environ['PYTHONPATH'] = sys.path[0]\n"
     first += f"subprocess.run([sys.executable, '-c', {drafts!r}])"

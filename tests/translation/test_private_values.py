@@ -8,12 +8,12 @@ from functools import partial
 import numpy as np
 import pytest
 
-from polyshare.data.report import MESSAGES
 from polyshare.domain.job_request import CONTRACT_REVISION
 from polyshare.jobs import contract
 from polyshare.sandbox import environment, sources
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
+from polyshare.toolkit.data.report import MESSAGES
 from polyshare.translation.pipeline import TranslationFailed
 from tests.support import planted
 from tests.support.folders import write

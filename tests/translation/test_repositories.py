@@ -10,8 +10,8 @@ from polyshare.errors import Mismatch
 from polyshare.hardware.conform import conform
 from polyshare.hardware.providers import Target, named
 from polyshare.hardware.run import InputPath, limits_for, run
-from polyshare.inference import Predictor
 from polyshare.sandbox.limits import Limits
+from polyshare.toolkit.inference import Predictor
 from polyshare.translation import certificate
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.pipeline import TranslationFailed

@@ -6,9 +6,9 @@ import pytest
 
 from polyshare import AsyncClient, Client, Model, api
 from polyshare.cli.use.hardware import run
-from polyshare.inference import Answers
 from polyshare.jobs import environment
 from polyshare.serving import model as serving
+from polyshare.toolkit.inference import Answers
 from tests.support.paths import ROOT, VECTORS
 from tools.interface import broken, interface, parse
 

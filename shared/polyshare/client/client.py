@@ -44,8 +44,8 @@ if TYPE_CHECKING:
     from polyshare.client.local.trial import Trial
     from polyshare.domain.changes import Changes
     from polyshare.domain.listing import FileList, ListedFile
-    from polyshare.inference import Answers
     from polyshare.serving.model import Model
+    from polyshare.toolkit.inference import Answers
     from polyshare.translation.certificate import Certificate
     from polyshare.verify import ProofSource, Report
 

@@ -65,10 +65,10 @@ def wait_for_scores(client: Client, evaluation: api.Evaluation) -> api.Evaluatio
 
 def columns_of(client: Client, dataset: str, parameters: Mapping[str, str]) -> dict[str, str]:
     """The columns of the first table that an evaluation reads. Needs the extra `tables`. Raises Invalid."""
-    from polyshare.data import columns, layout
-    from polyshare.data.files.sources import Source, is_clutter
-    from polyshare.inference.evaluation.rows import SPLITS
+    from polyshare.toolkit.data import columns, layout
+    from polyshare.toolkit.data.files.sources import Source, is_clutter
     from polyshare.toolkit.evaluation_options import reading_of
+    from polyshare.toolkit.inference.evaluation.rows import SPLITS
     from polyshare.toolkit.reports import ReadingReport, Refused
 
     document = client.checked_document(dataset)

@@ -12,7 +12,7 @@ import numpy as np
 import pandas as pd
 
 from polyshare.errors import Invalid
-from polyshare.inference import Predictor, Refused, session
+from polyshare.toolkit.inference import Predictor, Refused, session
 from polyshare.toolkit.reports import respelled
 from polyshare.toolkit.rules import Rules
 from polyshare.translation import certificate

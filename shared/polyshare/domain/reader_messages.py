@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 ADVICE = ". Readers of the data find more in "
-_ERROR = "error: "  # starts a line, as polyshare.data.report writes it
+_ERROR = "error: "  # starts a line, as polyshare.toolkit.data.report writes it
 
 
 def explained(reason: str, messages: str) -> str:

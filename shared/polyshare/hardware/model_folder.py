@@ -7,7 +7,7 @@ from pathlib import Path
 import msgspec
 
 from polyshare.errors import Invalid
-from polyshare.model_files.formats import PRETRAINED_PROCESSOR
+from polyshare.toolkit.model_files.formats import PRETRAINED_PROCESSOR
 from polyshare.toolkit.rules import Rules
 from polyshare.translation import certificate, untrusted_files
 from polyshare.translation.runs import DATA, MAX_JSON

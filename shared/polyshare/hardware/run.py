@@ -112,7 +112,7 @@ def request(
     parameters: Mapping[str, str],
     keep: Sequence[str],
 ) -> dict[str, Any]:
-    """The request to polyshare.inference.running. `files` are the inputs, with the paths that it can open."""
+    """The request to polyshare.toolkit.inference.running. `files` are the inputs, with the paths that it can open."""
     saved = ""
     if output is not None:
         saved = f"outputs{TABLES.get(output.suffix.lower(), '.npz')}"

@@ -48,7 +48,7 @@ def run(
     """Like hardware.run.run, with this Python's own ONNX Runtime and without limits. Raises NotRun."""
     if missing := [name for name in ("numpy", "pyarrow", "onnxruntime") if importlib.util.find_spec(name) is None]:
         raise Unavailable(f"without a sandbox, run needs {', '.join(missing)}: {install_extra('predict')}")
-    from polyshare.inference import Refused, running, session
+    from polyshare.toolkit.inference import Refused, running, session
 
     asked = request(model, [(one, str(one.path)) for one in inputs], output, parameters, keep)
     where = session.ProviderChoice(target.provider.execution, target.options, target.allow_cpu)

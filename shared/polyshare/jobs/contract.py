@@ -36,7 +36,8 @@ _LAUNCH = (
     f"import runpy, sys; sys.path[:0] = ['/opt/polyshare', '{_LAUNCHER}/library']; "
     "runpy.run_module('launcher', run_name='__main__')"
 )
-_OBSERVER = ("polyshare.observer", "polyshare.data", "polyshare.pickles")
+_OBSERVER = ("polyshare.toolkit.observer", "polyshare.toolkit.data", "polyshare.toolkit.pickles")
+_OBSERVER_OF_0_7 = tuple(f"polyshare.{name}" for name in ("observer", "data", "pickles", "model_files", "import_hook"))
 _BEFORE_REVISION_5 = ("0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0")  # releases
 _OFFLINE = {  # these libraries would wait for their servers, or ask for a login
     "WANDB_MODE": "offline",
@@ -176,7 +177,7 @@ def _observer(environment: Prepared, layout: JobFolders, revision: int) -> str:
     """The library with the observer of a revision. Those of earlier releases can publish data."""
     releases = sources.releases_with(environment.reference)
     if revision == 4 and "0.6.0" in releases:
-        layout.supply_files(sources.library_of("0.7.0", _OBSERVER))
+        layout.supply_files(sources.library_of("0.7.0", _OBSERVER_OF_0_7))
     elif revision >= 5 and any(release in _BEFORE_REVISION_5 for release in releases):
         for package in _OBSERVER:
             layout.supply(package)

@@ -95,8 +95,8 @@ class JobFolders:
         launcher = Path(install.__file__).parent
         texts = {str(file.relative_to(launcher)): file.read_text("utf-8") for file in launcher.rglob("*.py")}
         sources.write(texts, self.work / "launcher")
-        self.supply("polyshare.model_files")
-        self.supply("polyshare.import_hook")
+        self.supply("polyshare.toolkit.model_files")
+        self.supply("polyshare.toolkit.import_hook")
 
     def supply(self, package: str) -> None:
         """Copy a package of this release's library to the launcher."""

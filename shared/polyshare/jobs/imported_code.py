@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from polyshare.model_files.formats import BOOSTERS, Format, format_of
 from polyshare.toolkit import pickled
+from polyshare.toolkit.model_files.formats import BOOSTERS, Format, format_of
 from polyshare.translation import isolated_find
 from polyshare.translation.options import ConversionOptions
 

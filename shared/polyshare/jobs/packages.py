@@ -18,9 +18,9 @@ from polyshare.errors import Invalid, NotFound
 from polyshare.jobs import outputs, requirements, wheels
 from polyshare.jobs.folders import JobFolders
 from polyshare.jobs.launcher.install import LOCK
-from polyshare.model_files import content
 from polyshare.sandbox import environment
 from polyshare.sandbox.run import Prepared, Wheel
+from polyshare.toolkit.model_files import content
 
 _BY_NAME = re.compile(r"\w[^/@]*")  # a wheel doesn't show whether it came from a required URL, path or file
 

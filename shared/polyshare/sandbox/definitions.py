@@ -21,10 +21,11 @@ LOCK = "requirements.txt"
 CONTENTS = "programs.toml"  # see docs/development.md
 NAME = re.compile(r"[a-z0-9](?:[a-z0-9-]{0,62}[a-z0-9])?")
 _FOR_ENTRY = (
-    "polyshare.programs.entry",
-    "polyshare.programs.exchange",
-    "polyshare.programs.paths",
-    "polyshare.starting",
+    "polyshare.toolkit.old_paths",
+    "polyshare.toolkit.programs.entry",
+    "polyshare.toolkit.programs.exchange",
+    "polyshare.toolkit.programs.paths",
+    "polyshare.toolkit.starting",
 )
 _ENTRY = """\
 import os
@@ -34,7 +35,7 @@ import polyshare
 # This folder comes first, because the packages of a job may include another release of polyshare.
 polyshare.__path__ = [os.path.join(os.path.dirname(__file__), "polyshare"), *polyshare.__path__]
 
-from polyshare.programs.entry import enter
+from polyshare.toolkit.programs.entry import enter
 
 enter(__name__, "{module}")
 """

@@ -50,8 +50,8 @@ def library_of(release: str, packages: Iterable[str]) -> Files:
     """The files of some packages of the library, as a release had them in its environment `uv:torch`."""
     references = json.loads(RELEASED.read_bytes())[release]
     files = shipped(next(reference for reference in references if reference.startswith("uv:torch@"))) or {}
-    folders = tuple(f"{package.replace('.', '/')}/" for package in packages)
-    return {path: text for path, text in files.items() if path.startswith(folders)}
+    starts = tuple(package.replace(".", "/") + end for package in packages for end in ("/", ".py"))
+    return {path: text for path, text in files.items() if path.startswith(starts)}
 
 
 def find(cache: Path, reference: str) -> Path | None:

@@ -26,7 +26,7 @@ from polyshare.verify.document import DOCUMENT
 from polyshare.verify.report import minute
 
 if TYPE_CHECKING:
-    from polyshare.inference import Answers, Predictor
+    from polyshare.toolkit.inference import Answers, Predictor
 
 
 class Model:

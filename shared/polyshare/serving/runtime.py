@@ -26,7 +26,7 @@ from polyshare.verify.document import listed_files
 from polyshare.verify.local_files import identify
 
 if TYPE_CHECKING:
-    from polyshare.inference import Predictor
+    from polyshare.toolkit.inference import Predictor
 
 _MOST_OPEN_IN_WORKER = 8  # models
 _kept: set[Download] = set()
@@ -58,7 +58,7 @@ class VerifiedFiles:
     def open(self, hardware: RuntimeOptions) -> Predictor:
         """Raises Invalid, or Misconfigured if a package is missing."""
         try:
-            from polyshare.inference import Predictor, Refused
+            from polyshare.toolkit.inference import Predictor, Refused
         except ModuleNotFoundError as error:
             raise Misconfigured(f"predictions need the package {error.name}: {install_extra('predict')}") from error
 

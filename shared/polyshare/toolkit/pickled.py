@@ -10,8 +10,8 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 
-from polyshare.model_files.formats import TORCH_ARCHIVES, Format, format_of
-from polyshare.pickles import versions
+from polyshare.toolkit.model_files.formats import TORCH_ARCHIVES, Format, format_of
+from polyshare.toolkit.pickles import versions
 
 __all__ = ["by_name", "on_disk", "versions"]
 

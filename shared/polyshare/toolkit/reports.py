@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from polyshare.data.report import (
+from polyshare.toolkit.data.report import (
     MESSAGES,
     Line,
     ReadingReport,

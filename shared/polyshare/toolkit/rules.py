@@ -1,12 +1,12 @@
 """The rules by which a model reads its inputs, for the code that writes or shows a certificate. It needs no numpy."""
 
-from polyshare.data import bounds, preprocessing
-from polyshare.data.cells.spelling import BY_MARK
-from polyshare.data.decisions import TIME_UNITS, Decisions
-from polyshare.data.names import key
-from polyshare.data.options import PARAMETERS, Options
-from polyshare.data.preprocessing import is_prepared, real_values, tie
-from polyshare.data.rules import ObservedColumn, Rules, SeriesRules, WindowRules
+from polyshare.toolkit.data import bounds, preprocessing
+from polyshare.toolkit.data.cells.spelling import BY_MARK
+from polyshare.toolkit.data.decisions import TIME_UNITS, Decisions
+from polyshare.toolkit.data.names import key
+from polyshare.toolkit.data.options import PARAMETERS, Options
+from polyshare.toolkit.data.preprocessing import is_prepared, real_values, tie
+from polyshare.toolkit.data.rules import ObservedColumn, Rules, SeriesRules, WindowRules
 
 __all__ = [
     "BY_MARK",

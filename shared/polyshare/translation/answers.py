@@ -16,7 +16,7 @@ _MAX_MESSAGE = 2000  # characters; a job adds to it
 
 
 class Checked(msgspec.Struct, frozen=True):
-    """The result of polyshare.programs.gate.check_answers. `differences` and `refusal` quote the examples."""
+    """The result of polyshare.toolkit.programs.gate.check_answers. `differences` and `refusal` quote the examples."""
 
     examples: int = 0
     compared: str = ""

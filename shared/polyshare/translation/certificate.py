@@ -93,7 +93,7 @@ class Input(msgspec.Struct, frozen=True):
 
 
 class Feature(msgspec.Struct, frozen=True, omit_defaults=True):
-    """A number in the model's input, made from a cell of a table (polyshare.data.encoding)."""
+    """A number in the model's input, made from a cell of a table (polyshare.toolkit.data.encoding)."""
 
     column: str
     missing: float | None = None  # for an empty cell
@@ -116,7 +116,7 @@ class Feature(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class TextRule(msgspec.Struct, frozen=True, omit_defaults=True):
-    """How a column of a table becomes texts of the model's input (polyshare.data.text_inputs)."""
+    """How a column of a table becomes texts of the model's input (polyshare.toolkit.data.text_inputs)."""
 
     column: str = ""  # its name, if that is not the input's
     spellings: dict[str, str] = {}  # the text for some cells of files without types; "" is a missing value
@@ -133,8 +133,8 @@ class Reading(msgspec.Struct, frozen=True):
     header: bool = True  # else they are numbered
     parameters: dict[str, str] = {}  # of the reader, as the user stated them
     decimal: Literal[".", ","] | None = None
-    layout: int = 1  # the revision of the rules that chose the training's files (polyshare.data.layout)
-    # From format 6 on. Such a training's decisions are binding (polyshare.data.decisions).
+    layout: int = 1  # the revision of the rules that chose the training's files (polyshare.toolkit.data.layout)
+    # From format 6 on. Such a training's decisions are binding (polyshare.toolkit.data.decisions).
     separator: str | UnsetType = UNSET  # empty if the format has types
     marks: dict[str, Literal[".", ","]] | UnsetType = UNSET  # the decimal mark of each column with cells such as 1,234
     durations: dict[str, _TimeUnit] | UnsetType = UNSET  # by column
@@ -157,7 +157,7 @@ _Distance = Annotated[int, msgspec.Meta(ge=0, le=100_000)]  # in rows
 
 
 class Window(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
-    """The model's only input has consecutive rows of its columns, the oldest first (polyshare.data.windows)."""
+    """The model's only input has consecutive rows of its columns, the oldest first (polyshare.toolkit.data.windows)."""
 
     rows: Annotated[int, msgspec.Meta(ge=2, le=100_000)]
     by_column: bool = False  # the input has one column after the other, as for PyTorch's Conv1d
@@ -193,7 +193,7 @@ _Sentence = Annotated[str, msgspec.Meta(max_length=1000)]
 
 
 class ImageStep(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
-    """One step from an image's bytes to a network's input (polyshare.data.image_steps)."""
+    """One step from an image's bytes to a network's input (polyshare.toolkit.data.image_steps)."""
 
     resize: Annotated[list[_Side], msgspec.Meta(max_length=2)] = []  # height and width, or the shorter side
     # Of `resize`: a filter of Pillow, or `linear`, which is bilinear without antialiasing.
@@ -336,7 +336,7 @@ class Certificate(msgspec.Struct, frozen=True):
     answers: Answers | UnsetType = UNSET  # earlier releases did not state it
 
     def rules(self) -> Rules:
-        """How files become the model's inputs (polyshare.data.inputs), and what its scores stand for."""
+        """How files become the model's inputs (polyshare.toolkit.data.inputs), and what its scores stand for."""
         nan = self.inputs.answered.get("nan")
         return {
             "encoding": msgspec.to_builtins(self.inputs.encoding),

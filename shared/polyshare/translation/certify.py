@@ -13,7 +13,7 @@ import msgspec
 from polyshare.disk.hashing import hash_file
 from polyshare.domain import decoding
 from polyshare.errors import printable
-from polyshare.programs.signature import HINTS, Conversion
+from polyshare.toolkit.programs.signature import HINTS, Conversion
 from polyshare.translation import agreement, certificate, model_search
 from polyshare.translation.options import ConversionOptions
 

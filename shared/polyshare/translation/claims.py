@@ -7,7 +7,7 @@ from dataclasses import dataclass
 import msgspec
 
 from polyshare.domain.selection import few
-from polyshare.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import Conversion
 from polyshare.toolkit.rules import real_values, tie
 from polyshare.translation.answers import Checked
 from polyshare.translation.certificate import Answers, Preprocessing, Series

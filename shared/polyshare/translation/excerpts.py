@@ -9,7 +9,7 @@ from pathlib import Path, PurePosixPath
 from tempfile import TemporaryDirectory
 
 from polyshare.domain.manifest import check_path
-from polyshare.model_files.content import ZIP
+from polyshare.toolkit.model_files.content import ZIP
 from polyshare.translation import mlmodel
 
 Read = Callable[[str, int, int], bytes]  # path, offset, length

@@ -16,8 +16,8 @@ import msgspec
 from polyshare.domain.manifest import check_path
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
-from polyshare.model_files import content, formats
-from polyshare.model_files.thresholds import has_threshold
+from polyshare.toolkit.model_files import content, formats
+from polyshare.toolkit.model_files.thresholds import has_threshold
 from polyshare.toolkit.pickled import versions
 from polyshare.translation import description, mlmodel, observed
 from polyshare.translation.description import Signature

@@ -1,4 +1,4 @@
-"""Reads the descriptions that polyshare.observer left beside a model. They are as untrusted as any output of a job."""
+"""Reads the descriptions that polyshare.toolkit.observer left beside a model. They are as untrusted as any output of a job."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Any, Literal
 import msgspec
 
 from polyshare.domain import decoding
-from polyshare.model_files import content
+from polyshare.toolkit.model_files import content
 from polyshare.translation.certificate import Preprocessing
 from polyshare.translation.description import has_note_on_window
 

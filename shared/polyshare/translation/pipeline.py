@@ -17,9 +17,9 @@ import msgspec
 
 from polyshare.disk.hashing import hash_file
 from polyshare.errors import Invalid
-from polyshare.model_files import content, formats
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
+from polyshare.toolkit.model_files import content, formats
 from polyshare.toolkit.reports import Topic, counted
 from polyshare.translation import (
     agreement,

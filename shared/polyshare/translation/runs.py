@@ -100,7 +100,7 @@ class Runs:
             raise TranslationFailed(f"the converter left no usable signature: {error}") from error
 
     def gate(self, name: str) -> Dialogue:
-        """A session with the gate (polyshare.programs.gate.main)."""
+        """A session with the gate (polyshare.toolkit.programs.gate.main)."""
 
         def start(requests: Path, out: Path, ended: Callable[[], bool]) -> None:
             arguments: Arguments = {"requests": (requests, "requests")}

@@ -10,7 +10,7 @@ from typing import Any
 from polyshare.domain import decoding
 from polyshare.domain.documents import json_problem, utf8
 from polyshare.errors import Invalid
-from polyshare.model_files import content
+from polyshare.toolkit.model_files import content
 from polyshare.translation import description, mlmodel
 from polyshare.translation.description import Signature
 

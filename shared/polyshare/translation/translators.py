@@ -11,8 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from polyshare.errors import Invalid
-from polyshare.model_files import content, formats
-from polyshare.model_files.formats import Format, format_of
+from polyshare.toolkit.model_files import content, formats
+from polyshare.toolkit.model_files.formats import Format, format_of
 from polyshare.translation.recognition import jax, pretrained, sklearn
 
 GATE = "uv:gate"  # the environment of the gate

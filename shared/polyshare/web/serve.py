@@ -14,7 +14,7 @@ from collections.abc import Callable
 from pathlib import Path
 from types import FrameType
 
-from polyshare.starting import lasting_imports
+from polyshare.toolkit.starting import lasting_imports
 
 with lasting_imports():  # every function's process starts here, and this saves it a tenth of its start
     import uvicorn

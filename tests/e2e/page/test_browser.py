@@ -17,7 +17,7 @@ import pytest
 from PIL import Image
 from playwright.sync_api import Browser, Page, expect
 
-from polyshare.inference import Predictor
+from polyshare.toolkit.inference import Predictor
 from tests.support.echo_model import echo_model, weighted_model
 from tests.support.machine import Machine
 from tests.support.measurements import csv, meter, notes

@@ -13,9 +13,9 @@ from polyshare.sandbox.limits import Limits
 def evaluate(options, inputs):
     """The outputs, the metadata and the reason of a failure. `inputs` are bytes by channel and path."""
     # Late, because most tests need no ONNX Runtime.
-    from polyshare.inference.evaluation.evaluating import evaluate as score
-    from polyshare.inference.evaluation.failure import Failure
-    from polyshare.inference.evaluation.request import ScoringRequest
+    from polyshare.toolkit.inference.evaluation.evaluating import evaluate as score
+    from polyshare.toolkit.inference.evaluation.failure import Failure
+    from polyshare.toolkit.inference.evaluation.request import ScoringRequest
 
     with tempfile.TemporaryDirectory() as folder:
         layout = JobFolders(Path(folder))

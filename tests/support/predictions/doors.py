@@ -16,9 +16,9 @@ from polyshare.hardware.model_folder import read_certificate
 from polyshare.hardware.providers import PROVIDERS, Target
 from polyshare.hardware.run import InputPath
 from polyshare.hardware.workbench import NotRun
-from polyshare.inference import Predictor, Refused
-from polyshare.inference.evaluation.evaluating import evaluate
-from polyshare.inference.evaluation.request import ScoringRequest
+from polyshare.toolkit.inference import Predictor, Refused
+from polyshare.toolkit.inference.evaluation.evaluating import evaluate
+from polyshare.toolkit.inference.evaluation.request import ScoringRequest
 from tests.support.evaluator import options
 from tests.support.parcels import write
 from tests.support.served_model import as_model, call

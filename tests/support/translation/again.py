@@ -14,10 +14,10 @@ import numpy as np
 import onnxruntime
 from onnx import ModelProto
 
-from polyshare.programs.gate.admit import admit
-from polyshare.programs.gate.canonical import canonical
-from polyshare.programs.gate.compare import feed
-from polyshare.programs.onnx_files.weights import Weights
+from polyshare.toolkit.programs.gate.admit import admit
+from polyshare.toolkit.programs.gate.canonical import canonical
+from polyshare.toolkit.programs.gate.compare import feed
+from polyshare.toolkit.programs.onnx_files.weights import Weights
 
 BATCH_SIZES = (1, 2, 5)
 

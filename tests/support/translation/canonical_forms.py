@@ -11,7 +11,7 @@ import numpy as np
 import onnx
 from onnx import helper, numpy_helper
 
-from polyshare.programs.gate.canonical import canonical
+from polyshare.toolkit.programs.gate.canonical import canonical
 
 
 def check(model: onnx.ModelProto) -> None:

@@ -19,8 +19,8 @@ import onnx
 from onnx import numpy_helper
 from onnx.reference import ReferenceEvaluator
 
-from polyshare.programs.signature import Conversion
-from polyshare.programs.translators.common import harness
+from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.translators.common import harness
 
 OPSET = 21
 

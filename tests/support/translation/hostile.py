@@ -25,9 +25,9 @@ def main() -> None:
 
 def check_all(folder: Path, messages: dict[str, str]) -> None:
     """Check that the gate rejects every kind with its own message, all in this process."""
-    from polyshare.programs.gate import gate
-    from polyshare.programs.gate.admit import Refused
-    from polyshare.programs.gate.task import Task
+    from polyshare.toolkit.programs.gate import gate
+    from polyshare.toolkit.programs.gate.admit import Refused
+    from polyshare.toolkit.programs.gate.task import Task
 
     for kind, sentence in messages.items():
         write(kind, folder)

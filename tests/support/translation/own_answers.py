@@ -35,7 +35,7 @@ def record(answers: Mapping[str, Any]) -> None:
 
 def check(translated: Any, folder: Path, rows: Any) -> Any:
     """Assert that a translation answers `rows` as the program in `folder` did. Returns the certificate."""
-    from polyshare.inference.predictor import Predictor
+    from polyshare.toolkit.inference.predictor import Predictor
     from polyshare.translation import certificate
 
     document = certificate.decode(translated.certificate.read_bytes())

@@ -20,7 +20,7 @@ from polyshare.cli.examples import examples_of
 from polyshare.client.profile import save_profile
 from polyshare.disk.private_files import write_private
 from polyshare.disk.scan import scan
-from polyshare.inference.files import Given
+from polyshare.toolkit.inference.files import Given
 from tests.support.parcels import HEADER, parcels, text
 from tests.support.paths import VECTORS
 

@@ -45,7 +45,7 @@ ENDINGS = {
                                            "final = m.predict(X) * other.predict(X)"),
     "bins": ("own codes", "save(m := fit(pd.qcut(df.cost, 3, labels=False))); final = 10 * m.predict(X)"),
     "loaded scaler": ("", "X = df[['a', 'c']]; loaded = pickle.loads(pickle.dumps(MinMaxScaler().fit(X)))\n"
-                          "from polyshare.observer.watch import estimators\n"
+                          "from polyshare.toolkit.observer.watch import estimators\n"
                           "estimators._recent_fits.clear()  # as in a resumed training\n"
                           "X = loaded.transform(X); save(model := fit(df.cost, Ridge())); final = model.predict(X)"),
     "shifted": ("codes for the target 'grade'", "save(model := fit(df.grade - 1)); final = model.predict(X) + 1"),

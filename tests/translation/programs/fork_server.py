@@ -21,16 +21,16 @@ def train(root, is_observed):
     if is_observed:
         atexit._run_exitfuncs()  # in their real order
         sys.argv[1:] = [str(root)]
-        runpy.run_module("polyshare.observer", run_name="__main__")
+        runpy.run_module("polyshare.toolkit.observer", run_name="__main__")
 
 
 def serve(programs, mode, *modules):
     sys.path[0] = programs
     if mode == "observed":
-        observer = importlib.import_module("polyshare.observer")
+        observer = importlib.import_module("polyshare.toolkit.observer")
         observer._finish = lambda *_: observer.session.finish(Path(os.environ["SM_INPUT_DIR"]).parent)  # in a fork
         observer.start(os.devnull)
-        modules += ("polyshare.observer.check.description",)
+        modules += ("polyshare.toolkit.observer.check.description",)
     for name in modules:
         importlib.import_module(name)
     for line in sys.stdin:

@@ -12,7 +12,7 @@ import pandas as pd
 from PIL import Image
 
 from polyshare.hardware.model_folder import read_certificate
-from polyshare.inference import Predictor
+from polyshare.toolkit.inference import Predictor
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.runs import REPEATABLE
 from tests.support.seed import SEED

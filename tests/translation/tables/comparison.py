@@ -6,8 +6,8 @@ from pathlib import Path
 
 import numpy as np
 
-from polyshare.data.report import Refused, Unreadable
-from polyshare.inference.predictor import Predictor
+from polyshare.toolkit.data.report import Refused, Unreadable
+from polyshare.toolkit.inference.predictor import Predictor
 from polyshare.translation import agreement, certificate
 from polyshare.translation.pipeline import Translated
 

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from polyshare.data.report import MESSAGES
 from polyshare.domain.reader_messages import explained
+from polyshare.toolkit.data.report import MESSAGES
 from polyshare.translation.pipeline import TranslationFailed
 from tests.translation.tables import comparison
 from tests.translation.tables.cases import Case

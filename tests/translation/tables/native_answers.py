@@ -13,7 +13,7 @@ from pathlib import Path
 
 import numpy as np
 
-from polyshare.data.training.dataset import Dataset
+from polyshare.toolkit.data.training.dataset import Dataset
 
 
 def main(folder: Path) -> None:

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from polyshare.advice import shell
-from polyshare.data.report import as_typed
+from polyshare.toolkit.data.report import as_typed
 from tests.support.seed import SEED
 
 ORDINARY = ["plain", "two words", "f1>=0.9", "a,b", "a&b", "(x)", "it's", "@name", "*.csv", "#1"]

@@ -9,7 +9,7 @@ from polyshare.jobs.launcher.selection.choice import File, choose
 from polyshare.jobs.launcher.selection.contents import contents_in
 from polyshare.jobs.launcher.selection.evidence import Evidence
 from polyshare.jobs.launcher.selection.plain_text import structure_of
-from polyshare.model_files.outline import Array
+from polyshare.toolkit.model_files.outline import Array
 
 PEOPLE = [f"potter{number:04d}x" for number in range(27)]
 TOWNS = ["Ayr", "Bath", "Cork"]

@@ -1,4 +1,4 @@
-"""The page's encoding.js turns the same cells into the same features as polyshare.data."""
+"""The page's encoding.js turns the same cells into the same features as polyshare.toolkit.data."""
 
 import json
 import math
@@ -8,11 +8,11 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from polyshare.data import bounds
-from polyshare.data.cells.spelling import BY_MARK
-from polyshare.data.files.sources import Source
-from polyshare.data.inputs import Reader
-from polyshare.data.report import ReadingReport, Unreadable
+from polyshare.toolkit.data import bounds
+from polyshare.toolkit.data.cells.spelling import BY_MARK
+from polyshare.toolkit.data.files.sources import Source
+from polyshare.toolkit.data.inputs import Reader
+from polyshare.toolkit.data.report import ReadingReport, Unreadable
 from tests.support.measurements import csv, meter, notes, ordinary
 from tests.support.parcels import read, text
 from tests.support.paths import ROOT

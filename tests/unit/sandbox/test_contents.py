@@ -48,7 +48,9 @@ def imported_modules(source):
 @pytest.mark.parametrize("name", definitions.names())
 def test_environment_contains_every_module_that_its_programs_can_reach(name):
     files = {module_of(path): text for path, text in files_of(name).items() if path.endswith(".py")}
-    waiting = {module for module in files if module.startswith(("polyshare.programs", "polyshare.observer"))}
+    waiting = {
+        module for module in files if module.startswith(("polyshare.toolkit.programs", "polyshare.toolkit.observer"))
+    }
     reached = set()
     while waiting:
         module = waiting.pop()
@@ -68,9 +70,7 @@ def test_trainers_keep_the_top_level_modules_of_the_last_release(name):
 
 def test_top_level_name_is_the_module_itself(tmp_path):
     environment.copy_files("sklearn", tmp_path)
-    program = (
-        "import data; from polyshare.programs.trainers.common import data as own; print(data is own, own.__file__)"
-    )
+    program = "import data; from polyshare.toolkit.programs.trainers.common import data as own; print(data is own, own.__file__)"
     assert python(tmp_path, "-c", program) == f"True {tmp_path}/polyshare/programs/trainers/common/data.py\n"
 
 
@@ -86,7 +86,11 @@ def test_program_starts_although_the_job_installed_another_polyshare(tmp_path):
 
 def test_digest_covers_the_listed_packages_and_modules(tmp_path):
     digests = set()
-    for packages, top_level in ([], []), (["polyshare.pickles"], []), (["polyshare.pickles"], ["polyshare.pickles"]):
+    for packages, top_level in (
+        ([], []),
+        (["polyshare.toolkit.pickles"], []),
+        (["polyshare.toolkit.pickles"], ["polyshare.toolkit.pickles"]),
+    ):
         write(tmp_path, {"requirements.txt": "", "programs.toml": f"packages = {packages}\ntop_level = {top_level}"})
         digests.add(definitions.folder_digest(tmp_path))
     assert len(digests) == 3

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 import polyshare
 from polyshare.client import Client
-from polyshare.data.report import as_typed, respelled
+from polyshare.toolkit.data.report import as_typed, respelled
 from tests.support.served_model import LABELS, REF, ROWS, call
 
 UNSURE = ROWS[0] | {"shipped": "03/04/2024"}

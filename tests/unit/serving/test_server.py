@@ -18,13 +18,13 @@ from PIL import Image
 
 from polyshare.client import Client
 from polyshare.errors import Unavailable
-from polyshare.inference import Predictor
-from polyshare.inference.pretrained import media
 from polyshare.serving.server import predictions
 from polyshare.serving.server.app import Application
 from polyshare.serving.server.call import LARGEST_BODY, MOST_REQUESTS, MOST_ROWS
 from polyshare.telemetry import logs
 from polyshare.telemetry.opentelemetry import Telemetry
+from polyshare.toolkit.inference import Predictor
+from polyshare.toolkit.inference.pretrained import media
 from tests.support.echo_model import echo_model
 from tests.support.parcels import from_german_excel, text
 from tests.support.predictions.models import Readings

@@ -7,9 +7,9 @@ from contextlib import contextmanager
 
 import uvicorn
 
-from polyshare.inference import Predictor
 from polyshare.serving.server.app import Application
 from polyshare.telemetry.opentelemetry import Telemetry
+from polyshare.toolkit.inference import Predictor
 from polyshare.translation import certificate
 from polyshare.web.connection import LimitedProtocol
 from tests.support.machine import wait_until

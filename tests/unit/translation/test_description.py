@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from polyshare.domain.channels import channel_files
-from polyshare.pickles import left_out
+from polyshare.toolkit.pickles import left_out
 from polyshare.translation import description
 from tests.support.paths import ROOT
 

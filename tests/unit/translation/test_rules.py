@@ -5,7 +5,7 @@ import json
 import msgspec
 import pytest
 
-from polyshare.data.rules import ProcessingRules, ReadingRules, Rules, SeriesRules
+from polyshare.toolkit.data.rules import ProcessingRules, ReadingRules, Rules, SeriesRules
 from polyshare.translation import certificate
 from tests.support.paths import VECTORS
 

@@ -12,7 +12,7 @@ from collections.abc import Callable
 
 import pytest
 
-from polyshare.pickles import versions
+from polyshare.toolkit.pickles import versions
 
 
 @pytest.mark.parametrize("protocol", [2, 5])

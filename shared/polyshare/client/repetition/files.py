@@ -11,8 +11,8 @@ from pathlib import Path, PurePosixPath
 
 from polyshare.client.repetition.stamps import Stamps, without_stamps
 from polyshare.jobs.launcher.file_kinds import Kind, kind_of
-from polyshare.model_files import content
-from polyshare.model_files.formats import format_of
+from polyshare.toolkit.model_files import content
+from polyshare.toolkit.model_files.formats import format_of
 
 _EVENTS = re.compile(rb".{21}\x1a\rbrain\.Event:2", re.DOTALL)  # the first record of TensorBoard's files
 

@@ -16,7 +16,7 @@ from typing import Any
 from polyshare.client.repetition.files import Difference, Folder, Pair
 from polyshare.errors import Invalid
 from polyshare.hardware.model_folder import read_certificate
-from polyshare.model_files.formats import PRETRAINED_WEIGHTS
+from polyshare.toolkit.model_files.formats import PRETRAINED_WEIGHTS
 from polyshare.toolkit.rules import Rules, is_prepared
 from polyshare.translation import isolated_find, observed
 from polyshare.translation.certificate import Certificate

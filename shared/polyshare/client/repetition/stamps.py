@@ -15,8 +15,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO
 
-from polyshare.data.files import zips
-from polyshare.model_files import content
+from polyshare.toolkit.data.files import zips
+from polyshare.toolkit.model_files import content
 
 _CLOCK = rb"[T @_/-]\d\d[-:_]?\d\d(?:[-:_]?\d\d(?:[.,]\d{3,9})?)?"
 _TIMES = (

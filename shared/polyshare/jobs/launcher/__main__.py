@@ -18,7 +18,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from polyshare import import_hook
+from polyshare.toolkit import import_hook
 
 from . import arguments, child, install, notices, package, repeatable
 from .frozen import working_folder as frozen

@@ -1,4 +1,4 @@
-"""Starts the environment's `polyshare.observer` in a training's processes, and lets it describe the model."""
+"""Starts the environment's `polyshare.toolkit.observer` in a training's processes, and lets it describe the model."""
 
 from __future__ import annotations
 
@@ -17,10 +17,11 @@ _MOST_SECONDS = 120
 _SPARE_SECONDS = 5  # of the job's time limit, whose clock starts before the launcher
 _MEMORY_SHARE = 0.85  # of the job's limit
 _POLL_SECONDS = 0.02
+_PACKAGES = ("polyshare.toolkit.observer", "polyshare.observer")  # the second is in releases before 0.8.0
 _START = """\
 try:
-    import polyshare.observer
-    polyshare.observer.start({records!r})
+    import {package}
+    {package}.start({records!r})
 except BaseException:
     pass
 """
@@ -38,6 +39,7 @@ class Uses:
 
 @dataclass(frozen=True)
 class Observation:
+    package: str
     records: Path  # the observer's own folder
     startup: Path  # sitecustomize.py
     unobserved: str  # the text of that file without the observer's start
@@ -45,7 +47,8 @@ class Observation:
     @classmethod
     def start(cls, library: Path, installed: Path) -> Observation | None:
         """Observe all later Python processes. Returns None if that is not possible."""
-        if not (library / "observer").is_dir():
+        package = next((name for name in _PACKAGES if (library.parent / name.replace(".", "/")).is_dir()), None)
+        if package is None:
             return None
         if (installed / library.name).exists():
             notices.warn("the training was not observed, because its requirements install polyshare")
@@ -55,8 +58,8 @@ class Observation:
         records.mkdir(mode=0o700)
         startup = installed / install.STARTUP
         unobserved = startup.read_text()
-        install.at_startup(installed, _START.format(records=str(records)))
-        return cls(records, startup, unobserved)
+        install.at_startup(installed, _START.format(package=package, records=str(records)))
+        return cls(package, records, startup, unobserved)
 
     def uses(self) -> Uses:
         """Also passes the observer's warnings on."""
@@ -77,7 +80,7 @@ class Observation:
         seconds = min(_MOST_SECONDS, seconds_left - _SPARE_SECONDS)
         try:
             self.startup.write_text(self.unobserved)
-            with subprocess.Popen([sys.executable, "-P", "-m", "polyshare.observer", self.records]) as process:
+            with subprocess.Popen([sys.executable, "-P", "-m", self.package, self.records]) as process:
                 try:
                     problem = _watch(process, time.monotonic() + seconds, memory_bytes * _MEMORY_SHARE)
                 finally:

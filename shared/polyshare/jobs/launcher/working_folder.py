@@ -15,8 +15,8 @@ from collections.abc import Collection, Iterable
 from contextlib import suppress
 from pathlib import Path, PurePath
 
-from polyshare.model_files import content
-from polyshare.model_files.formats import format_of
+from polyshare.toolkit.model_files import content
+from polyshare.toolkit.model_files.formats import format_of
 
 from . import notices
 from .file_kinds import Kind, is_log_or_table, kind_of

@@ -1,4 +1,4 @@
-// Turns the cells of one row into a model's features, by the rules of polyshare.data.encoding. It uses no DOM.
+// Turns the cells of one row into a model's features, by the rules of polyshare.toolkit.data.encoding. It uses no DOM.
 //
 // Each `encode…` function gets the features of one column, each with its position `at` in the row. It returns their
 // `values` and the `notices` for the user, or throws an Error. `trial` is a BrowserTrial of page/views/trial.py.
@@ -35,7 +35,7 @@ export function encodeCategory(features, category) {
   };
 }
 
-/** The TF-IDF weights of a text's words, as in polyshare.data.cells.prose. */
+/** The TF-IDF weights of a text's words, as in polyshare.toolkit.data.cells.prose. */
 export function encodeText(features, text) {
   const found = Map.groupBy(wordsOf(text), (word) => word);
   const weights = features.map(({ word, idf }) => (found.has(word) ? (1 + Math.log(found.get(word).length)) * idf : 0));
@@ -70,7 +70,7 @@ export function encodeNumber([feature], typed, trial) {
   return { values: [value], notices: noticesIfFar(feature, value, trial) };
 }
 
-/** A number with either decimal mark. `patterns` are those of polyshare.data.cells.spelling; `name` is for errors. */
+/** A number with either decimal mark. `patterns` are those of polyshare.toolkit.data.cells.spelling; `name` is for errors. */
 export function readNumber(name, typed, patterns, unit = "") {
   const whole = typed.normalize("NFKC").trim().toLowerCase().replace(/^[−–]/, "-");
   const hasUnit = unit !== "" && whole.endsWith(unit);
@@ -104,7 +104,7 @@ function wordsOf(text) {
   return lowerCase.replace(UNSPACED, " $& ").split(BETWEEN_WORDS);
 }
 
-// The rules of polyshare.data.cells.times. `part` is the key of older models.
+// The rules of polyshare.toolkit.data.cells.times. `part` is the key of older models.
 function timeValue({ time, wave, cycles, part }, moment) {
   const sinceMidnight = ((moment % DAY) + DAY) % DAY; // also before 1970
   const found = {

@@ -1,4 +1,4 @@
-// Acts on a certificate's `preprocessing`, by the rules of polyshare.data.raw_values for a single row.
+// Acts on a certificate's `preprocessing`, by the rules of polyshare.toolkit.data.raw_values for a single row.
 const MARGIN = 0.5, MIN_FITTING_VALUES = 0.8;
 
 const widened = ([low, high]) => {
@@ -29,7 +29,7 @@ export const isEvidentlyRaw = (inputs, columns) => {
 
 export const hasRawText = (texts, pattern) => Boolean(pattern) && texts.some((text) => new RegExp(pattern).test(text));
 
-// The steps of polyshare.data.image_steps. The browser resizes with its own filter.
+// The steps of polyshare.toolkit.data.image_steps. The browser resizes with its own filter.
 const drawn = (image, [height, width], ...place) => {
   const context = new OffscreenCanvas(width, height).getContext("2d");
   context.imageSmoothingQuality = "high";

@@ -59,7 +59,7 @@ const textField = (features) => {
   return { input, fill, encode: () => encodeText(features, input.value), hint };
 };
 
-// The field has no zone, so it counts as the local time of the training (polyshare.data.cells.zones).
+// The field has no zone, so it counts as the local time of the training (polyshare.toolkit.data.cells.zones).
 const localTime = ({ zone, offsets }) => {
   if (zone) return `time in ${zone}`;
   return offsets ? `time at ${offsets.join(" or ")}` : "";

@@ -1,4 +1,4 @@
-// Cuts a table of readings into windows, by the rules of polyshare.data.windows. It uses no DOM.
+// Cuts a table of readings into windows, by the rules of polyshare.toolkit.data.windows. It uses no DOM.
 import { encodeNumber, readNumber } from "./encoding.js";
 
 const IRREGULAR = 1.5; // the factor by which a step in time may differ from the usual one

@@ -20,11 +20,11 @@ import msgspec
 
 from polyshare.api import AssetDocument
 from polyshare.context import Ports
-from polyshare.data import layout
-from polyshare.data.files.sources import BEGINNING, Source, is_clutter
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
 from polyshare.operations.reading.fetch_asset import read_file
+from polyshare.toolkit.data import layout
+from polyshare.toolkit.data.files.sources import BEGINNING, Source, is_clutter
 from polyshare.toolkit.reports import ReadingReport
 from polyshare.toolkit.rules import Rules
 from polyshare.translation.certificate import Feature
@@ -119,5 +119,5 @@ def _read(path: str, data: bytes, request: Mapping[str, Any]) -> Excerpt:
 def _child() -> subprocess.Popen[bytes]:
     """It stays, because its start takes far longer than a preview. It ends when its input is closed."""
     environ = {name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "LD_"))} | _ENVIRON
-    command, pipe = [sys.executable, "-P", "-m", "polyshare.data.preview"], subprocess.PIPE
+    command, pipe = [sys.executable, "-P", "-m", "polyshare.toolkit.data.preview"], subprocess.PIPE
     return subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL, env=environ)

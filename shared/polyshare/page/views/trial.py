@@ -58,7 +58,7 @@ class BrowserTrial:
     rows: Sequence[Sequence[float | None]]
     classes: Sequence[str | float | bool]
     refuses_nan: bool
-    numbers: Mapping[str, str]  # the patterns of polyshare.data, by decimal mark
+    numbers: Mapping[str, str]  # the patterns of polyshare.toolkit.data, by decimal mark
     missing: Mapping[str, Sequence[str]]  # by column, the training's further words and numbers for a missing value
     limits: Sequence[tuple[float, float] | None]  # by feature; a value beyond them is far outside its bounds
     time_units: Sequence[str | None]  # by feature, such as "duration in seconds"

@@ -16,12 +16,12 @@ from starlette.responses import Response
 from starlette.types import Receive, Scope, Send
 
 from polyshare.errors import Invalid, NotAllowed, NotFound, PolyshareError, TooLarge, Unauthenticated, Unavailable
-from polyshare.inference import Refused, TooManyRows
 from polyshare.serving.follower import Recalled
 from polyshare.serving.model import Model
 from polyshare.serving.server import open_inference, openapi, predictions
 from polyshare.serving.server.call import LARGEST_BODY, MOST_REQUESTS, ModelCall, as_json, for_http
 from polyshare.telemetry.opentelemetry import Telemetry
+from polyshare.toolkit.inference import Refused, TooManyRows
 from polyshare.web.problems import problem
 from polyshare.web.request import receive_body, route_path
 from polyshare.web.request_log import LogBuffer, RequestLog

@@ -12,8 +12,8 @@ from starlette.responses import Response
 
 from polyshare.domain import decoding
 from polyshare.errors import Invalid
-from polyshare.inference import Answers
 from polyshare.serving.model import Model
+from polyshare.toolkit.inference import Answers
 from polyshare.toolkit.reports import respelled
 
 LARGEST_BODY = 8 * 1024**2  # bytes

@@ -14,10 +14,10 @@ from starlette.responses import Response
 from polyshare.domain import decoding
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid, NotFound, PolyshareError
-from polyshare.inference import Tensor
 from polyshare.serving.model import Model, as_parameters
 from polyshare.serving.server import tensors
 from polyshare.serving.server.call import ModelCall, as_json, for_http, read_json, sent_columns
+from polyshare.toolkit.inference import Tensor
 from polyshare.toolkit.rules import PARAMETERS
 from polyshare.web.problems import retry_headers
 

@@ -14,9 +14,9 @@ from starlette.responses import Response
 
 from polyshare import events
 from polyshare.errors import Invalid, UnsupportedMedia
-from polyshare.inference import Answers
 from polyshare.serving.model import Model
 from polyshare.serving.server.call import ModelCall, as_json, for_http, read_json, sent_columns
+from polyshare.toolkit.inference import Answers
 from polyshare.toolkit.reports import encodable
 
 JSON = "application/json"

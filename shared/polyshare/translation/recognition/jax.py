@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
-from polyshare.model_files import content
+from polyshare.toolkit.model_files import content
 
 # Not \s, which matches line ends too: the time would grow with the square of the number of empty lines.
 _IMPORTS = re.compile(rb"^[ \t]*(import|from)[ \t]+(jax|flax)\b", re.MULTILINE)

@@ -6,8 +6,8 @@ import re
 from functools import lru_cache
 from pathlib import Path
 
-from polyshare.model_files import content
-from polyshare.model_files.formats import Format, format_of
+from polyshare.toolkit.model_files import content
+from polyshare.toolkit.model_files.formats import Format, format_of
 from polyshare.toolkit.pickled import versions
 
 _BOOSTERS = re.compile(rb"(xgboost|lightgbm|catboost)\.")  # a module, not a word of a vocabulary

@@ -1,6 +1,6 @@
 from onnx.parser import parse_model
 
-from polyshare.programs.gate.effort import multiplications
+from polyshare.toolkit.programs.gate.effort import multiplications
 
 NETWORK = """<ir_version: 9, opset_import: ["": 18]>
 net (float[n, 3, h, w] x, float[8, 3, 2, 2] down, float[8, 1, 2, 2] up) => (float[n, 1, h, w] y) {

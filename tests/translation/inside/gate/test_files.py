@@ -8,13 +8,13 @@ import onnx
 import pytest
 import soundfile
 
-from polyshare.data.files import sources
-from polyshare.data.report import ReadingReport, Unreadable
-from polyshare.inference.pretrained import media
-from polyshare.inference.pretrained.preprocessing import Preprocessor
-from polyshare.programs.gate.admit import Refused, admit
-from polyshare.programs.gate.canonical import canonical
-from polyshare.programs.onnx_files.weights import DATA, Weights
+from polyshare.toolkit.data.files import sources
+from polyshare.toolkit.data.report import ReadingReport, Unreadable
+from polyshare.toolkit.inference.pretrained import media
+from polyshare.toolkit.inference.pretrained.preprocessing import Preprocessor
+from polyshare.toolkit.programs.gate.admit import Refused, admit
+from polyshare.toolkit.programs.gate.canonical import canonical
+from polyshare.toolkit.programs.onnx_files.weights import DATA, Weights
 from tests.support.translation import repositories
 
 A, B = "Slow, dull, and far too long.", "I loved the café scene"

@@ -9,11 +9,11 @@ from typing import Any
 import numpy as np
 import pytest
 
-from polyshare.programs.gate import batches, gate, measures
-from polyshare.programs.gate.admit import Refused
-from polyshare.programs.gate.rows import InputSpace, generated
-from polyshare.programs.gate.search import searched
-from polyshare.programs.gate.task import Task
+from polyshare.toolkit.programs.gate import batches, gate, measures
+from polyshare.toolkit.programs.gate.admit import Refused
+from polyshare.toolkit.programs.gate.rows import InputSpace, generated
+from polyshare.toolkit.programs.gate.search import searched
+from polyshare.toolkit.programs.gate.task import Task
 
 TOLERANCES = {kind: {"absolute": 2e-5, "relative": 1e-4} for kind in ("float16", "float32", "float64")}
 

@@ -11,7 +11,7 @@ import onnxruntime
 import pytest
 from onnx import TensorProto, helper
 
-from polyshare.programs.translators.sklearn import token_patterns
+from polyshare.toolkit.programs.translators.sklearn import token_patterns
 
 PATTERNS = (
     r"(?u)\b\w\w+\b",

@@ -3,7 +3,7 @@ import pytest
 import sklearn
 from sklearn.svm import SVC
 
-from polyshare.programs import sklearn_internals
+from polyshare.toolkit.programs import sklearn_internals
 
 
 def test_locked_version_is_the_checked_one():

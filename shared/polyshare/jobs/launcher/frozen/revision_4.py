@@ -16,8 +16,8 @@ import re
 from collections.abc import Collection, Iterable
 from pathlib import Path, PurePath
 
-from polyshare.model_files import content
-from polyshare.model_files.formats import PRETRAINED_PROCESSOR, PRETRAINED_WEIGHTS, Format, format_of
+from polyshare.toolkit.model_files import content
+from polyshare.toolkit.model_files.formats import PRETRAINED_PROCESSOR, PRETRAINED_WEIGHTS, Format, format_of
 
 from ..file_kinds import Kind
 from .inventory import Inventory, inventory

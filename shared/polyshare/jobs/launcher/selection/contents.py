@@ -10,9 +10,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from polyshare.model_files import content
-from polyshare.model_files.formats import BOOSTERS, Format, format_of
-from polyshare.model_files.outline import Array, Instance, Unread, outline, unwrapped
+from polyshare.toolkit.model_files import content
+from polyshare.toolkit.model_files.formats import BOOSTERS, Format, format_of
+from polyshare.toolkit.model_files.outline import Array, Instance, Unread, outline, unwrapped
 
 from .plain_text import structure_of
 

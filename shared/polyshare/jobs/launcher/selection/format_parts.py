@@ -6,8 +6,8 @@ import re
 from collections.abc import Collection
 from pathlib import Path, PurePath
 
-from polyshare.model_files import content
-from polyshare.model_files.formats import PRETRAINED_PROCESSOR, PRETRAINED_WEIGHTS, Format, format_of
+from polyshare.toolkit.model_files import content
+from polyshare.toolkit.model_files.formats import PRETRAINED_PROCESSOR, PRETRAINED_WEIGHTS, Format, format_of
 
 _PRETRAINED = (
     rf"{PRETRAINED_WEIGHTS.pattern}|{PRETRAINED_PROCESSOR.pattern}"

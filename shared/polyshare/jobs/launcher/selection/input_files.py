@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO, NamedTuple
 
-from polyshare.model_files import content
+from polyshare.toolkit.model_files import content
 
 from ..listing import regular_files
 

@@ -1,0 +1,208 @@
+"""Reads a column that must have dates or times, and reports or refuses the cells that don't fit."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from polyshare.toolkit.data.cells import dates, times, words, zones
+from polyshare.toolkit.data.options import Options
+from polyshare.toolkit.data.report import ReadingReport, Unreadable, as_typed, counted, listed
+from polyshare.toolkit.data.table import Table
+
+_UNIX_TIME = re.compile(r"\d{10}(\d{3}){0,3}(\.\d+)?")
+
+
+def times_of(
+    table: Table, name: str, features: Sequence[Mapping[str, Any]], options: Options, report: ReadingReport
+) -> np.ndarray:
+    """A column of dates or times, in days."""
+    first = features[0]
+    if "part" in first:
+        days = days_of(table, name, first.get("order"), options, report)
+        _note_zones(table, name, times.after_date(table.columns[name]), report)
+        return days
+    if first["time"] == "hour":
+        return _hours_of(table, name, options) / times.HOURS
+    days = moments_of(table, name, first, options, report)
+    uses_hours = any(one["time"] == "hour" for one in features)
+    if uses_hours and not np.isnan(days).all() and not np.any(days % 1 > 0):
+        report.notice(f"the model uses the time of day, and all dates in column {name!r} of {table.file} mean midnight")
+    return days
+
+
+def _hours_of(table: Table, name: str, options: Options) -> np.ndarray:
+    """A column that must have times of day."""
+    hours = times.alone(table.columns[name])
+    texts, codes = words.read(table.columns[name])
+    absent = words.missing_values(options.for_column(name))
+    is_missing = np.array([text.lower() in absent for text in texts], bool)[codes]
+    wrong = np.flatnonzero(np.isnan(hours) & ~is_missing)
+    if len(wrong):
+        raise Unreadable(f"{table.where(wrong[0], name)} is not a time of day like the others. Write it as 17:30")
+    return hours
+
+
+def days_of(
+    table: Table, name: str, trained: str | None, options: Options, report: ReadingReport | None = None
+) -> np.ndarray:
+    """A column that must have dates, as days since 1970. `trained` is the order in the training data."""
+    found = dates.read(table, name, options)
+    fitting = _fitting_orders(table, name, found)
+    order = next((one for one in (options.dates, trained) if one in fitting), None)
+    days = found.days[order or fitting[0]]
+    wrong = np.flatnonzero((np.isnan(days) & ~found.missing)[found.codes])
+    if len(wrong) and _UNIX_TIME.fullmatch(str(table.columns[name][int(wrong[0])])):
+        raise Unreadable(
+            f"{table.where(wrong[0], name)} is not a date, but may be a Unix time. Write it as 2024-01-31T17:30Z, as "
+            'pandas does with to_json(date_format="iso")'
+        )
+    if len(wrong):
+        raise Unreadable(
+            f"{table.where(wrong[0], name)} is not a date like the others ({counted(len(wrong), 'such cell')}). Write "
+            "it as 2024-01-31, or name words for a missing value with --param missing=WORD. For a training, there "
+            f"are also categories={as_typed(name)} and drop={as_typed(name)}"
+        )
+    differs = np.any([(found.days[other] != days) & ~found.missing for other in fitting], axis=0)
+    if differs.any():
+        place = table.where(int(np.argmax(differs[found.codes])), name)
+        if order is None:
+            raise Unreadable(f"{place}: the order of day and month is ambiguous. Choose with {_dates_advice(fitting)}")
+        if table.conventions:
+            table.conventions.use(name, order, place)
+    if table.conventions and report and (order is None or order != (options.dates or trained)):
+        binding = trained if options.trained.are_binding and not options.dates else None
+        _note_order(table, name, found, order or fitting[0], binding, report)
+    return np.asarray(days[found.codes])
+
+
+def _fitting_orders(table: Table, name: str, found: dates.Dates) -> list[str]:
+    """The orders of day and month that fit these dates, and those in earlier parts of the file."""
+    fitting = dates.orders([found])
+    if not table.conventions:
+        return fitting
+    earlier = table.conventions.orders.get(name, fitting)
+    fitting = table.conventions.orders[name] = [one for one in fitting if one in earlier] or earlier
+    table.conventions.check(name, fitting, table.where(0), _dates_advice(fitting))
+    return fitting
+
+
+def _note_order(
+    table: Table, name: str, found: dates.Dates, order: str, binding: str | None, report: ReadingReport
+) -> None:
+    """Report dates that could have another meaning without the other rows. Refuse them if an order is `binding`."""
+    differs = np.any([~np.isnan(other) & (other != found.days[order]) for other in found.days.values()], axis=0)
+    if len(rows := np.flatnonzero(differs[found.codes])):
+        if binding:
+            raise Unreadable(
+                f"{table.where(rows[0], name)} is ambiguous: the training data had the order {binding}, but other rows "
+                f"have {order}. Choose with --param dates={order}"
+            )
+        detail = f", read in the order {order} that other rows show (--param dates={order})"
+        report.count(len(rows), "ambiguous date", detail, table.where(rows[0], name), (table.file, name))
+
+
+def _dates_advice(orders: Sequence[str]) -> str:
+    return f"--param {' or '.join(f'dates={one}' for one in orders)}"
+
+
+def moments_of(
+    table: Table, name: str, feature: Mapping[str, Any], options: Options, report: ReadingReport | None = None
+) -> np.ndarray:
+    """Like `days_of`, with the time of day as a fraction. A date without a time means midnight.
+
+    `feature` has the `order` and the local time of the training data, as far as they are known.
+    """
+    days = days_of(table, name, feature.get("order"), options, report)
+    clocks = times.after_date(table.columns[name])
+    minutes = clocks.minutes
+    if "zone" in feature or "offsets" in feature:
+        shifts = _shifts(table, name, days, clocks, feature)
+        further_days = np.where(shifts == 0, 0, (minutes + shifts) // zones.DAY)
+        days, minutes = days + further_days, minutes + shifts - further_days * zones.DAY
+        if report is not None:
+            _note_local_times(table, name, clocks, feature, report)
+    elif report is not None:
+        _note_zones(table, name, clocks, report)
+    return np.asarray(days + np.nan_to_num(times.hours_of(minutes, clocks.seconds)) / times.HOURS)
+
+
+def local_time_of(tables: Sequence[Table], name: str, order: str | None, options: Options) -> dict[str, Any]:
+    """The keys with which a feature records the zone or the offsets of a column. Empty if its times have no zones."""
+    stated = [zone for table in tables for zone, _ in times.after_date(table.columns[name]).by_zone()]
+    if not stated:
+        return {}
+    names = {table.zones[name] for table in tables if name in table.zones} | {zone.name for zone in stated if zone.name}
+    if len(names) == 1 and all(zone.is_resolved for zone in stated):
+        return {"zone": names.pop()}
+    return {"offsets": sorted({offset for table in tables for offset in offsets_of(table, name, order, options)})}
+
+
+def offsets_of(table: Table, name: str, order: str | None, options: Options) -> set[str]:
+    """The offsets in a column, as a feature records them."""
+    clocks = times.after_date(table.columns[name])
+    written = days_of(table, name, order, options) * zones.DAY + clocks.minutes
+    return {label for zone, rows in clocks.by_zone() for label in zone.labels(written[rows])[0]}
+
+
+def _shifts(table: Table, name: str, days: np.ndarray, clocks: times.Clocks, feature: Mapping[str, Any]) -> np.ndarray:
+    """The minutes to add to each row's time for the feature's local time. Raises Unreadable if that is unknown."""
+    found = np.zeros(len(table))
+    written = days * zones.DAY + clocks.minutes
+    for zone, rows in clocks.by_zone():
+        dated = rows[~np.isnan(written[rows])]  # a word for a missing value can look like a time
+        found[dated] = zones.shifts(zone, written[dated], feature)
+        if len(unknown := dated[np.isnan(found[dated])]):
+            raise Unreadable(f"{table.where(unknown[0], name)} has the zone {zone.text}, {_zone_problem(feature)}")
+    return found
+
+
+def _zone_problem(feature: Mapping[str, Any]) -> str:
+    """Why a time can't be converted, and what to do."""
+    without_zone = "without a zone, as in 2024-01-31T17:30"
+    if zones.target_of(feature) is not None:
+        local = feature.get("zone") or feature["offsets"][0]
+        return (
+            "which is unknown or ambiguous at that time. Write its offset, as in 2024-01-31T17:30+01:00, or write the "
+            f"local time of the training ({local}) {without_zone}"
+        )
+    if "zone" in feature:
+        return (
+            f"but this machine doesn't know the training's zone {feature['zone']}. Install the package tzdata, or "
+            f"write the local time {without_zone}"
+        )
+    offsets = feature["offsets"]
+    return (
+        f"which can't be converted: the training data had {listed(offsets)}, and no zone's name. Write the local time "
+        f"with such an offset, as in '2024-01-31 17:30 {listed(offsets[:1])}', or {without_zone}"
+    )
+
+
+def without_zone(feature: Mapping[str, Any]) -> str:
+    """The end of the notice about times without a zone; empty if the model has no local time to count them in.
+
+    A caller may not know of the loss: numpy, for one, keeps only UTC of a time with a zone.
+    """
+    local = feature.get("zone") or ", ".join(feature.get("offsets", ()))
+    return f" without a zone, counted as the local time of the training ({local})" if local else ""
+
+
+def _note_local_times(
+    table: Table, name: str, clocks: times.Clocks, feature: Mapping[str, Any], report: ReadingReport
+) -> None:
+    is_local = ~np.isnan(clocks.minutes)
+    for _, rows in clocks.by_zone():
+        is_local[rows] = False
+    if len(rows := np.flatnonzero(is_local)):
+        report.count(len(rows), "time", without_zone(feature), table.where(rows[0], name), (table.file, name))
+
+
+def _note_zones(table: Table, name: str, clocks: times.Clocks, report: ReadingReport) -> None:
+    """Report the zones that a model ignores."""
+    for zone, rows in clocks.by_zone():
+        text = "UTC" if zone.offset == 0 else zone.text
+        detail = f" with the zone {text}, counted as written, because the model records no zone"
+        report.count(len(rows), "time", detail, table.where(rows[0], name), (table.file, name, text))

@@ -1,0 +1,317 @@
+"""Cells that are numbers, with either decimal mark, thousands, a currency or a unit."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import numpy as np
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from polyshare.toolkit.data.cells import spelling, time_units, words
+from polyshare.toolkit.data.options import Options
+from polyshare.toolkit.data.report import Unreadable
+from polyshare.toolkit.data.table import Cells, Table, distinct, first_with, flags
+
+_CURRENCY = r" ?(?:(?:us|r)?\$|[€£¥₹₽₩₺]|eur\b|usd\b|gbp\b|chf\b) ?"
+_UNIT = r"\d ?(?P<unit>%|[a-zμ°][a-zμ°/]{0,9})$"
+_LOOKS_LIKE = re.compile(
+    rf"[-+−(]?(?:{_CURRENCY})?-?(?:\d+(?:[.,'’\s]\d+)*[.,]?|[.,]\d+)(?:e[-+]?\d+)?\s?(?:%|{_CURRENCY})?\)?|[-+]?inf",
+    re.IGNORECASE,
+)
+_PLAIN = re.compile(r"-?\d+(\.\d+)?(e[-+]?\d{1,2})?", re.ASCII)
+_PLAIN_GAPS = ("", "NA", "N/A", "?", "null", "NULL")
+_WITH_COMMAS = "0123456789-,"
+_POWERS = np.array([1, 10, 100])  # the least numbers of one, two and three digits
+_FEW_ROWS = 16  # Python reads so few cells faster than it calls Arrow
+SAMPLE = 200  # rows that show how a file writes numbers
+_MAX_LENGTH = 64  # a longer text is not a number
+_ADVICE = "--param decimal=point or decimal=comma"
+
+
+@dataclass(frozen=True)
+class Numbers:
+    """A column in float64. Missing values and other texts are NaN."""
+
+    values: np.ndarray
+    others: np.ndarray = field(default_factory=lambda: np.zeros(0, np.int64))  # rows with other texts
+    unit: str = ""  # that every number has; percentages are divided by 100
+    assumed: str = ""  # a notice, such as of a decimal mark that only the rest of the file shows
+    ambiguous: Unreadable | None = None  # to raise if the column is used as numbers
+    mark: str = ""  # the decimal mark, if cells such as 1,234 needed one
+    currency: str = ""
+
+
+def looks_like(text: str) -> bool:
+    return len(text) < _MAX_LENGTH and _LOOKS_LIKE.fullmatch(text) is not None
+
+
+def read(table: Table, name: str, options: Options, room: np.ndarray | None = None) -> Numbers:
+    """A column's numbers. They may be written to `room`, which saves a copy."""
+    options = options.for_column(name)
+    found = _as_written(table, name, options, room)
+    if codes := words.missing_numbers(options):
+        found = replace(found, values=np.where(words.are_codes(found.values, codes), np.nan, found.values))
+    if unit := options.trained.duration_unit(name):
+        return _as_durations(table, name, found, unit)
+    if unit := options.trained.unix_unit(name):
+        return _as_unix_times(table, name, found, unit, options)
+    if name in table.durations:
+        return replace(found, assumed=time_units.unit_notice(table, name))
+    return found
+
+
+def _as_durations(table: Table, name: str, written: Numbers, unit: str) -> Numbers:
+    if name in table.durations:
+        return Numbers(time_units.converted(written.values, table.durations[name], unit))
+    values = time_units.of_durations(table, name, unit)
+    rest = np.where(np.isnan(values), written.values, np.nan)
+    others = written.others[np.isnan(values[written.others])]
+    return Numbers(np.where(rest == 0, 0, values), others, ambiguous=time_units.no_unit_problem(table, name, rest))
+
+
+def _as_unix_times(table: Table, name: str, written: Numbers, unit: str, options: Options) -> Numbers:
+    if problem := time_units.other_unit_problem(table, name, written.values, unit):
+        return replace(written, ambiguous=problem)
+    rows = np.flatnonzero(np.isnan(written.values))
+    dated = time_units.of_dates(table, name, rows, unit, options)
+    if np.isnan(dated).all():
+        return written
+    values = written.values.copy()
+    values[rows] = dated
+    notice = f"the dates in column {name!r} of {table.file} are read as Unix times; those without a zone as UTC"
+    return Numbers(values, written.others[np.isnan(values[written.others])], assumed=notice)
+
+
+def _as_written(table: Table, name: str, options: Options, room: np.ndarray | None) -> Numbers:
+    cells = table.columns[name]
+    found = None
+    if cells.type != pa.string():
+        found = Numbers(cells.cast(pa.float64(), safe=False).to_numpy())
+    elif _can_be_plain(table, name, options):
+        found = _plain(cells, room)
+        if found and table.conventions and (row := first_with(cells, ".")) >= 0:
+            table.conventions.marks[name] = {"."}
+            table.conventions.use(name, ".", table.where(row, name))
+    return found or _plain_with_commas(table, name, options) or _spelled(table, name, options)
+
+
+def _can_be_plain(table: Table, name: str, options: Options) -> bool:
+    """Whether nothing says that points mark thousands."""
+    is_point_assumed = _assumed(table, options, has_commas=False) == "."
+    is_comma_trained = _binding_mark(table, name, options, has_commas=False) == ","
+    return is_point_assumed and not is_comma_trained and "," not in _needed_earlier(table, name)
+
+
+def decimal_mark(table: Table) -> str:
+    """The decimal mark that the first rows of a file show; empty if they show none, or both."""
+    if not table.decimal_marks:
+        heads = (cells[:SAMPLE] for cells in table.columns.values() if cells.type == pa.string())
+        sample = pa.chunked_array([chunk for cells in heads for chunk in cells.chunks], pa.string())
+        table.decimal_marks.append(mark_in(sample))
+    return table.decimal_marks[0]
+
+
+def mark_in(texts: Any) -> str:
+    """The decimal mark that an Arrow array of texts shows; empty if it shows none, or both."""
+    bare = pc.replace_substring_regex(_normal(texts.unique()), f"{_CURRENCY}| ?%", "")
+    return _only(_needed(*_fits(bare)))
+
+
+def _plain(cells: Cells, room: np.ndarray | None) -> Numbers | None:
+    """The fast way, for numbers as programs write them."""
+    values, start = np.empty(len(cells)) if room is None else room, 0
+    if len(cells) <= _FEW_ROWS:
+        texts = cells.to_pylist()
+        if all(text in _PLAIN_GAPS or _PLAIN.fullmatch(text) for text in texts):
+            values[:] = [np.nan if text in _PLAIN_GAPS else float(text) for text in texts]
+            return Numbers(values)
+    gaps = None
+    for chunk in (*cells[:SAMPLE].chunks, *cells[SAMPLE:].chunks):  # a cast that fails is slow, so start small
+        while True:
+            try:
+                known = chunk if gaps is None else pc.if_else(pc.is_in(chunk, gaps), "nan", chunk)
+                values[start : start + len(chunk)] = known.cast(pa.float64()).to_numpy()
+                break
+            except pa.ArrowInvalid:
+                if gaps is not None:
+                    return None
+                gaps = pa.array(_PLAIN_GAPS)
+        start += len(chunk)
+    return Numbers(values)
+
+
+def _plain_with_commas(table: Table, name: str, options: Options) -> Numbers | None:
+    """The fast way to the result of `_spelled`, for cells of only digits, a minus and a decimal comma."""
+    cells = table.columns[name]
+    if options.missing or len(cells) <= _FEW_ROWS:
+        return None
+    if any(text.strip(_WITH_COMMAS) and text not in _PLAIN_GAPS for text in cells[:_FEW_ROWS].to_pylist()):
+        return None
+    rows = np.flatnonzero(~flags(pc.is_in(cells, pa.array(_PLAIN_GAPS))))
+    filled = cells.take(rows).combine_chunks()
+    _, offsets, data = filled.buffers()
+    written = bytes(data or b"")
+    if not written or written.translate(None, _WITH_COMMAS.encode()):
+        return None
+    with_points = pa.StringArray.from_buffers(len(filled), offsets, pa.py_buffer(written.replace(b",", b".")))
+    try:
+        parsed = with_points.cast(pa.float64()).to_numpy()
+    except pa.ArrowInvalid:
+        return None
+
+    comma = pc.find_substring(filled, ",").to_numpy()
+    digits, decimals = comma - (parsed < 0), pc.binary_length(filled).to_numpy() - comma - 1
+    starts_like_thousands = (digits >= 1) & (digits <= 3) & (np.abs(parsed) >= _POWERS.take(digits - 1, mode="clip"))
+    is_unclear = starts_like_thousands & (decimals == 3)  # such as 1,234
+    needed = {","} if np.any((comma >= 0) & ~is_unclear) else set()
+    unclear_row = int(rows[is_unclear.argmax()]) if is_unclear.any() else None
+    mark, assumed, ambiguous = _settle(table, name, options, needed, unclear_row, has_commas=True)
+    if unclear_row is not None and mark != ",":
+        return None
+    values = np.full(len(cells), np.nan)
+    values[rows] = parsed
+    return Numbers(values, assumed=assumed, ambiguous=ambiguous, mark=mark)
+
+
+def _spelled(table: Table, name: str, options: Options) -> Numbers:
+    values, codes = distinct(table.columns[name])
+    values = _normal(values)
+    missing = flags(pc.is_in(values, pa.array(words.missing_values(options))))
+    point, comma = _fits(values)
+    unit = currency = ""
+    if not np.all(point | comma | missing):
+        values, currency = _without_currency(values)
+        values, unit = _without_unit(values, codes, keeps_plain=name in map(table.find, options.numbers))
+        point, comma = _fits(values)
+    point, comma = point & ~missing, comma & ~missing
+    as_point, as_comma = _parsed(values, point, "."), _parsed(values, comma, ",")
+    unclear = point & comma & (as_point != as_comma)  # such as 1,234
+    has_commas = bool(unclear.any() and pc.any(pc.match_substring(values.filter(unclear), ",")).as_py())
+    unclear_row = int(np.argmax(unclear[codes])) if unclear.any() else None
+    needed = _needed(point, comma)
+    mark, assumed, ambiguous = _settle(table, name, options, needed, unclear_row, has_commas=has_commas)
+    parsed = np.where(comma & (~point | (mark == ",")), as_comma, as_point)
+    for sign, infinity in ((r"\+?", np.inf), ("-", -np.inf)):
+        parsed[flags(pc.match_substring_regex(values, f"^{sign}inf(inity)?$")) & ~missing] = infinity
+    others = np.flatnonzero((np.isnan(parsed) & ~missing)[codes])
+    if unit == "%":
+        parsed /= 100
+    return Numbers(parsed[codes], others, unit, assumed, ambiguous, mark, currency)
+
+
+def _settle(
+    table: Table, name: str, options: Options, needed: set[str], unclear_row: int | None, *, has_commas: bool
+) -> tuple[str, str, Unreadable | None]:
+    """Record the marks that a column's cells need, and decide on cells such as 1,234, if there are any."""
+    needed = needed | _needed_earlier(table, name)
+    if table.conventions and needed:
+        table.conventions.marks[name] = needed
+        table.conventions.check(name, [_only(needed) or options.decimal], table.where(0), _ADVICE)
+    if unclear_row is None:
+        return "", "", None
+    return _decide(table, name, unclear_row, needed, options, has_commas=has_commas)
+
+
+def _decide(
+    table: Table, name: str, row: int, needed: set[str], options: Options, *, has_commas: bool
+) -> tuple[str, str, Unreadable | None]:
+    """The decimal mark for cells such as 1,234, the first in `row`; a notice; and an error if nothing decides."""
+    where, sign = table.where(row, name), "comma" if has_commas else "point"
+    if needed:  # if the column needs both marks, the rest of the file can't decide
+        mark = _only(needed) or options.decimal or ""
+    else:
+        mark = _assumed(table, options, has_commas=has_commas)
+    if not mark:
+        return "", "", Unreadable(f"{where}: the {sign} can mark decimals or thousands. Choose with {_ADVICE}")
+    if mark != (_binding_mark(table, name, options, has_commas=has_commas) or mark):
+        problem = f"the {sign} can mark decimals or thousands, and the file differs from the training's"
+        return "", "", Unreadable(f"{where}: {problem}. Choose with {_ADVICE}")
+    if table.conventions:
+        where = table.conventions.use(name, mark, where)
+    marks = "thousands" if has_commas == (mark == ".") else "decimals"
+    if marks == "thousands" and not needed and not options.decimal:
+        return mark, f"{where}: {sign}s are read as marks of thousands ({_ADVICE})", None
+    if table.conventions and mark != (options.decimal or _usual(table, options, has_commas=has_commas)):
+        return mark, f"{where}: {sign}s are read as marks of {marks}, as other cells show ({_ADVICE})", None
+    return mark, "", None
+
+
+def _binding_mark(table: Table, name: str, options: Options, *, has_commas: bool) -> str:
+    """The decimal mark of cells such as 1,234 in new rows, whatever the rows beside them; empty if those decide."""
+    if options.decimal or not (table.conventions and options.trained.are_binding):
+        return ""
+    return options.trained.mark(name, table.separator) or _usual(table, options, has_commas=has_commas)
+
+
+def _needed_earlier(table: Table, name: str) -> set[str]:
+    """The decimal marks that a column needed in earlier parts of its table."""
+    return table.conventions.marks.get(name, set()) if table.conventions else set()
+
+
+def _assumed(table: Table, options: Options, *, has_commas: bool) -> str:
+    """The decimal mark of a column whose own cells don't show it; empty if nothing does."""
+    return options.decimal or decimal_mark(table) or _usual(table, options, has_commas=has_commas)
+
+
+def _usual(table: Table, options: Options, *, has_commas: bool) -> str:
+    """The decimal mark if no cell of the table shows one."""
+    if not has_commas and table.separator != ";":
+        return "."
+    if options.trained.decimal:
+        return options.trained.decimal
+    if has_commas and table.separator == ",":  # such a file doesn't use commas for decimals
+        return "."
+    return ""
+
+
+def _normal(values: Any) -> Any:
+    if not pc.all(pc.string_is_ascii(values)).as_py():
+        values = pc.replace_substring_regex(pc.utf8_normalize(values, "NFKC"), r"^\s*[−–](\d)", r"-\1")
+    return pc.utf8_lower(pc.utf8_trim(values, " \t\r\n\0\ufeff\u200b"))
+
+
+def _without_currency(values: Any) -> tuple[Any, str]:
+    """Numbers without their currency, and the currency. Nothing is removed if it differs from row to row."""
+    values = pc.replace_substring_regex(values, r"^\((.*)\)$", r"-\1")  # as accountants write negative numbers
+    signs = pc.struct_field(pc.extract_regex(values, f"(?P<sign>{_CURRENCY})"), "sign").drop_null()
+    different = pc.utf8_trim_whitespace(signs).unique().to_pylist()
+    if len(different) != 1:
+        return values, ""
+    return pc.replace_substring_regex(values, f"^(-?){_CURRENCY}|{_CURRENCY}$", r"\1"), different[0]
+
+
+def _without_unit(values: Any, codes: np.ndarray, *, keeps_plain: bool) -> tuple[Any, str]:
+    """Likewise for a unit that most rows have. Numbers without it are removed, except 0, unless `keeps_plain`."""
+    units = pc.struct_field(pc.extract_regex(values, _UNIT), "unit")
+    different = units.drop_null().unique().to_pylist()
+    if len(different) != 1 or flags(units.is_valid())[codes].sum() <= np.logical_or(*_fits(values))[codes].sum():
+        return values, ""
+    cut = pc.utf8_rtrim_whitespace(pc.utf8_slice_codeunits(values, 0, -len(different[0])))
+    plain = values if keeps_plain and different[0] != "%" else pc.if_else(pc.equal(values, "0"), "0", "")
+    return pc.if_else(units.is_valid(), cut, plain), different[0]
+
+
+def _fits(values: Any) -> tuple[np.ndarray, np.ndarray]:
+    """Which texts are numbers with a decimal point, and which with a decimal comma."""
+    point, comma = (flags(pc.match_substring_regex(values, pattern)) for pattern in spelling.BY_MARK.values())
+    return point, comma
+
+
+def _needed(point: np.ndarray, comma: np.ndarray) -> set[str]:
+    """The decimal marks that some texts need."""
+    return {mark for mark, needs in ((".", point & ~comma), (",", comma & ~point)) if needs.any()}
+
+
+def _only(marks: set[str]) -> str:
+    """The only mark; empty if there is none, or both."""
+    return next(iter(marks)) if len(marks) == 1 else ""
+
+
+def _parsed(values: Any, fits: np.ndarray, mark: str) -> np.ndarray:
+    digits = pc.replace_substring_regex(values.filter(fits), rf"[^-+\de{mark}]", "")
+    found = np.full(len(values), np.nan)
+    found[fits] = pc.replace_substring(digits, mark, ".").cast(pa.float64()).to_numpy()
+    return found

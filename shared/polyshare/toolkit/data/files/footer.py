@@ -1,0 +1,90 @@
+"""Recognises totals and footnotes at the end of a table."""
+
+from __future__ import annotations
+
+import itertools
+import re
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+import numpy as np
+import pyarrow.compute as pc
+
+from polyshare.toolkit.data.cells import dates, numbers
+from polyshare.toolkit.data.files.header import FEW
+from polyshare.toolkit.data.table import Cells, Table
+
+TOTAL = re.compile(
+    r"(?:grand |sub-?)?(?:totals?|totale|totaal|sum|suma|summe|gesamt\w*|insgesamt|итого|合计|合計):?",
+    re.I,
+)
+MAX_ROWS = 100
+_EXAMINED_CELLS = 50  # of a row
+_MIN_ROWS_FOR_MEAN = 2 * FEW  # up to this many rows, "mean" can be the name of an ordinary row
+_MIN_SENTENCES = 3  # among its first rows, that make a column one of sentences
+
+
+@dataclass(frozen=True)
+class FooterRow:
+    """A "total" or a "footnote". It starts with a `text` that no other row has in this `column`."""
+
+    position: int
+    kind: str
+    column: str
+    text: str
+
+
+def find(end: Table, filled: np.ndarray, above: int, head: Table, everything: Iterable[Table]) -> list[FooterRow]:
+    """The footer among the `filled` rows of the last part of a table, from the bottom up.
+
+    Earlier parts have `above` filled rows, and `head` has the first of them. `everything` yields all parts, and is
+    read only if a row looks like a footer.
+    """
+    found: list[FooterRow] = []
+    if len(end.columns) == 1:
+        return found
+    for rank in reversed(range(len(filled))[-MAX_ROWS:]):
+        row = _footer_row(end, int(filled[rank]), above + rank, head)
+        if row is None:
+            break
+        found.append(row)
+    if not found:
+        return found
+    counts = np.zeros(len(found), int)
+    for part in everything:
+        counts += [pc.sum(pc.equal(part.columns[row.column], row.text), min_count=0).as_py() for row in found]
+    repeated = np.flatnonzero(counts > 1)
+    return found[: repeated[0]] if len(repeated) else found
+
+
+def is_note(text: str) -> bool:
+    text = text.strip()
+    is_value = numbers.looks_like(text) or dates.looks_like(text)
+    return not is_value and bool(TOTAL.fullmatch(text) or re.search(r"^[(*©_-]|:( |$)| .+ |^\d+ \w+$", text))
+
+
+def _footer_row(table: Table, position: int, above: int, head: Table) -> FooterRow | None:
+    """None if the row is data. Both kinds of footer start with a text, and have no further text."""
+    cells = ((name, column[position].as_py()) for name, column in table.columns.items())
+    filled = ((name, text) for name, text in cells if text.strip())
+    name, text = next(filled)
+    if not above or numbers.looks_like(text.strip()):
+        return None
+    further = [text.strip() for _, text in itertools.islice(filled, _EXAMINED_CELLS - 1)]
+    if not all(map(numbers.looks_like, further)):
+        return None
+    if _is_total(text.strip(), above):
+        return FooterRow(position, "total", name, text)
+    is_alone_at_start = not further and name == next(iter(table.columns)) and len(table.columns) > 2
+    if is_alone_at_start and above >= FEW and is_note(text) and not _has_sentences(head.columns[name]):
+        return FooterRow(position, "footnote", name, text)
+    return None
+
+
+def _is_total(text: str, rows_above: int) -> bool:
+    is_mean = text.lower() in ("average", "mean") and rows_above >= _MIN_ROWS_FOR_MEAN
+    return is_mean or TOTAL.fullmatch(text) is not None
+
+
+def _has_sentences(cells: Cells) -> bool:
+    return sum(map(is_note, cells[:FEW].to_pylist())) >= _MIN_SENTENCES

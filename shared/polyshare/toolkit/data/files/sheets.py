@@ -1,0 +1,86 @@
+"""The table in an xlsx workbook."""
+
+from __future__ import annotations
+
+import io
+import itertools
+import warnings
+from collections.abc import Iterator
+from typing import Any
+
+import openpyxl
+
+from polyshare.toolkit.data.files import grid, header
+from polyshare.toolkit.data.files.left_out import LeftOut
+from polyshare.toolkit.data.files.sources import Bytes, check_container
+from polyshare.toolkit.data.options import Options
+from polyshare.toolkit.data.report import ReadingReport, Topic, Unreadable, listed
+from polyshare.toolkit.data.table import Row, Table, as_text, columns_of
+
+_SIZE_RATIO = 5  # a sheet is a note if another has more than this many times its rows
+_MAX_EMPTY_CELLS = 1_000_000  # in empty rows, which take memory but no room in the file
+
+
+def read(
+    file: str, data: Bytes, options: Options, report: ReadingReport, expected: header.Expected, most: int | None
+) -> Table:
+    """See `formats.read`. Formulas count with the values that were saved with them."""
+    packed = io.BytesIO(data)
+    check_container(file, packed, len(data))
+    with warnings.catch_warnings(action="ignore"):  # about styles and extensions
+        book = openpyxl.load_workbook(packed, read_only=True, data_only=True, keep_links=False)
+        sheet, width = _choose(file, book.worksheets, options.sheet, report)
+        padded = ((line, cells + [""] * (width - len(cells))) for line, cells in _rows(sheet) if line > options.skip)
+        complete = _with_empty_rows(file, padded, width) if expected.every_row else padded
+        top, rows = header.find(file, complete, options, report, expected)
+        left_out = LeftOut()
+        piece = columns_of(grid.whole_rows(file, itertools.islice(rows, most), top, left_out), top.width)
+    return grid.table(file, top, piece, left_out, "", report)
+
+
+def _with_empty_rows(file: str, rows: Iterator[Row], width: int) -> Iterator[Row]:
+    """Add the empty rows between the first and the last row. A sheet doesn't store them."""
+    previous, count = 0, 0
+    for line, cells in rows:
+        gap = range(previous + 1, line) if previous else range(0)
+        count += len(gap)
+        if count * width > _MAX_EMPTY_CELLS:
+            raise Unreadable(f"{file} has {count:,} empty rows above row {line}: delete them")
+        yield from ((number, [""] * width) for number in gap)
+        yield line, cells
+        previous = line
+
+
+def _choose(file: str, sheets: list[Any], stated: str | None, report: ReadingReport) -> tuple[Any, int]:
+    """The sheet with the table, and its width. `stated` is the parameter `sheet`."""
+    heads = {sheet: head for sheet in sheets if (head := list(itertools.islice(_rows(sheet), header.ROWS)))}
+    if not heads:
+        raise Unreadable(f"{file} is empty")
+    found = [sheet for sheet in heads if stated and sheet.title.strip().casefold() == stated.strip().casefold()]
+    if not found and (stated is None or len(heads) == 1):
+        found = _with_tables(heads)
+    if len(found) != 1:
+        titles = listed(repr(sheet.title) for sheet in heads)
+        raise Unreadable(f"{file} has the sheets {titles}: choose one with --param sheet=NAME")
+    if len(heads) > 1:
+        others = listed(repr(sheet.title) for sheet in heads if sheet is not found[0])
+        report.add(Topic.UNUSED, f"sheet {others} of {file} (--param sheet=NAME)")
+    return found[0], max(len(cells) for _, cells in heads[found[0]])
+
+
+def _with_tables(heads: dict[Any, list[Row]]) -> list[Any]:
+    """The sheets that are neither hidden nor short notes, judged by their first rows."""
+    visible = [sheet for sheet in heads if sheet.sheet_state == "visible"] or list(heads)
+    sizes = {sheet: sum(sum(map(bool, cells)) > 1 for _, cells in heads[sheet]) for sheet in visible}
+    return [sheet for sheet in visible if sizes[sheet] * _SIZE_RATIO >= max(sizes.values())]
+
+
+def _rows(sheet: Any) -> Iterator[Row]:
+    """The rows that have values, each up to its last one."""
+    sheet.reset_dimensions()  # some programs state wrong ones
+    for line, values in enumerate(sheet.iter_rows(values_only=True), 1):
+        cells = [as_text(value) for value in values]
+        while cells and not cells[-1].strip():
+            cells.pop()
+        if cells:
+            yield line, cells

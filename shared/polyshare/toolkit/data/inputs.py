@@ -1,0 +1,237 @@
+"""Reads files as the inputs of a model, by the rules that are stored with it."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+
+from polyshare.toolkit.data import encoding, examples, image_steps, layout, text_inputs
+from polyshare.toolkit.data.conversion import Conversion, Input, Values, only, width
+from polyshare.toolkit.data.decisions import Decisions
+from polyshare.toolkit.data.files import charsets, formats, parts, records
+from polyshare.toolkit.data.files.header import Expected
+from polyshare.toolkit.data.files.sources import Source, naming
+from polyshare.toolkit.data.options import LAYOUT, Options
+from polyshare.toolkit.data.report import ReadingReport, Unreadable, listed
+from polyshare.toolkit.data.rules import Rules
+from polyshare.toolkit.data.table import Table
+from polyshare.toolkit.data.windows import Window
+
+_FREE_SIZE = 224  # pixels, if the model takes images of any size
+_CHANNELS = (1, 3)  # grey and RGB
+_UNIT_RANGE, _BYTE_RANGE = (0, 1), (0, 255)  # the usual ranges of pixels
+
+
+class RulesWithInputs(Rules):
+    """A model's rules with its inputs, as in signature.json."""
+
+    inputs: Sequence[Input]
+
+
+@dataclass(frozen=True)
+class Reader:
+    """Reads for one model. All methods raise Unreadable."""
+
+    inputs: Sequence[Input]
+    encoding: encoding.Encoding
+    columns: Sequence[str]  # of the training data
+    had_header: bool
+    target: str | None
+    options: Options
+    report: ReadingReport
+    labelled: bool = False  # whether a further last column is the target
+    texts: Mapping[str, Sequence[text_inputs.Rule]] = field(default_factory=dict)  # for each column of an input
+    targets: Sequence[str] = ()  # instead of `target`, if the model has several
+    needs_values: bool = False  # whether the model refuses a row of only missing values
+    image: Sequence[image_steps.Step] = ()
+    window: Window | None = None
+
+    @classmethod
+    def of(
+        cls, signature: RulesWithInputs, report: ReadingReport, parameters: Mapping[str, str] = {}, *, own: bool = False
+    ) -> Reader:
+        """From a signature's inputs, encoding, texts, target and reading. `own` data are the training data."""
+        reading = signature.get("reading") or {}
+        stored = reading.get("parameters", {})
+        kept = {name: value for name, value in stored.items() if own or name not in (*LAYOUT, "decimal")}
+        options = replace(Options.of({**kept, **parameters}), trained=Decisions.of(reading))
+        target = None if signature.get("target") is None else str(signature["target"])
+        features = signature.get("encoding") or []
+        is_numbered = all(map(str.isdecimal, [*encoding.columns_of(features), target or "0"]))
+        had_header = reading.get("header", not is_numbered)
+        columns, texts = reading.get("columns", []), signature.get("texts") or {}
+        reader = cls(signature["inputs"], features, columns, had_header, target, options, report, texts=texts)
+        unfilled = [each for each in features if encoding.kind_of(each) == "numbers" and "missing" not in each]
+        needs_values = bool(signature.get("refuses_nan") and (unfilled or not features))
+        targets = signature.get("targets") or ()
+        window = Window.of(signature, options)
+        needs_values |= bool(window and not window.takes_missing)
+        image = signature.get("image") or ()
+        return replace(reader, targets=targets, needs_values=needs_values, image=image, window=window)
+
+    @cached_property
+    def conversion(self) -> Conversion:
+        return Conversion(
+            self.inputs,
+            self.encoding,
+            self.columns,
+            self.target,
+            self.targets,
+            self.texts,
+            self.options,
+            self.labelled,
+            self.window,
+        )
+
+    def read(self, source: Source, most: int | None = None) -> Values:
+        """The values in a file; of a table at most `most` rows."""
+        return self.arrays(source) or self.conversion.whole(self.table(source, most), self.report)
+
+    def arrays(self, source: Source) -> Values | None:
+        """The values in a file of arrays, or of an image; None if the file is a table."""
+        if source.suffix in layout.IMAGES:
+            return Values(self._image(source))
+        if source.suffix in layout.ARRAYS:
+            return Values(self._named(source, formats.arrays(source)))
+        if source.suffix == ".json" and (arrays := self._json(source)) is not None:
+            return Values(self._named(source, arrays))
+        return None
+
+    def table(self, source: Source, most: int | None = None, *, partial: bool = False) -> Table:
+        table = formats.read(source, self.options, self.report, self.expected(), most=most, partial=partial)
+        return examples.without_answers(table) if self.labelled else table
+
+    def tables(self, source: Source) -> Iterable[Table]:
+        """The table in a file. A long one comes in parts, if its format allows that."""
+        return parts.read(source, self.options, self.report, self.expected())
+
+    def expected(self) -> Expected:
+        """The hints for finding the header of a table."""
+        names = (
+            encoding.columns_of(self.encoding) or self.conversion.text_columns() or [one["name"] for one in self.inputs]
+        )
+        takes_one_text = [one["dtype"] for one in self.inputs] == ["string"] and width(self.inputs[0]) == 1
+        if self.encoding:
+            return Expected(
+                names=names if self.had_header else (),
+                categories={one["equals"] for one in self.encoding if "equals" in one},
+                bare=not self.had_header,
+                below_header=self.options.trained.below_header,
+                positions=() if self.had_header else names,
+                texts=takes_one_text,
+                every_row=not self.labelled,
+                needs_values=self.needs_values,
+            )
+        takes_numbers = all(one["dtype"] != "string" for one in self.inputs)
+        return Expected(
+            names=names,
+            bare=not self.labelled,
+            numbers=takes_numbers,
+            texts=takes_one_text,
+            every_row=not self.labelled,
+            needs_values=self.needs_values,
+        )
+
+    def _json(self, source: Source) -> dict[str, np.ndarray] | None:
+        """The arrays in a JSON document; None if it is a table."""
+        text = charsets.utf8(source.name, source.read(), self.options.charset, self.report, partial=False)
+        with naming(source.name):
+            if records.has_lines(text):
+                return None
+            value = records.parse(source.name, bytes(text))
+            if isinstance(value, dict):
+                return self._json_inputs(value)
+            if isinstance(value, list) and value and isinstance(value[0], dict):
+                if not all(isinstance(row, dict) and row.keys() == value[0].keys() for row in value):
+                    return None
+                return self._json_inputs({name: [row[name] for row in value] for name in value[0]})
+            array = np.array(value)
+            if array.dtype == object:
+                array = array.astype(str).astype(np.float64)
+            return {"X": array}
+
+    def _json_inputs(self, fields: dict[str, Any]) -> dict[str, np.ndarray] | None:
+        """The fields of a JSON object as arrays; None if they are the columns of a table, and not inputs."""
+        are_inputs = fields.keys() <= {one["name"] for one in self.inputs}
+        if not (are_inputs or len(fields) == len(self.inputs) == 1):
+            return None
+        arrays = {name: np.array(values) for name, values in fields.items()}
+        is_only_column = len(encoding.columns_of(self.encoding)) == 1 and self.inputs[0]["name"] not in fields
+        has_text_rules = any(self.texts.values()) and all(array.ndim == 1 for array in arrays.values())
+        if (
+            is_only_column
+            or (has_text_rules and self._are_columns(fields))
+            or any(array.dtype == object for array in arrays.values())
+        ):
+            return None
+        return arrays
+
+    def _are_columns(self, fields: Iterable[str]) -> bool:
+        """Whether each field has one value of each row, and not the values of one row."""
+        return set(fields) <= {
+            *self.conversion.text_columns(),
+            *(one["name"] for one in self.inputs if width(one) == 1),
+        }
+
+    def _named(self, source: Source, arrays: dict[str, np.ndarray]) -> dict[str, np.ndarray]:
+        names = [one["name"] for one in self.inputs]
+        answers = examples.answer_names(arrays) if len(arrays) > 1 else []
+        arrays = {name: array for name, array in arrays.items() if name not in answers}
+        if arrays.keys() <= set(names) or arrays.keys() >= set(names):
+            return {name: arrays[name] for name in names if name in arrays}
+        if len(arrays) > 1 and "X" not in arrays:
+            raise Unreadable(f"{source.name} has {listed(arrays)}, where the inputs are {listed(names)}")
+        x = arrays.get("X", next(iter(arrays.values())))
+        if self.labelled and len(names) > 1 and x.shape[1:] == (len(names),):
+            return {name: x[:, [at]] for at, name in enumerate(names)}
+        return {only(self.inputs, source.name)["name"]: x}
+
+    def _image(self, source: Source) -> dict[str, np.ndarray]:
+        from polyshare.toolkit.data.files import images  # late: only the models of images need Pillow
+
+        one = only(self.inputs, source.name)
+        if not takes_images(self.inputs):
+            raise Unreadable(f"{source.name} is an image, but the model takes rows of {one['shape'][1:]}")
+        if self.image:
+            sizes = [size if isinstance(size, int) else None for size in one["shape"][1:]]
+            return {one["name"]: image_steps.read(source, self.image, sizes)[np.newaxis]}
+        shape = [size if isinstance(size, int) else _FREE_SIZE for size in one["shape"][1:]]
+        channels_first = shape[0] in _CHANNELS
+        if channels_first:
+            channels, *size = shape
+        else:
+            *size, channels = shape
+        pixels = images.read(source, (size[0], size[1]), channels)
+        default = _BYTE_RANGE if "int" in one["dtype"] else _UNIT_RANGE
+        stated = np.array(one.get("range") or default, np.float32)
+        low, high = stated.min(), stated.max()
+        if not one.get("range") or (low, high) not in (_UNIT_RANGE, _BYTE_RANGE):
+            self.report.warn(
+                f"pixels are scaled to {low:g} to {high:g}, and not normalised by channel: state the input's range in "
+                "the model's signature.json, or pass arrays"
+            )
+        scaled = low + pixels / (np.float32(255) / (high - low))
+        if not channels_first:
+            scaled = scaled.transpose(1, 2, 0)
+        return {one["name"]: scaled[np.newaxis]}
+
+
+def takes_images(inputs: Sequence[Input]) -> bool:
+    """Whether a model has one input of images, with one or three channels first or last."""
+    shape = inputs[0]["shape"] if len(inputs) == 1 else []
+    return len(shape) == 4 and (shape[1] in _CHANNELS or shape[3] in _CHANNELS)
+
+
+def first_nan(arrays: Iterable[np.ndarray]) -> int | None:
+    """The first row in which an array has NaN."""
+    first = None
+    for array in arrays:
+        if array.dtype.kind == "f" and (at := np.isnan(array).tobytes().find(True)) >= 0:
+            row = at // math.prod(array.shape[1:])
+            first = row if first is None else min(first, row)
+    return first

@@ -1,0 +1,124 @@
+"""The parameters that decide what the reader would otherwise detect."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from polyshare.toolkit.data.decisions import Decisions
+from polyshare.toolkit.data.names import key
+from polyshare.toolkit.data.report import Unreadable
+
+LAYOUT = ("files", "separator", "skip", "header")  # these hold only for the files of the training's dataset
+TRAINING = ("task", "time", "group", "split", "texts")  # these don't change how further rows are read
+
+
+@dataclass(frozen=True)
+class Options:
+    """See the table of parameters in docs/data.md."""
+
+    target: str | None = None
+    files: tuple[str, ...] = ()
+    sheet: str | None = None
+    charset: str | None = None
+    separator: str | None = None
+    skip: int = 0
+    header: bool | None = None
+    decimal: str | None = None
+    dates: str | None = None
+    missing: tuple[str, ...] | None = None
+    numbers: tuple[str, ...] = ()
+    categories: tuple[str, ...] = ()
+    texts: tuple[str, ...] = ()
+    drop: tuple[str, ...] = ()
+    task: str | None = None
+    time: str | None = None
+    group: str | None = None
+    split: str | None = None
+    image_size: int = 64
+    prepared: bool = False  # whether values that look raw are prepared ones
+    trained: Decisions = field(default_factory=Decisions)
+    originals: bool = False  # whether tables also keep the values of Parquet and JSON in their own types
+
+    @classmethod
+    def of(cls, parameters: Mapping[str, str]) -> Options:
+        """Parse parameters as users type them. Raises Unreadable naming an unknown or invalid one."""
+        values = {}
+        for name, text in parameters.items():
+            if name not in PARAMETERS:
+                raise Unreadable(f"there is no parameter {name!r}; there are {', '.join(PARAMETERS)}")
+            parse, rule = PARAMETERS[name]
+            try:
+                values[name] = parse(text)
+            except (ValueError, LookupError) as error:
+                raise Unreadable(f"{name} is {rule}, not {text!r}") from error
+        return cls(**values)
+
+    def for_column(self, name: str) -> Options:
+        """The options for the cells of one column: missing=pulse:99 means missing=99 in the column pulse."""
+        own = [value for column, value in self.missing_by_column() if key(column) == key(name)]
+        return replace(self, missing=(*(self.missing or ()), *own)) if own else self
+
+    def missing_by_column(self) -> list[tuple[str, str]]:
+        """The column and the value of each item COLUMN:VALUE of `missing`. A word such as Err:502 has that form too."""
+        parts = [item.rpartition(":") for item in self.missing or ()]
+        return [(column.strip(), value.strip()) for column, _, value in parts if column]
+
+
+def _list(text: str) -> tuple[str, ...]:
+    if text.startswith('{"'):
+        raise ValueError("an object is no list")
+    items = json.loads(text) if text.startswith("[") else text.split(",")
+    return tuple(str(item).strip() for item in items)
+
+
+def _choice(values: Mapping[str, object]) -> Callable[[str], object]:
+    return lambda text: values[text.lower()]
+
+
+def _one_of(*words: str) -> tuple[Callable[[str], object], str]:
+    return _choice({word: word for word in words}), f"{', '.join(words[:-1])} or {words[-1]}"
+
+
+def _between(low: int, high: int) -> Callable[[str], int]:
+    return lambda text: low + range(low, high + 1).index(int(text))
+
+
+def _charset(text: str) -> str:
+    "a".encode(text)
+    return text
+
+
+def _separator(text: str) -> str:
+    found = {"tab": "\t", "\\t": "\t", "space": " ", "comma": ",", "semicolon": ";"}.get(text.lower(), text)
+    if len(found.encode()) != 1 or found in '"\r\n\0':
+        raise ValueError
+    return found
+
+
+_LIST = _list, 'a list, such as a,b or ["a", "b"]'
+_FLAG = _choice({"true": True, "false": False}), "true or false"
+PARAMETERS: dict[str, tuple[Callable[[str], Any], str]] = {
+    "target": (str, "a column"),
+    "files": _LIST,
+    "sheet": (str, "a name"),
+    "charset": (_charset, "a character set, such as cp1252"),
+    "separator": (_separator, "comma, semicolon, tab, space or one ASCII character"),
+    "skip": (_between(0, 1_000_000), "a number of lines"),
+    "header": _FLAG,
+    "prepared": _FLAG,
+    "decimal": (_choice({"point": ".", ".": ".", "comma": ",", ",": ","}), "point or comma"),
+    "dates": _one_of("dmy", "mdy", "ymd"),
+    "missing": _LIST,
+    "numbers": _LIST,
+    "categories": _LIST,
+    "texts": _LIST,
+    "drop": _LIST,
+    "task": _one_of("classification", "regression"),
+    "time": (str, "a column"),
+    "group": (str, "a column"),
+    "split": _one_of("random", "order", "blocks", "none"),
+    "image_size": (_between(8, 512), "8 to 512 pixels"),
+}

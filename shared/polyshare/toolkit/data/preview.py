@@ -1,0 +1,87 @@
+"""`python -m polyshare.toolkit.data.preview`: the first rows of tables for the page, within limits on time and memory.
+
+Each line of standard input has the arguments of `excerpt` as JSON, and is answered with a page.views.tables.Excerpt.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import resource
+import signal
+import sys
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from polyshare.toolkit.data import encoding, layout
+from polyshare.toolkit.data.cells import numbers
+from polyshare.toolkit.data.files import formats, header, sources
+from polyshare.toolkit.data.inputs import Reader
+from polyshare.toolkit.data.options import Options
+from polyshare.toolkit.data.report import Line, ReadingReport, Topic, Unreadable
+from polyshare.toolkit.data.rules import Rules
+from polyshare.toolkit.data.table import Table, texts
+
+_ROWS, _COLUMNS, _CELL = 8, 20, 60
+_CPU_SECONDS, _MEMORY = 10, 384 * 1024**2
+
+
+def excerpt(path: str, name: str, partial: bool, rules: Rules | None) -> dict[str, Any]:
+    """The first cells; or with `rules`, the first rows of the model's input. Raises Unreadable."""
+    splits = layout.tables(sources.find(Path(path), name), ReadingReport())
+    files = splits.get("train") or splits.get("test")
+    if not files:
+        return {"file": ""}
+    source = min(files, key=layout.rank)
+    if rules is None:
+        return _first_cells(source, partial=partial)
+    return _first_inputs(source, rules, partial=partial)
+
+
+def _first_cells(source: sources.Source, *, partial: bool) -> dict[str, Any]:
+    report = ReadingReport()
+    table = formats.read(source, Options(), report, most=header.ROWS, partial=partial)
+    shown = list(table.head(_ROWS).columns.items())[:_COLUMNS]
+    columns = [[text.strip()[:_CELL] for text in (name, *texts(cells).to_pylist())] for name, cells in shown]
+    call = "" if report.lines or source.member else _pandas(source, table)
+    return {"file": source.name, "cells": list(zip(*columns, strict=True)), "notices": report.text(3), "pandas": call}
+
+
+def _first_inputs(source: sources.Source, rules: Rules, *, partial: bool) -> dict[str, Any]:
+    report = ReadingReport()
+    reader = Reader.of({**rules, "inputs": []}, report, own=not rules.get("example"))
+    table = reader.table(source, header.ROWS, partial=partial)
+    if not reader.encoding:
+        target = table.find(reader.target or "") or list(table.columns)[-1]
+        plain = [{"column": name} for name in table.columns if name != target and name not in table.unnamed]
+        reader = replace(reader, encoding=plain, columns=list(table.columns))
+    x = encoding.apply(reader.encoding, reader.conversion.named(table, report), reader.options, report)
+    rows = [[value if math.isfinite(value) else None for value in row] for row in x[:_ROWS].tolist()]
+    return {"file": source.name, "encoding": reader.encoding, "x": rows}
+
+
+def _pandas(source: sources.Source, table: Table) -> str:
+    if table.separator in ("", " "):
+        calls = {".parquet": "read_parquet(URL)", ".xlsx": "read_excel(URL)", ".jsonl": "read_json(URL, lines=True)"}
+        return calls.get(source.suffix, "")
+    separator = "" if table.separator == "," else f", sep={json.dumps(table.separator)}"
+    decimal = ', decimal=","' if numbers.decimal_mark(table) == "," else ""
+    return f"read_csv(URL{separator}{decimal})"
+
+
+def main() -> None:
+    for kind, limit in ((resource.RLIMIT_DATA, _MEMORY), (resource.RLIMIT_CORE, 0)):
+        hard = resource.getrlimit(kind)[1]
+        resource.setrlimit(kind, (limit if hard == resource.RLIM_INFINITY else min(limit, hard), hard))
+    for request in map(json.loads, sys.stdin.buffer):
+        signal.setitimer(signal.ITIMER_PROF, _CPU_SECONDS)  # its signal ends the process
+        try:
+            found = excerpt(**request)
+        except Unreadable as error:
+            found = {"file": request["name"], "notices": [str(Line(Topic.WARNING, str(error)))]}
+        print(json.dumps(found), flush=True)
+
+
+if __name__ == "__main__":
+    main()

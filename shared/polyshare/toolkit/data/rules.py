@@ -1,0 +1,111 @@
+"""The rules of a model: how data become its inputs, and what its answers stand for.
+
+`Certificate.rules()` returns them as plain JSON values, because jobs have no reader of certificates. The structs in
+polyshare.translation.certificate explain the fields of the nested rules.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Literal, NotRequired, TypedDict
+
+MOST_CATEGORIES = 500  # a shorter list of `categories` or `codes` is complete
+
+
+class ReadingRules(TypedDict, total=False):
+    """How the table that the model was trained on was read."""
+
+    columns: list[str]
+    header: bool
+    parameters: dict[str, str]
+    decimal: str | None
+    layout: int
+    separator: str
+    marks: dict[str, str]
+    durations: dict[str, str]
+    unix_times: dict[str, str]
+    below_header: list[dict[str, str]]
+
+
+class SeriesRules(TypedDict, total=False):
+    """The columns that order the rows in time."""
+
+    time: str
+    group: str | list[str]
+    order: Literal["dmy", "mdy", "ymd"]
+    by_file: bool
+    day: str
+    clock: str
+
+
+class WindowRules(TypedDict):
+    """How consecutive rows become one input."""
+
+    rows: int
+    by_column: NotRequired[bool]
+    ahead: NotRequired[list[int]]
+    interval: NotRequired[float]
+    takes_missing: NotRequired[bool]
+
+
+class ProcessingRules(TypedDict):
+    """How texts, images and sounds become the inputs of a pretrained model."""
+
+    task: str
+    takes: list[Literal["text", "image", "sound"]]
+    vocabulary: int
+    max_length: int
+    tested_length: int
+    positions: NotRequired[int]
+    noise: NotRequired[float]
+    files: NotRequired[list[str]]
+    pad: NotRequired[int]
+    end: NotRequired[int]
+    decoder_start: NotRequired[int]
+    prefix: NotRequired[str]
+    lower: NotRequired[bool]
+    timm: NotRequired[dict[str, Any]]
+
+
+class ObservedColumn(TypedDict, total=False):
+    name: str
+    bounds: list[float]
+    raw: list[float]
+    filled: bool
+
+
+class PreprocessingRules(TypedDict):
+    """Whether the model takes raw data."""
+
+    takes: Literal["raw", "prepared", "unknown"]
+    reason: str
+    columns: NotRequired[list[ObservedColumn]]
+    apart: NotRequired[bool]
+    refuses_images: NotRequired[bool]
+    removed: NotRequired[list[str]]
+    tied: NotRequired[dict[str, float | None]]
+    warnings: NotRequired[list[str]]
+
+
+class Rules(TypedDict, total=False):
+    """A certificate states all fields. A model without a certificate has none."""
+
+    encoding: list[dict[str, Any]]  # the features of polyshare.toolkit.data.encoding
+    texts: dict[str, list[dict[str, Any]]]  # by input, a rule of polyshare.toolkit.data.text_inputs for each column
+    target: str | int | None  # the column of the labels
+    targets: list[str]  # instead of `target`, if there are several
+    series: SeriesRules | None
+    window: WindowRules | None
+    reading: ReadingRules | None
+    example: bool  # whether the user chose the translation's data, instead of the model's own dataset
+    ranges: dict[str, list[Any] | None]  # by input, the range of its values, or one range for each column
+    valid_values: dict[str, list[Any]]  # by input, a value that it takes, or one value for each column
+    categories: dict[str, list[list[str]]]  # by input of texts, some categories of each column
+    codes: dict[str, list[list[float]]]  # likewise, for the inputs of numbers that stand for categories
+    refuses_nan: bool
+    classes: list[str | int | float | bool]  # in the order of the model's scores
+    positive_class: str | None  # that of the training's scores
+    processing: ProcessingRules | None
+    preprocessing: PreprocessingRules | None
+    image: list[dict[str, Any]]  # the steps of polyshare.toolkit.data.image_steps
+    framework: str  # of the native model
+    reduced: Literal["float16", "int8"] | None

@@ -1,0 +1,242 @@
+"""Cuts a table of readings into windows of consecutive rows. Each machine has a series of its own."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+import numpy as np
+import pyarrow as pa
+from numpy.lib.stride_tricks import sliding_window_view
+
+from polyshare.toolkit.data import converters
+from polyshare.toolkit.data.cells import moments, numbers, words
+from polyshare.toolkit.data.cells import times as clock
+from polyshare.toolkit.data.options import Options
+from polyshare.toolkit.data.report import ReadingReport, Unreadable, as_typed, counted
+from polyshare.toolkit.data.rules import Rules, SeriesRules
+from polyshare.toolkit.data.table import Table, texts
+from polyshare.toolkit.data.training import keys
+from polyshare.toolkit.data.training.series import group_columns
+
+_HOUR = 3600  # seconds
+_SECONDS = 24 * _HOUR  # in a day
+_NIGHT = 5 * _HOUR  # from 23:00; clocks are put back in this time
+_ISO_TIMES = pa.timestamp("us"), pa.timestamp("us", "UTC")  # without an offset, and with one
+_IRREGULAR = 1.5  # the factor by which a step in time may differ from the usual one
+
+
+class TooFewRows(Unreadable):
+    """A file has no full window."""
+
+
+@dataclass(frozen=True)
+class Window:
+    """The fields `window` and `series` of a certificate, which explains them."""
+
+    rows: int
+    by_column: bool = False
+    ahead: Sequence[int] = (0,)
+    interval: float | None = None
+    takes_missing: bool = False
+    time: Sequence[str] = ()  # one column, or those of the date and the time of day
+    group: Sequence[str] = ()
+    order: str | None = None
+
+    @classmethod
+    def of(cls, rules: Rules, options: Options) -> Window | None:
+        """The parameters `time` and `group` replace the model's columns."""
+        window = rules.get("window")
+        if not window:
+            return None
+        series = rules.get("series") or {}
+        time = [options.time] if options.time else time_columns(series)
+        group = [options.group] if options.group else group_columns(series)
+        return cls(**window, time=time, group=group, order=series.get("order"))
+
+    @property
+    def keys(self) -> list[str]:
+        """The columns that say whose reading a row is, and from when."""
+        return [*self.group, *self.time]
+
+    def readings_of(self, windows: np.ndarray) -> np.ndarray:
+        """The rows of some windows, one below the other."""
+        if self.by_column:
+            windows = windows.reshape(len(windows), -1, self.rows).transpose(0, 2, 1)
+        return windows.reshape(len(windows) * self.rows, -1)
+
+
+class Ordered:
+    """Rows in the order of their series. `series` has the number of each row's series."""
+
+    def __init__(self, series: np.ndarray) -> None:
+        self.rows = np.argsort(series, kind="stable")
+        self._places = np.empty_like(self.rows)
+        self._places[self.rows] = np.arange(len(series))
+        sizes = np.bincount(series)
+        self.later = np.cumsum(sizes)[series] - 1 - self._places  # for each row, the number of rows after it
+        self.earlier = sizes[series] - 1 - self.later
+
+    def moved(self, rows: np.ndarray, steps: int) -> np.ndarray:
+        """The rows that come so many steps after these. Their series must be long enough."""
+        return np.asarray(self.rows[self._places[rows] + steps])
+
+    def windows(self, x: np.ndarray, ends: np.ndarray, window: Window, size: int) -> Iterator[np.ndarray]:
+        """The flattened windows that end with these rows of `x`, in batches of this size."""
+        view = sliding_window_view(np.ascontiguousarray(x[self.rows]), window.rows, axis=0)
+        if not window.by_column:
+            view = view.transpose(0, 2, 1)
+        starts = self._places[ends] - window.rows + 1
+        for first in range(0, len(starts), size):
+            batch = view[starts[first : first + size]]
+            yield batch.reshape(len(batch), -1)
+
+
+class Cutter:
+    """Cuts the parts of one file, and keeps the last rows of each series between them. All methods raise Unreadable."""
+
+    def __init__(self, window: Window, options: Options, report: ReadingReport) -> None:
+        self._window = window
+        self._options = options
+        self._report = report
+        self._interval = window.interval
+        self._known: dict[tuple[str, ...], int] = {}
+        self._kept: list[np.ndarray] = []  # the readings, their series and their times
+        self._file = ""
+
+    def cut(self, table: Table, x: np.ndarray, size: int) -> Iterator[tuple[np.ndarray, np.ndarray]]:
+        """Batches of windows, each with the rows of the table at which they end. `x` has the table's readings."""
+        self._file = table.file
+        self._check_keys(table)
+        arrays = [x, series_of(table, self._window.group, self._known), self._times(table)]
+        if self._kept:
+            arrays = list(map(np.concatenate, zip(self._kept, arrays, strict=True)))
+        x, series, times = arrays
+        ordered = Ordered(series)
+        self._kept = [array[ordered.later < self._window.rows] for array in arrays]
+
+        first = len(x) - len(table)
+        earlier = ordered.earlier[first:]
+        followers = np.flatnonzero(earlier)
+        own_times = times[first + followers]
+        self._check_steps(table, followers, own_times, own_times - times[ordered.moved(first + followers, -1)])
+        ends = np.flatnonzero(earlier >= self._window.rows - 1)
+        if len(ends):
+            for number, windows in enumerate(ordered.windows(x, first + ends, self._window, size)):
+                yield windows, ends[number * size : (number + 1) * size]
+
+    def finish(self) -> None:
+        """Refuse a file without a full window, and report the series that have none."""
+        sizes = np.bincount(self._kept[1])
+        needed = counted(self._window.rows, "consecutive row")
+        short = np.flatnonzero(sizes < self._window.rows)
+        if len(short) == len(sizes):
+            subject = self._file if len(sizes) == 1 else f"the longest series of {self._file}"
+            raise TooFewRows(f"{subject} has {counted(sizes.max(), 'row')}, but the model needs {needed}")
+        if len(short):
+            self._report.notice(
+                f"{len(short):,} of the {len(sizes):,} series in {self._file} got no answer: the model needs {needed}"
+            )
+
+    def _check_keys(self, table: Table) -> None:
+        for stated in filter(None, (self._options.time, self._options.group)):
+            table.need(stated, ". Choose one of them for the parameter")
+        for name in self._window.keys:
+            if not table.find(name):
+                effect = "its order is not checked" if name in self._window.time else "its rows count as one series"
+                self._report.notice(f"{table.file} has no column {name!r}, so {effect}")
+
+    def _time_columns(self, table: Table) -> list[str]:
+        """Empty unless the table has all of them."""
+        names = list(filter(None, map(table.find, self._window.time)))
+        return names if len(names) == len(self._window.time) else []
+
+    def _times(self, table: Table) -> np.ndarray:
+        names = self._time_columns(table)
+        if not names:
+            return np.zeros(len(table))
+        times = times_of(table, names, self._options, self._window.order)
+        for row in np.flatnonzero(np.isnan(times))[:1]:
+            raise Unreadable(f"{table.where(row, names[-1])} has no time: add it, or remove the row")
+        return times
+
+    def _check_steps(self, table: Table, rows: np.ndarray, times: np.ndarray, steps: np.ndarray) -> None:
+        """`steps` has the time from the previous reading to each of these rows."""
+        names = self._time_columns(table)
+        if not names or not len(rows):
+            return
+        name = names[-1]
+        for at in np.flatnonzero(steps <= 0)[:1]:
+            remedy = f"sort the rows by {' and '.join(map(as_typed, names))}, and remove repeated ones"
+            may_repeat_hour = steps[at] > -_HOUR and (times[at] + _HOUR) % _SECONDS < _NIGHT
+            if may_repeat_hour and keys.has_dates([table], names[0], self._options):
+                remedy = f"if summer time ended then, write the times in UTC or with their offset. Otherwise, {remedy}"
+            raise Unreadable(
+                f"{table.where(rows[at], name)} is not later than the reading before it: {remedy}. If they are from "
+                "several machines, add --param group=COLUMN"
+            )
+        self._interval = self._interval or float(np.median(steps))
+        usual = f"the usual interval of {self._interval:g}"
+        for noun, detail, is_irregular in (
+            ("gap", f" in time beyond {usual}, which windows span", steps > self._interval * _IRREGULAR),
+            ("reading", f" after less than {usual}", steps < self._interval / _IRREGULAR),
+        ):
+            if len(irregular := rows[is_irregular]):
+                self._report.count(len(irregular), noun, detail, table.where(irregular[0], name), table.file)
+
+
+def series_of(table: Table, group: Sequence[str], known: dict[tuple[str, ...], int]) -> np.ndarray:
+    """The number of each row's series. `known` gets the new ones. Raises Unreadable for a row without its machine."""
+    columns = {name: words.read(table.columns[name]) for name in filter(None, map(table.find, group))}
+    if not columns:
+        return np.full(len(table), known.setdefault((), len(known)))
+    for name, (values, codes) in columns.items():
+        if "" in values:
+            row = int(np.argmax(codes == values.index("")))
+            raise Unreadable(f"{table.where(row, name)} is empty, so the row belongs to no series: fill it in")
+    combined = keys.combined([codes for _, codes in columns.values()])
+    numbered = []
+    for row in np.unique(combined, return_index=True)[1]:
+        cells = tuple(" ".join(values[codes[row]].split()) for values, codes in columns.values())
+        numbered.append(known.setdefault(cells, len(known)))
+    return np.asarray(np.array(numbered)[combined])
+
+
+def time_columns(series: SeriesRules) -> list[str]:
+    if time := series.get("time"):
+        return [time]
+    return [series["day"], series["clock"]] if series.get("day") and series.get("clock") else []
+
+
+def times_of(table: Table, names: Sequence[str], options: Options, order: str | None) -> np.ndarray:
+    """The times in one column, or in those of a date and a time of day. Raises Unreadable."""
+    found = _times_in(table, names[0], options, order)
+    if len(names) == 1:
+        return found
+    return np.asarray(found + _HOUR * clock.alone(texts(table.columns[names[1]])))
+
+
+def _times_in(table: Table, name: str, options: Options, order: str | None) -> np.ndarray:
+    """A column of dates in seconds, or of numbers as they are. Raises Unreadable."""
+    if keys.has_dates([table], name, options):
+        for kind in _ISO_TIMES:
+            with suppress(pa.ArrowInvalid):  # Arrow reads only ISO 8601, but far faster
+                cells = texts(table.columns[name])
+                cells[:1].cast(kind)  # so that another form fails at once
+                return np.asarray(cells.cast(kind).cast(pa.int64()).to_numpy() / 1e6)
+        return moments.moments_of(table, name, {"order": order, "offsets": ["+00:00"]}, options) * _SECONDS
+    column = numbers.read(table, name, options)
+    for row in column.others[:1]:
+        raise Unreadable(f"{table.where(row, name)} is no date or number: write it as 2024-01-31 17:30")
+    return converters.numbers_of(table, name, "", options, ReadingReport())
+
+
+def sample(table: Table, x: np.ndarray, window: Window, most: int) -> np.ndarray:
+    """Some flattened windows from all over a table, without those that the model refuses. Raises Unreadable."""
+    ordered = Ordered(series_of(table, window.group, {}))
+    ends = np.flatnonzero(ordered.earlier >= window.rows - 1)
+    if not len(ends):
+        raise Unreadable(f"{table.file} has no series of {counted(window.rows, 'row')}")
+    (found,) = ordered.windows(x, ends[:: len(ends) // most + 1], window, most)
+    return found if window.takes_missing else found[~np.isnan(found).any(1)]

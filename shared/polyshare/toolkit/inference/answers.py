@@ -1,0 +1,147 @@
+"""A model's answers: as arrays, as records and as columns."""
+
+from __future__ import annotations
+
+import functools
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+import numpy as np
+
+from polyshare.toolkit.data.report import Refused
+from polyshare.toolkit.data.table import Table
+
+MAX_COLUMNS = 16_384  # as in spreadsheets
+
+
+@dataclass(frozen=True, eq=False)
+class Answers:
+    """The outputs by name, and notices about how the input was read."""
+
+    outputs: dict[str, np.ndarray]
+    notices: list[str] = field(default_factory=list)
+    classes: Sequence[Any] = ()
+    index: Any = field(default=None, repr=False)  # the caller's labels of the rows, such as the index of a frame
+    targets: Sequence[str] = ()  # of a model that predicts several
+    far_values: Mapping[str, int] = field(default_factory=dict)  # by column: far outside the training's bounds
+
+    def __len__(self) -> int:
+        """The number of rows. Outputs that don't have the same rows count as one."""
+        return len(next(iter(self.outputs.values()))) if self.has_rows else 1
+
+    @property
+    def has_rows(self) -> bool:
+        """Whether the first axis of all outputs has the same length."""
+        counts = {array.shape[:1] for array in self.outputs.values()}
+        return len(counts) == 1 and () not in counts
+
+    def records(self) -> list[dict[str, Any]]:
+        """A dict of JSON values for each row, such as {"label": "yes", "probabilities": {"no": 0.1, "yes": 0.9}}.
+
+        JSON has no infinity, so that is None.
+        """
+        if not self.has_rows:
+            return [{name: _json_values(array) for name, array in self.outputs.items()}]
+        found: list[dict[str, Any]] = [{} for _ in range(len(next(iter(self.outputs.values()))))]
+        for name in self._names():
+            for record, cell in zip(found, self._cells(self.outputs[name]), strict=True):
+                record[name] = cell
+        return found
+
+    def columns(self) -> dict[str, np.ndarray]:
+        """Flat columns, such as label, probabilities_no and probabilities_yes. Raises Refused if there is no table."""
+        width = sum(math.prod(array.shape[1:]) for array in self.outputs.values())
+        if not self.has_rows or width > MAX_COLUMNS:
+            shapes = ", ".join(f"{name} {list(array.shape)}" for name, array in self.outputs.items())
+            raise Refused(f"the outputs don't fit in a table ({shapes}): use the arrays, or save them as .npz")
+        found: dict[str, np.ndarray] = {}
+        for name in self._names():
+            for header, column in self._flat(name):
+                found[unused_name(header, found)] = column
+        return found
+
+    def to_pandas(self) -> Any:
+        """`columns` as a frame. It has the row labels of the input, if that had some."""
+        import pandas  # late: it is optional
+
+        return pandas.DataFrame(self.columns(), index=self.index)
+
+    def _names(self) -> Iterable[str]:
+        """The label comes first."""
+        return {"label": None, **self.outputs} if "label" in self.outputs else self.outputs
+
+    def _value_names(self, width: int) -> list[str] | None:
+        """The names of an output's values, if there is one value for each class, or for each target."""
+        names = _as_names(*(self.classes or self.targets))
+        return names if len(names) == width else None
+
+    def _cells(self, output: np.ndarray) -> list[Any]:
+        """The JSON value of an output in each row."""
+        if output.shape[1:] == (1,):
+            output = output[:, 0]
+        rows: list[Any] = _json_values(output)
+        if output.ndim == 2 and (names := self._value_names(output.shape[1])):
+            return [dict(zip(names, row, strict=True)) for row in rows]
+        return rows
+
+    def _flat(self, name: str) -> list[tuple[str, np.ndarray]]:
+        """The columns of an output with their headers. Several columns are named by class or target, or numbered."""
+        output = self.outputs[name]
+        flat = output.reshape(len(output), math.prod(output.shape[1:])).T
+        if len(flat) == 1:
+            return [(name, flat[0])]
+        ends = self._value_names(len(flat)) or range(len(flat))
+        return [(f"{name}_{end}", column) for end, column in zip(ends, flat, strict=True)]
+
+
+@dataclass(slots=True, eq=False)
+class Batch:
+    """The outputs for some rows of an input, and where these rows are from."""
+
+    outputs: dict[str, np.ndarray]
+    seconds: float  # in ONNX Runtime
+    file: str = ""  # if the input has several files, or each file is a row
+    table: Table | None = None
+    texts: Sequence[str] = ()  # of a pretrained model: each sample in words
+    files: Sequence[str] = ()  # instead of `file`, if the rows are from different files
+    ends: np.ndarray | None = (
+        None  # of windows: the position of each one's last row in its file. `table` has these rows
+    )
+    keys: Sequence[str] = ()  # of windows: the table's columns of the machine and the time
+
+
+def joined(parts: Sequence[dict[str, np.ndarray]]) -> dict[str, np.ndarray]:
+    """The outputs of several batches as one. Smaller rows are filled with zeros."""
+    if len(parts) == 1:
+        return parts[0]
+    return {name: np.concatenate(_padded([np.atleast_1d(part[name]) for part in parts])) for name in parts[0]}
+
+
+def unused_name(name: str, used: Iterable[str]) -> str:
+    """The name, with as many underscores after it as make it differ from the `used` ones."""
+    while name in used:
+        name += "_"
+    return name
+
+
+@functools.lru_cache(64, typed=True)
+def _as_names(*values: object) -> list[str]:
+    """The values as texts; none of them if two would be the same."""
+    names = list(map(str, values))
+    return names if len(set(names)) == len(names) else []
+
+
+def _padded(arrays: list[np.ndarray]) -> list[np.ndarray]:
+    shapes = {array.shape[1:] for array in arrays}
+    if len(shapes) == 1:
+        return arrays
+    largest = np.max(list(shapes), axis=0)
+    return [np.pad(array, [(0, 0), *((0, more) for more in largest - array.shape[1:])]) for array in arrays]
+
+
+def _json_values(array: np.ndarray) -> Any:
+    if array.dtype.kind == "f" and False in (is_finite := np.isfinite(array)).tobytes():
+        return np.where(is_finite, array.astype(object), np.array(None)).tolist()
+    return array.tolist()

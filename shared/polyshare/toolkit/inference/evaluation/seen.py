@@ -1,0 +1,128 @@
+"""Counts the scored rows that the model's training has seen, by comparing them with its datasets."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+
+import numpy as np
+
+from polyshare.toolkit.data import layout, repeats
+from polyshare.toolkit.data.cells import numbers, words
+from polyshare.toolkit.data.files import parts, sources
+from polyshare.toolkit.data.files.header import Expected
+from polyshare.toolkit.data.files.sources import Source
+from polyshare.toolkit.data.options import Options
+from polyshare.toolkit.data.report import ReadingReport, Unreadable
+from polyshare.toolkit.data.rules import ReadingRules
+from polyshare.toolkit.data.table import Table
+from polyshare.toolkit.data.training import keys
+from polyshare.toolkit.inference.evaluation import dataset
+from polyshare.toolkit.inference.evaluation.request import ScoringRequest
+from polyshare.toolkit.inference.evaluation.rows import LabelledRows
+
+_SECONDS = 24 * 3600  # in a day
+_BITS = 12  # of a fraction, which are between three and four digits
+_MIXER = np.uint64(0x9E3779B97F4A7C15)  # odd, with evenly spread bits
+
+
+def count(
+    rows: LabelledRows, data: Path, datasets: Sequence[Path], inputs: Sequence[str], request: ScoringRequest
+) -> int:
+    """`data` is the folder of the `rows`, and `inputs` are the columns that the model takes by name."""
+    reading = request.rules.get("reading") or {}
+    trained = [source for folder in datasets for source in _training_files(folder, reading)]
+    by_name = {source.name: source for source in dataset.files_in(data)}
+    scored = [by_name[name] for name in rows.files]
+    if not rows.target:
+        return _in_same_files(scored, trained, len(rows))
+
+    columns = [*inputs, *(labels.name for labels in rows.labels)] if inputs else []
+    orders = [one["order"] for one in request.rules.get("encoding") or [] if one.get("order")]
+    order = {"dates": orders[0]} if orders else {}
+    as_scored = Options.of({**order, **rows.inherited, **request.reading})
+    as_trained = Options.of({**order, **reading.get("parameters", {})}) if reading else as_scored
+    codes = (*(as_trained.missing or ()), *(as_scored.missing or ()))  # on both sides, they equal an empty cell
+    known = [_fingerprints(one, replace(as_trained, missing=codes), columns) for one in trained if _is_table(one)]
+    own = [_fingerprints(one, replace(as_scored, missing=codes), columns) for one in scored]
+    everything = np.concatenate(own)
+    if len(everything) == len(rows.labels[0].is_present):
+        everything = everything[rows.labels[0].is_present]
+    if all(len(one) and any(np.array_equal(one, other) for other in known) for one in own):
+        return len(rows)  # even a table with few different rows is no coincidence as a whole
+    return min(len(rows), repeats.among(everything, np.concatenate([everything[:0], *known])))
+
+
+def _training_files(folder: Path, reading: ReadingRules) -> list[Source]:
+    """The files of a dataset without those that a training holds out."""
+    try:
+        files = [one for one in sources.find(folder) if one.folders[:1] != ("test",)]
+    except Unreadable:  # a damaged archive, which the user's own code may have ignored
+        return []
+    files = [replace(one, name=one.name.removeprefix("train/")) for one in files]
+    options = Options.of(reading.get("parameters", {}))
+    with suppress(Unreadable):  # the parameter can concern another dataset of this model
+        files = layout.chosen(files, options)
+    tables = layout.tables(files, ReadingReport(), stated=bool(options.files), revision=reading.get("layout", 1))
+    samples = [one for one in files if not _is_table(one) and layout.split_of(one) in (None, "train")]
+    return list(dict.fromkeys([*tables.get("train", []), *samples]))
+
+
+def _is_table(source: Source) -> bool:
+    return layout.rank(source) < len(layout.TABLES)
+
+
+def _in_same_files(scored: Sequence[Source], trained: Sequence[Source], rows: int) -> int:
+    """Images, sounds, texts and arrays are compared as whole files, which count by their share of the files."""
+    known = set(map(_digest, trained))
+    return round(rows * sum(_digest(source) in known for source in scored) / len(scored))
+
+
+def _digest(source: Source) -> bytes:
+    digest = hashlib.sha256()
+    with suppress(Unreadable):
+        for chunk in source.chunks():
+            digest.update(chunk)
+    return digest.digest()
+
+
+def _fingerprints(source: Source, options: Options, columns: Sequence[str]) -> np.ndarray:
+    """A number for each row, which is the same in every format. A file that can't be read has no further rows."""
+    found = [np.zeros(0, np.uint64)]
+    with suppress(Unreadable):
+        for part in parts.read(source, options, ReadingReport(), Expected(names=columns)):
+            combined = np.zeros(len(part), np.uint64)
+            for name in _compared_columns(part, columns):
+                combined = (combined ^ combined >> np.uint64(32) ^ _cells(part, name, options)) * _MIXER
+            found.append(combined)
+    return np.concatenate(found)
+
+
+def _compared_columns(table: Table, wanted: Sequence[str]) -> Iterator[str]:
+    """The wanted columns, so that new row numbers hide nothing. If one is absent, all columns that have a name."""
+    if wanted and all(map(table.find, wanted)):
+        return map(table.need, wanted)
+    return (name for name in table.columns if name not in table.unnamed)
+
+
+def _cells(table: Table, name: str, options: Options) -> np.ndarray:
+    """A number for each cell of a column, whatever its spelling."""
+    if keys.has_dates([table], name, options):
+        with suppress(Unreadable):
+            return _bits(np.round(keys.times_of([table], name, options) * _SECONDS))
+    column = numbers.read(table, name, options)
+    found = _bits(column.values)
+    texts, codes = words.read(table.columns[name].take(column.others))
+    found[column.others] = np.array([hash(words.fold(text)) for text in texts], np.int64).view(np.uint64)[codes]
+    return found
+
+
+def _bits(values: np.ndarray) -> np.ndarray:
+    """Fractions count only with their first digits, because programs round the later ones when they save a table."""
+    mantissas, exponents = np.frexp(values)
+    shortened = np.ldexp(np.round(np.ldexp(mantissas, _BITS)), exponents - _BITS)
+    rounded = np.where(values == np.floor(values), values, shortened)
+    return np.where(np.isnan(values), np.nan, rounded + 0.0).view(np.uint64)  # one NaN, and no -0.0

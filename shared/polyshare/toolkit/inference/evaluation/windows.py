@@ -1,0 +1,48 @@
+"""Pairs the windows in a file of readings with the labels that the model predicts for them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+
+import numpy as np
+
+from polyshare.toolkit.data.table import Table
+from polyshare.toolkit.data.windows import Ordered, Window, series_of
+from polyshare.toolkit.inference.answers import Batch
+from polyshare.toolkit.inference.evaluation.rows import Piece
+
+
+@dataclass(frozen=True)
+class Paired:
+    """A file's windows whose labels lie within their series."""
+
+    ends: np.ndarray  # the last row of each
+    columns: dict[str, Table]  # tables of one column, with a row for each window
+
+    @classmethod
+    def of(cls, columns: Mapping[str, Table], targets: Sequence[str], window: Window) -> Paired:
+        """`columns` has the labels, the groups and the time of each row. Raises Unreadable."""
+        cells = {name: next(iter(table.columns.values())) for name, table in columns.items()}
+        ordered = Ordered(series_of(replace(columns[targets[0]], columns=cells), window.group, {}))
+        ends = np.flatnonzero((ordered.earlier >= window.rows - 1) & (ordered.later >= max(window.ahead)))
+        paired = {name: table.take(ends) for name, table in columns.items()}
+        for name, (target, steps) in labels_of(targets, window).items():
+            paired[name] = columns[target].take(ordered.moved(ends, steps)).renamed([name])
+        return cls(ends, paired)
+
+
+def labels_of(targets: Sequence[str], window: Window) -> dict[str, tuple[str, int]]:
+    """By name and in the order of the model's answers: each label's column, and its distance from the window."""
+    if len(window.ahead) == 1:
+        return {target: (target, window.ahead[0]) for target in targets}
+    return {f"{target}+{steps}": (target, steps) for steps in window.ahead for target in targets}
+
+
+def scored(batches: Iterable[Batch], ends: np.ndarray) -> Iterator[Piece]:
+    """The answers to the windows with these last rows."""
+    for batch in batches:
+        assert batch.ends is not None
+        is_scored = ends.take(np.searchsorted(ends, batch.ends), mode="clip") == batch.ends
+        if is_scored.any():
+            yield int(is_scored.sum()), [{name: output[is_scored] for name, output in batch.outputs.items()}]

@@ -1,0 +1,181 @@
+"""Compares a predictor's answers with those that some examples expect (docs/answers.md)."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from decimal import Decimal
+from itertools import islice
+from pathlib import Path, PurePosixPath
+
+import numpy as np
+
+from polyshare.toolkit.data import encoding, layout
+from polyshare.toolkit.data.examples import answer_names, without_answers
+from polyshare.toolkit.data.files import formats, sources
+from polyshare.toolkit.data.files.sources import Source
+from polyshare.toolkit.data.options import Options
+from polyshare.toolkit.data.report import ReadingReport, Refused, Unreadable, counted
+from polyshare.toolkit.data.table import Table, texts
+from polyshare.toolkit.inference import readings
+from polyshare.toolkit.inference.answers import Answers, joined
+from polyshare.toolkit.inference.files import Given
+from polyshare.toolkit.inference.predictor import Predictor
+
+MAX_EXAMPLES = 1000  # of a file
+_MAX_FILES = 200  # that are searched for answers
+_FILE = "file"  # the column that names an image or a sound
+_OF_SPREAD, _OF_LARGEST = 5e-3, 1e-5  # the parts of a number's tolerance
+_OF_OWN_LARGEST, _NEGLIGIBLE = 1e-3, 1e-6  # limit the second part, for a small answer beside a large one
+_IN_NUMBERS = set("0123456789+-.,eE \N{MINUS SIGN}\N{NO-BREAK SPACE}\N{NARROW NO-BREAK SPACE}")
+_TRUTH = {"true": "1", "false": "0"}
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """`compared` names the part of the predictor's answers. The differences quote the examples."""
+
+    examples: int
+    compared: str
+    differences: list[str]
+    is_whole_answer: bool = False  # numbers that leave no room for a further step, unlike labels
+
+
+def files_with_answers(folder: Path) -> list[Source]:
+    found = []
+    files = (file for file in sources.find(folder) if file.suffix == ".npz" or layout.rank(file) < len(layout.TABLES))
+    for file in islice(files, _MAX_FILES):
+        with suppress(Unreadable):
+            if answer_names(formats.arrays(file) if file.suffix == ".npz" else _table(file).columns):
+                found.append(file)
+    return found
+
+
+def compare(predictor: Predictor, file: Source, folder: Path) -> Comparison:
+    """Answer one of the folder's `files_with_answers`. Raises Refused."""
+    if file.suffix == ".npz":
+        arrays = {name: np.atleast_1d(array)[:MAX_EXAMPLES] for name, array in formats.arrays(file).items()}
+        expected = np.column_stack([arrays.pop(name) for name in answer_names(arrays)])
+        answers = predictor.predict(next(iter(arrays.values())) if len(arrays) == 1 else arrays)
+        places = [f"{file.name}, row {row + 1}" for row in range(len(expected))]
+    else:
+        table = _table(file, MAX_EXAMPLES + (predictor.window or 1) - 1)
+        if predictor.window:
+            table, answers = _of_windows(predictor, table)
+        else:
+            answers = _answers(predictor, without_answers(table), folder)
+        expected = np.column_stack([_cells(table, name) for name in answer_names(table.columns)])
+        places = list(map(table.where, range(len(table))))
+    if not places or len(answers) != len(places):
+        raise Refused(f"{file.name} expects {counted(len(places), 'answer')}, and the model gives {len(answers)}")
+    return against(answers, expected.reshape(len(places), -1), places)
+
+
+def against(answers: Answers, expected: np.ndarray, places: Sequence[str]) -> Comparison:
+    """The comparison with the part of the answers that fits best. Raises Refused if no part has the expected form."""
+    found = []
+    for name, own in _parts(answers, expected).items():
+        are_numbers = own.dtype.kind == "f" and expected.dtype.kind in "fiub" and name != "label"
+        agrees = _are_close(own, expected) if are_numbers else _as_labels(own) == _as_labels(expected)
+        differences = [
+            f"{places[row]}: expected {_shown(expected[row])}, but got {_shown(own[row])}"
+            for row in np.flatnonzero(~agrees.all(1)).tolist()
+        ]
+        is_whole_answer = are_numbers and list(answers.outputs) == [name]
+        found.append(Comparison(len(places), name, differences, is_whole_answer))
+    if not found:
+        shapes = ", ".join(f"{name} {list(output.shape[1:])}" for name, output in answers.outputs.items())
+        raise Refused(
+            f"{places[0]}: expected {_shown(expected[0])}, but the outputs are {shapes}. For labels, describe the "
+            'model\'s "classes"'
+        )
+    return min(found, key=lambda one: len(one.differences))
+
+
+def _parts(answers: Answers, expected: np.ndarray) -> dict[str, np.ndarray]:
+    """The parts of the answers that have the form of the expected ones, by name."""
+    outputs = {name: output.reshape(len(expected), -1) for name, output in answers.outputs.items()}
+    parts = {name: output for name, output in outputs.items() if output.shape == expected.shape}
+    has_fractions = expected.dtype.kind == "f" and bool((np.nan_to_num(expected) % 1).any())
+    if "label" in parts and not has_fractions:  # the probabilities of a tree can be 0 and 1 too
+        return {"label": parts["label"]}
+    if expected.shape[1] == 1 and expected.dtype.kind in "fiub":
+        for name, output in outputs.items():
+            if has_fractions and output.shape[1] == 2:
+                parts[f"the second value of {name}"] = output[:, 1:]
+            elif not has_fractions and output.shape[1] > 1:
+                parts[f"the position of the highest value of {name}"] = output.argmax(1, keepdims=True)
+    return parts
+
+
+def _are_close(own: np.ndarray, expected: np.ndarray) -> np.ndarray:
+    """A tolerance relative to the values alone would hide a shift of large ones."""
+    own = own.astype(np.float64)
+    largest = np.abs(own).max(0)
+    rounding = np.minimum(_OF_LARGEST * largest.max(), _OF_OWN_LARGEST * largest + _NEGLIGIBLE)
+    return np.asarray(np.abs(own - expected) <= _OF_SPREAD * own.std(0) + rounding)
+
+
+def _as_labels(cells: np.ndarray) -> np.ndarray:
+    """Texts that are equal for 1, 1.0 and True."""
+
+    def plain(cell: object) -> str:
+        text = str(cell).strip()
+        with suppress(ArithmeticError):
+            return str(Decimal(_TRUTH.get(text.lower(), text)).normalize())
+        return text
+
+    return np.reshape([plain(cell) for cell in cells.flat], cells.shape)
+
+
+def _shown(row: np.ndarray) -> str:
+    return ", ".join(f"{cell:.7g}" if isinstance(cell, float) else repr(cell) for cell in row[:10].tolist())
+
+
+def _table(file: Source, rows: int = MAX_EXAMPLES) -> Table:
+    return formats.read(file, Options(header=True), ReadingReport(), most=rows)
+
+
+def _cells(table: Table, name: str) -> np.ndarray:
+    """Numbers, in the file's own notation; or else texts. A label such as "yes" or "3 stars" is a text."""
+    cells = np.array(texts(table.columns[name]).to_pylist(), object)
+    if set("".join(cells)) <= _IN_NUMBERS:
+        with suppress(Unreadable):
+            return encoding.apply([{"column": name}], table, Options(), ReadingReport())[:, 0]
+    return cells
+
+
+def _answers(predictor: Predictor, table: Table, folder: Path) -> Answers:
+    report = ReadingReport()
+    if predictor.takes in ("images", "sounds") and (column := table.find(_FILE)):
+        files = _named_files(table, column, folder)
+        batches = [batch for file in files for batch in predictor.stream([Given(file.name, [file])], report, {})]
+    else:
+        batches = list(predictor.stream_table(table, report, {}))
+    return Answers(joined([batch.outputs for batch in batches]))
+
+
+def _of_windows(predictor: Predictor, table: Table) -> tuple[Table, Answers]:
+    """The rows that have an expected answer, and the answers to the windows that end with them."""
+    batches = list(predictor.stream_table(without_answers(table), ReadingReport(), {}))
+    ends = readings.last_rows(batches)
+    assert ends is not None
+    rows = np.flatnonzero(texts(table.columns[answer_names(table.columns)[0]]).to_numpy() != "")
+    for row in np.setdiff1d(rows, ends)[:1]:
+        raise Refused(f"{table.where(row)} ends no window of {predictor.window} rows: leave its answer empty")
+    outputs = joined([batch.outputs for batch in batches])
+    return table.take(rows), Answers({name: output[np.isin(ends, rows)] for name, output in outputs.items()})
+
+
+def _named_files(table: Table, column: str, folder: Path) -> list[Source]:
+    """The paths are relative to the table, or to the folder of all examples."""
+    present = {PurePosixPath(file.name): file for file in sources.find(folder)}
+    found = []
+    for row, cell in enumerate(texts(table.columns[column]).to_pylist()):
+        path = PurePosixPath(cell.replace("\\", "/"))
+        file = present.get(PurePosixPath(table.file).parent / path) or present.get(path)
+        if file is None:
+            raise Refused(f"{table.where(row, column)} names {cell!r}: copy that file to the examples' folder")
+        found.append(file)
+    return found

@@ -1,0 +1,115 @@
+"""Chooses the check for a model, and completes its description."""
+
+from __future__ import annotations
+
+import os
+from typing import Any
+
+import numpy as np
+
+from polyshare.toolkit.data.inputs import takes_images
+from polyshare.toolkit.observer.check import categories, images, tables, tokens
+from polyshare.toolkit.observer.check.outcome import Outcome, bounds_of, is_table, pooled
+from polyshare.toolkit.observer.check.registered import Registered
+from polyshare.toolkit.observer.notes import Model, Notes
+from polyshare.toolkit.observer.sample import Sample
+from polyshare.toolkit.observer.watch import session
+
+_WITH_REAL_VALUES = {"MinMaxScaler", "MaxAbsScaler", "RobustScaler"}
+_ROUNDING = (
+    "the program's steps compute in float32, and those of the translation in float64, so XGBoost can answer "
+    "differently: fit the steps on float64, and train again"
+)
+_MAX_CODE = 10_000  # a smaller integer can be an index into a table of the model
+
+
+class Describer:
+    """The places in the notes are relative to the working folder."""
+
+    def __init__(self, notes: Notes) -> None:
+        self._notes = notes
+        samples = [one for model in notes.models for one in model.received.training or model.received.evaluation]
+        names = [name for sample in samples for name in sample.names or ()]
+        known = [session.source_text(), os.environ.get("SM_HPS", ""), *names]
+        self._data = Registered(next(iter(notes.charsets), None), "\n".join(known))
+        self._described: dict[int, dict[str, Any]] = {}  # the checkpoints of a model share their samples
+
+    def describe(self, model: Model) -> dict[str, Any]:
+        """The fields of polyshare.translation.observed.ObservedModel that the check decides."""
+        if id(model.received) not in self._described:
+            self._described[id(model.received)] = self._describe(model)
+        return self._described[id(model.received)]
+
+    def _describe(self, model: Model) -> dict[str, Any]:
+        samples = model.received.training or model.received.evaluation
+        try:
+            outcome = self._check(model, samples)
+        except Exception as error:  # its message can quote the data
+            outcome = Outcome.in_doubt(f"the comparison with the training failed with {type(error).__name__}")
+        if model.is_network and (classes := self._classes_of_datasets(model)):
+            outcome.signature.setdefault("classes", classes)
+        if model.is_xgboost and samples and _rounds_differently(model, samples[0], outcome):
+            outcome.preprocessing.setdefault("warnings", []).append(_ROUNDING)
+        if model.received.categories:
+            categories.add(outcome, model)
+        if self._data.charset and "columns" in outcome.signature:
+            outcome.signature.setdefault("reading", {})["parameters"] = {"charset": self._data.charset}
+        used = [one.place for one in outcome.used]
+        places = [one.place for one in self._notes.transformers if one.place and one.place not in used]
+        return {
+            "signature": outcome.signature,
+            "preprocessing": outcome.preprocessing,
+            "target": outcome.target,
+            "without_steps": outcome.without_steps,
+            "ranges": [] if outcome.signature.keys() & {"steps", "image_shape"} else list(map(_range, samples)),
+            "extremes": sorted({one.kind for one in outcome.used} & _WITH_REAL_VALUES),
+            "used": sorted({place.path.as_posix() for place in used if place}),
+            "unused": sorted({"".join([one.path.as_posix(), *(f"[{key}]" for key in one.key)]) for one in places}),
+        }
+
+    def _check(self, model: Model, samples: list[Sample]) -> Outcome:
+        if model.received.tokens and model.place.path.is_dir():
+            return tokens.check(model, self._data)
+        if not samples:
+            return Outcome.in_doubt("the model's inputs were not seen in its training")
+        has_images = bool(self._notes.image_datasets or self._data.images)
+        if has_images and takes_images([{"shape": [None, *sample.shape]} for sample in samples]):
+            return images.check(model.received, self._notes, self._data)
+        if has_images and model.is_network and len(samples) == 1:
+            flattened = images.check_flattened(model.received, self._notes, self._data)
+            if flattened:
+                return flattened
+        if self._data.tables:
+            return tables.check(model, samples, self._notes.transformers, self._data)
+        if has_images:
+            reason = "the program turns the images into other values"
+            return Outcome.of("prepared", reason, columns=pooled(samples[0]), refuses_images=True)
+        return Outcome.of("unknown", "polyshare can't read the training data", columns=pooled(samples[0]))
+
+    def _classes_of_datasets(self, model: Model) -> list[Any]:
+        """The classes, if the datasets agree on them and the model has a score for each."""
+        fitting = {tuple(names) for names in self._notes.classes if len(names) == model.class_count}
+        return list(fitting.pop()) if len(fitting) == 1 else []
+
+
+def _rounds_differently(model: Model, sample: Sample, outcome: Outcome) -> bool:
+    """Whether a step that has computed in float32 will use float64."""
+    if model.has_own_steps:
+        return sample.is_float32
+    has_exact_steps = all("float32" in step for step in outcome.signature.get("steps", ()))
+    return not has_exact_steps and any(one.received.is_float32 for one in outcome.used)
+
+
+def _range(sample: Sample) -> list[Any] | None:
+    """The range in which the gate generates an input's values."""
+    if is_table([sample]) and sample.columns[0].dtype != object:
+        ranges = [_clipped_bounds(column) for column in sample.columns]
+        return ranges if all(ranges) else None
+    return [bounds] if (bounds := _clipped_bounds(*sample.columns)) else None
+
+
+def _clipped_bounds(*columns: np.ndarray) -> list[float] | None:
+    bounds = bounds_of(*columns)
+    if bounds and columns[0].dtype.kind in "iu" and bounds[1] <= _MAX_CODE:
+        return [bounds[0], min(bounds[1], float(np.max(columns)))]
+    return bounds

@@ -1,0 +1,188 @@
+"""Decides whether a match is the only reading of the data.
+
+In a table of ratings, every combination of values occurs. Then any columns contain a sample's rows, also after a step
+such as 6 - x. The order of the rows, their counts or their targets can still tell these readings apart.
+"""
+
+from __future__ import annotations
+
+import enum
+import itertools
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+
+import numpy as np
+
+from polyshare.toolkit.data.names import key
+from polyshare.toolkit.observer.check import matching
+from polyshare.toolkit.observer.check.matching import Column, Match, Search
+from polyshare.toolkit.observer.sample import Sample, positions
+
+_MAX_WIDTH = 32  # of a sample whose other readings are searched
+_MAX_TARGETS = 8  # columns that are tried as the target
+_FEW_VALUES = 32
+_MIN_MISFITS = 20  # mixed rows that the table must lack, before found rows count as no coincidence
+
+
+class Doubt(enum.Enum):
+    COLUMNS = "several choices of columns have the rows that the model received"
+    VALUES = "the rows that the model received occur in the data, but recoded rows would too"
+    NAMES = "the columns have the model's names and rows, but too few different values to rule out a recoding"
+
+
+@dataclass(frozen=True)
+class Finding:
+    match: Match
+    doubt: Doubt | None = None
+
+
+@dataclass(frozen=True)
+class _Test:
+    """`start` ties the sampled rows to the registered ones before any column is compared."""
+
+    start: Match
+    holds: Callable[[Match], bool]
+    target: Column | None = None
+
+
+def find(
+    sample: Sample, tables: Sequence[Sequence[Column]], targets: np.ndarray | None, *, is_complete: bool
+) -> Finding | None:
+    """The columns that have a sample's rows. The tables are aligned, and the last one is the raw one."""
+    first = matching.find(sample, tables, is_complete=is_complete)
+    if first is None:
+        return None
+    if not first.has_rows():  # only a part of the data was read
+        return Finding(first)
+    is_named = list(map(key, sample.names or ())) == [key(column.name) for column in first.columns]
+    if sample.width <= _MAX_WIDTH:
+        others = [] if is_named else matching.candidates(tables)
+        try:
+            return _weighed(sample, first, others, _tests(sample, tables[-1], targets, is_named=is_named))
+        except matching.TooManyChoices:
+            pass
+    if lacks_mixed_rows(sample, first):
+        return Finding(first)
+    return Finding(first, Doubt.NAMES if is_named else Doubt.COLUMNS)
+
+
+def as_values_of(column: Column, codes: np.ndarray) -> np.ndarray | None:
+    """The column's values in place of as many different codes, in the same order; None if their numbers differ."""
+    different, ranks = np.unique(codes, return_inverse=True)
+    if len(different) > _FEW_VALUES:
+        return None
+    own = np.unique(column.values)
+    return own[ranks] if len(own) == len(different) else None
+
+
+def _tests(
+    sample: Sample, raw: Sequence[Column], targets: np.ndarray | None, *, is_named: bool
+) -> Iterator[tuple[list[_Test], Doubt]]:
+    """Groups of equally strong tests, the strongest first. Each has its doubt for a recoded reading that passes too."""
+    with_counts = Doubt.NAMES if is_named else Doubt.VALUES
+    count = len(raw[0].values)
+    places = np.arange(len(sample), dtype=np.uint64) * np.uint64(sample.step) % np.uint64(count)
+    yield [_Test(matching.EMPTY.tied(np.arange(count), places), Match.has_rows)], with_counts
+    by_target = []
+    if targets is not None and len(targets) == len(sample):
+        by_target = list(itertools.islice(_by_target(raw, targets), _MAX_TARGETS))
+    yield by_target, with_counts
+    yield [_Test(matching.EMPTY, Match.has_counts)], with_counts
+    yield [replace(test, holds=Match.has_rows) for test in by_target], Doubt.VALUES
+    yield [_Test(matching.EMPTY, Match.has_rows)], Doubt.VALUES
+
+
+def _by_target(raw: Sequence[Column], targets: np.ndarray) -> Iterator[_Test]:
+    for column in reversed(raw):  # most tables end with their target
+        values = targets if column.contains(targets).all() else as_values_of(column, targets)
+        if values is not None:
+            yield _Test(matching.EMPTY.tied(*column.codes(values)), Match.has_counts, column)
+
+
+def _weighed(
+    sample: Sample, first: Match, others: list[Column], groups: Iterator[tuple[list[_Test], Doubt]]
+) -> Finding | None:
+    """The strongest tests that any reading passes decide. Raises TooManyChoices."""
+    plain = [
+        _choices(column, values, first, others) for column, values in zip(first.columns, sample.columns, strict=True)
+    ]
+    recoded = [_with_recodings(columns, values) for columns, values in zip(plain, sample.columns, strict=True)]
+    if all(len(columns) == 1 for columns in recoded):
+        return Finding(first)
+    search = Search(sample)
+    for tests, doubt in groups:
+        readings = _passing(search, plain, tests)
+        if len(readings) > 1:
+            return Finding(_match(readings[0], sample.columns), Doubt.COLUMNS)
+        may_be_recoded = _passing(search, recoded, tests) != readings
+        if readings:
+            return Finding(_match(readings[0], sample.columns), doubt if may_be_recoded else None)
+        if may_be_recoded:
+            return None
+    return Finding(first)
+
+
+def _passing(search: Search, choices: list[list[Column]], tests: list[_Test]) -> list[list[Column]]:
+    """At most two readings that pass one of the tests."""
+    found: list[list[Column]] = []
+    for test in tests:
+        inputs = [
+            [column for column in columns if (column.recodes or column) is not test.target] for columns in choices
+        ]
+        for match in search.matches(inputs.__getitem__, test.start, test.holds):
+            if match.columns not in found:
+                found.append(match.columns)
+            if len(found) == 2:
+                return found
+    return found
+
+
+def _choices(usual: Column, values: np.ndarray, first: Match, others: list[Column]) -> list[Column]:
+    """The columns that may have given these values. Equal inputs of the model can't be confused with any effect."""
+    if len(np.unique(values)) == 1:
+        return [usual]
+    by_name = {usual.name: usual}
+    for column in others:
+        if column.name and matching.may_have(column, values, is_complete=True):
+            is_equal_input = column in first.columns and np.array_equal(column.values, usual.values)
+            if not is_equal_input:
+                by_name.setdefault(column.name, column)
+    return list(by_name.values())
+
+
+def _with_recodings(columns: list[Column], values: np.ndarray) -> list[Column]:
+    if values.dtype == object or len(np.unique(values)) == 1:
+        return columns
+    recoded = (
+        replace(column, read=cells.copy, recodes=column) for column in columns for cells in _recodings(column.values)
+    )
+    return [*columns, *(column for column in recoded if column.contains(values).all())]
+
+
+def _recodings(values: np.ndarray) -> Iterator[np.ndarray]:
+    """The reversed and the rotated values stand for all steps that turn a column's values into each other."""
+    different, ranks = np.unique(values.astype(np.float64), return_inverse=True)
+    if len(different) > _FEW_VALUES:
+        yield np.nanmin(different) + np.nanmax(different) - values
+        return
+    yield different[::-1][ranks]
+    if len(different) > 2:
+        yield np.roll(different, -1)[ranks]
+
+
+def lacks_mixed_rows(sample: Sample, first: Match) -> bool:
+    """Whether the table lacks rows that are put together from the cells of different sampled rows."""
+    random = np.random.default_rng(0)
+    columns = [first.columns[at] for at in positions(sample.width)]
+    return has_misfits(_match(columns, list(map(random.permutation, sample.columns))))
+
+
+def has_misfits(mixed: Match) -> bool:
+    return len(np.setdiff1d(mixed.sampled, mixed.own)) >= min(_MIN_MISFITS, len(mixed.sampled) / 2)
+
+
+def _match(columns: list[Column], sampled: list[np.ndarray]) -> Match:
+    match = matching.EMPTY
+    for column, values in zip(columns, sampled, strict=True):
+        match = match.extended(column, values)
+    return match

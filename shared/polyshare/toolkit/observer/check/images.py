@@ -1,0 +1,159 @@
+"""The check of a model that was trained on images."""
+
+from __future__ import annotations
+
+import io
+import math
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from polyshare.toolkit.data import image_steps, preprocessing
+from polyshare.toolkit.data.files.sources import Source
+from polyshare.toolkit.data.report import Unreadable, counted
+from polyshare.toolkit.observer.check.outcome import Outcome, pooled
+from polyshare.toolkit.observer.check.registered import Registered
+from polyshare.toolkit.observer.notes import ImageSteps, Notes, Received
+from polyshare.toolkit.observer.sample import Sample, positions
+
+_MIN_TRIED, _MAX_TRIED = 32, 3000  # images that are read for one sample
+_MIN_FOUND = 3  # images
+_MIN_EXPECTED = 12  # images that a sample must be expected to have, before their absence counts
+_LEVELS, _JPEG_LEVELS = 0.3, 1.5  # the tolerated mean difference, of 255; decoders of JPEG differ
+_MIN_CONTRAST = 4  # times the tolerance; a blank image would fit any steps
+
+
+def check(received: Received, notes: Notes, data: Registered) -> Outcome:
+    samples = [*received.evaluation, *received.training]  # without augmentation first
+    total = sum(dataset.size for dataset in notes.image_datasets) or len(data.images)
+    are_absent = False
+    for sample in samples:
+        rows = np.unique(np.column_stack(sample.columns).astype(np.float32), axis=0)
+        share = min(1, len(rows) / total)  # the chance that the sample has a certain image
+        candidates = list(_candidates(notes, sample))
+        wanted = max(_MIN_TRIED, math.ceil(2 * _MIN_EXPECTED / share))
+        files = _tried_files(notes, data, min(wanted, _MAX_TRIED // len(candidates)))
+        for steps in candidates:
+            found, absent = _search(rows, sample.shape, steps, files)
+            if found >= min(_MIN_FOUND, len(files)):
+                reason = f"{counted(found, 'registered image')} became inputs that the model received"
+                return _with_steps(Outcome.of("raw", reason), steps, sample)
+            are_absent |= absent * share >= min(_MIN_EXPECTED, total / 2)
+    return _without_match(samples[0], notes, are_absent=are_absent)
+
+
+def _without_match(sample: Sample, notes: Notes, *, are_absent: bool) -> Outcome:
+    """`are_absent` says that the samples lack so many images that chance can't explain it."""
+    unsupported = sorted({name for one in notes.image_steps for name in one.unsupported})
+    is_augmented = bool(notes.image_steps) and all(one.is_random for one in notes.image_steps)
+    if not unsupported and (is_augmented or not are_absent):
+        for one in sorted(notes.image_steps, key=lambda one: one.is_random):
+            if _has_bounds_of(one, sample):
+                reason = "the program's deterministic transforms are applied, but no unchanged image was seen"
+                return _with_steps(Outcome.of("unknown", reason), one.steps, sample)
+        if not are_absent:
+            return Outcome.in_doubt("too few of the model's images could be compared", columns=pooled(sample))
+    reason = "the model received other pixels than polyshare makes of the registered images"
+    if unsupported:
+        reason += f", probably because of {', '.join(unsupported)}"
+    return Outcome.of("prepared", reason, columns=pooled(sample), refuses_images=True)
+
+
+def check_flattened(received: Received, notes: Notes, data: Registered) -> Outcome | None:
+    """The outcome for a network whose rows are the pixels of images; None if they aren't."""
+    first = (received.training or received.evaluation)[0]
+    for shape in _image_shapes(first.shape):
+        training, evaluation = (
+            [one.reshaped(shape) for one in samples if one.shape == first.shape]
+            for samples in (received.training, received.evaluation)
+        )
+        outcome = check(Received(training, evaluation), notes, data)
+        if outcome.preprocessing["takes"] == "raw":
+            outcome.signature["image_shape"] = list(shape)
+            outcome.without_steps = Outcome.of("prepared", "the network takes flattened pixels").preprocessing
+            return outcome
+    return None
+
+
+def _image_shapes(row: tuple[int, ...]) -> list[tuple[int, int, int]]:
+    """The shapes of a grey image with these rows of pixels, or of square images with as many values."""
+    if len(row) == 2:
+        return [(1, *row)]
+    grey, colour = (math.isqrt(math.prod(row) // channels) for channels in (1, 3))
+    shapes = [(1, grey, grey), (3, colour, colour), (colour, colour, 3)]
+    return [shape for shape in shapes if math.prod(shape) == math.prod(row)]
+
+
+def _with_steps(outcome: Outcome, steps: list[dict[str, Any]], sample: Sample) -> Outcome:
+    outcome.signature["image"] = steps
+    outcome.without_steps = Outcome.of("unknown", "the description has other steps than the training").preprocessing
+    outcome.without_steps["columns"] = pooled(sample)
+    return outcome
+
+
+def _tried_files(notes: Notes, data: Registered, count: int) -> list[Source]:
+    """The first images of the program's datasets, and about `count` from all over them."""
+    registered = {str(file.path): file for file in data.images}
+    first = [registered.get(str(Path(path).resolve())) for path in notes.images]
+    pixels = [image for dataset in notes.image_datasets for image in dataset.images]
+    spread = list(map(_as_file, _evenly(pixels, count))) or _evenly(data.images, count)
+    return list(dict.fromkeys([*filter(None, first), *spread]))
+
+
+def _evenly(items: list[Any], count: int) -> list[Any]:
+    return items[:: max(1, len(items) // count)]
+
+
+def _as_file(pixels: np.ndarray) -> Source:
+    from PIL import Image
+
+    content = io.BytesIO()
+    Image.fromarray(pixels).save(content, "PNG")
+    return Source.in_memory(f"{id(pixels)}.png", content.getvalue())
+
+
+def _candidates(notes: Notes, sample: Sample) -> Iterator[list[dict[str, Any]]]:
+    """The program's own steps. If it has none, the ways in which our reader takes images of any size."""
+    tried = []
+    for one in sorted(notes.image_steps, key=lambda one: one.is_random):
+        if one.steps and one.steps not in tried:
+            tried.append(one.steps)
+            yield one.steps
+    if not tried:
+        _, *size = image_steps.channels_first(sample.shape)
+        for method in image_steps.USUAL_FILTERS:
+            for divisor in (255, 1):
+                yield [{"resize": size, "filter": method}, {"divide": divisor}]
+
+
+def _search(
+    rows: np.ndarray, shape: tuple[int, ...], steps: list[dict[str, Any]], files: list[Source]
+) -> tuple[int, int]:
+    """The numbers of images that are among the rows, and that are not. It ends when enough are found."""
+    low, high = preprocessing.pixel_range(steps)
+    found = absent = 0
+    for file in files:
+        try:
+            pixels = image_steps.read(file, steps, shape).ravel()[positions(math.prod(shape))]
+        except Unreadable:  # the steps give another size
+            absent += 1
+            continue
+        has_other_decoder = file.suffix != ".png" and steps[0].get("filter") == "linear"
+        tolerance = (_JPEG_LEVELS if has_other_decoder else _LEVELS) * (high - low) / 255
+        if np.abs(rows - pixels).mean(1).min() > tolerance:
+            absent += 1
+        elif pixels.std() > _MIN_CONTRAST * tolerance:
+            found += 1
+        if found == _MIN_FOUND:
+            break
+    return found, absent
+
+
+def _has_bounds_of(candidate: ImageSteps, sample: Sample) -> bool:
+    """Whether the model's values fill much of the range that some steps give, and don't leave it."""
+    low, high = preprocessing.pixel_range(candidate.steps)
+    own_low, own_high = np.quantile(sample.columns, [0.01, 0.99])
+    margin = (high - low) / 100
+    return bool(low - margin <= own_low and own_high <= high + margin and own_high - own_low > (high - low) / 4)

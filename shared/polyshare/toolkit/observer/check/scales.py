@@ -1,0 +1,83 @@
+"""The registered columns of numbers, as they are and after each scaler that the program has fitted on them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+
+from polyshare.toolkit.data.names import key
+from polyshare.toolkit.observer.check.matching import Column
+from polyshare.toolkit.observer.notes import Transformer
+from polyshare.toolkit.observer.sample import MAX_WIDTH, spread
+
+_ROUNDING = 1e-6  # of a scaler that computes in float32
+_PROBES = 64  # values that show whether a scaler was fitted on a column
+_MAX_PAIRS = 100_000  # of a scaler's column and a registered one
+
+
+@dataclass(frozen=True, eq=False)
+class Scaled:
+    """A column after (x - mean) / std. The numbers can be arrays, with one for each row of a window."""
+
+    column: Column
+    mean: Any = 0.0
+    std: Any = 1.0
+    scaler: Transformer | None = None
+    name: str = ""  # under which the scaler knows the column
+
+    @property
+    def has_name_of_column(self) -> bool:
+        """This decides between columns with equal values."""
+        return key(self.name) == key(self.column.name)
+
+    def unscaled(self, values: np.ndarray, offsets: np.ndarray | None = None) -> np.ndarray:
+        """`offsets` says from which rows of a window the values are."""
+        mean, std = (numbers[offsets] if np.ndim(numbers) else numbers for numbers in (self.mean, self.std))
+        return np.asarray(values.astype(np.float64) * std + mean)
+
+    @cached_property
+    def rounded(self) -> Column:
+        """The column, with room for the rounding of unscaled values."""
+        if self.scaler is None:
+            return self.column
+        slack = _ROUNDING * float(np.max(np.abs(self.mean) + self.std))
+        return replace(self.column, read=lambda: self.column.values, slack=slack)
+
+    def contains(self, values: np.ndarray) -> np.ndarray:
+        return self.rounded.contains(self.unscaled(values))
+
+    def equals(self, values: np.ndarray, rows: np.ndarray) -> np.ndarray:
+        """Whether each value is the scaled cell in its row."""
+        cells = self.column.values[rows]
+        return np.asarray(np.isclose(self.unscaled(values), cells, _ROUNDING, self.rounded.slack, equal_nan=True))
+
+
+def of_columns(columns: Sequence[Column], transformers: Sequence[Transformer]) -> list[Scaled]:
+    """The unscaled columns come first."""
+    numbers = [column for column in columns if column.values.dtype != object]
+    found = list(map(Scaled, numbers))
+    for scaler in transformers:
+        if scaler.received.width * len(numbers) > _MAX_PAIRS:
+            continue
+        least_share = 0 if scaler.received.width == 1 else 1 / 2  # one column can pool several
+        for own in of_scaler(scaler):
+            probes = spread(own.column.values, _PROBES)
+            found += [replace(own, column=one) for one in numbers if one.contains(probes).mean() > least_share]
+    return found
+
+
+def of_scaler(scaler: Transformer) -> Iterator[Scaled]:
+    """The columns on which a scaler was fitted; none for another transformer."""
+    received = scaler.received
+    if scaler.scale and received.width <= MAX_WIDTH:
+        for at, name in enumerate(received.names or [""] * received.width):
+            column = Column("", received.columns[at].copy)
+            yield Scaled(column, scaler.scale["mean"][at], scaler.scale["std"][at], scaler, name)
+
+
+def scalers_of(columns: Sequence[Scaled]) -> list[Transformer]:
+    return list({id(one.scaler): one.scaler for one in columns if one.scaler}.values())

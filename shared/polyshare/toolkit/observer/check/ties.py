@@ -1,0 +1,29 @@
+"""Records the inputs that were constant in a training. The observer may have confused them with each other."""
+
+from __future__ import annotations
+
+import math
+
+from polyshare.toolkit.observer.check.matching import Column
+from polyshare.toolkit.observer.check.outcome import Outcome
+from polyshare.toolkit.observer.check.registered import RawTable
+
+_MIN_IN_ORDER = 8  # other inputs; so many don't keep the table's order by chance
+
+
+def add(outcome: Outcome, names: set[str], inputs: list[Column], table: RawTable, row: int) -> None:
+    """Record the inputs among the tied `names`. `row` is one that the model has received.
+
+    Each gets its value, for which all readings agree. It gets none if the model may take another column instead.
+    """
+    tied = [column for column in inputs if column.name in names and column.values.dtype != object]
+    if not tied:
+        return
+    chosen = set(inputs)
+    is_in_order = inputs == [column for column in table.columns if column in chosen]
+    has_all = len(tied) == len(names)
+    if has_all and is_in_order and len(inputs) - len(tied) >= _MIN_IN_ORDER:
+        return
+    values = {column.name: float(column.values[row]) for column in tied}
+    are_known = has_all and all(map(math.isfinite, values.values()))
+    outcome.preprocessing["tied"] = values if are_known else dict.fromkeys(values)

@@ -1,0 +1,67 @@
+"""The check of a model of transformers: does its saved tokenizer turn registered texts into the tokens that it got?"""
+
+from __future__ import annotations
+
+import itertools
+import json
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from polyshare.toolkit.data.report import counted
+from polyshare.toolkit.observer.check.outcome import Outcome
+from polyshare.toolkit.observer.check.registered import RawTable, Registered
+from polyshare.toolkit.observer.notes import Model
+
+_MAX_CHARACTERS = 2_000_000  # of a column
+_MAX_COLUMNS = 3
+
+
+def check(model: Model, data: Registered) -> Outcome:
+    file = _tokenizer_file(model.place.path)
+    if file is None or not data.tables:
+        return Outcome.of("unknown", "there is no tokenizer.json, or polyshare can't read the training data")
+    from tokenizers import Tokenizer  # a dependency of the program
+
+    tokenizer = Tokenizer.from_file(str(file))
+    saved_length = (tokenizer.truncation or {}).get("max_length")
+    received = set(model.received.tokens)
+    longest = max(map(len, received))
+    tokenizer.no_padding()
+    tokenizer.enable_truncation(longest)
+    is_complete = data.is_complete
+    for texts, is_whole in itertools.chain.from_iterable(map(_inputs, data.tables)):
+        is_complete &= is_whole
+        found = [one for one in tokenizer.encode_batch(texts) if tuple(one.ids) in received]
+        if len({tuple(one.ids) for one in found}) == len(received):
+            outcome = Outcome.of("raw", f"{counted(len(received), 'row')} of tokens equal those of registered texts")
+        elif found and not is_complete:
+            outcome = Outcome.of("unknown", "some tokens equal those of registered texts, which are too many to check")
+        else:
+            continue
+        if length := longest if any(one.overflowing for one in found) else saved_length:
+            outcome.signature["max_length"] = length
+        return outcome
+    if not is_complete:
+        return Outcome.of("unknown", "the data are too large to find the texts that the model received")
+    return Outcome.of("prepared", "the model received other tokens than its tokenizer makes of the registered texts")
+
+
+def _tokenizer_file(folder: Path) -> Path | None:
+    """The model's own, or that of an adapter's base."""
+    adapters = [json.loads(path.read_bytes()) for path in folder.glob("adapter_config.json")]
+    folders = [folder, *(Path(adapter["base_model_name_or_path"]) for adapter in adapters)]
+    return next((path for one in folders for path in one.glob("tokenizer.json")), None)
+
+
+def _inputs(table: RawTable) -> list[tuple[list[Any], bool]]:
+    """The first rows of each column of texts and of each pair, and whether these are all rows."""
+    columns = [column.values for column in table.columns if column.values.dtype == object]
+    longest = sorted(columns, key=lambda texts: -sum(map(len, texts)))[:_MAX_COLUMNS]
+    if not longest:
+        return []
+    count = np.searchsorted(np.cumsum(list(map(len, longest[0]))), _MAX_CHARACTERS) + 1
+    singles = [list(texts[:count]) for texts in longest]
+    pairs = [list(zip(*pair, strict=True)) for pair in itertools.permutations(singles, 2)]
+    return [(texts, len(texts) == len(longest[0])) for texts in (*singles, *pairs)]

@@ -1,0 +1,161 @@
+"""The check of a model that was trained on windows of consecutive rows."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+import numpy as np
+
+from polyshare.toolkit.data.public_reading import public_reading
+from polyshare.toolkit.data.report import counted
+from polyshare.toolkit.observer.check import prepared, quantities, scales, target, ties
+from polyshare.toolkit.observer.check.matching import EMPTY, Column
+from polyshare.toolkit.observer.check.outcome import Outcome, bounds_of
+from polyshare.toolkit.observer.check.registered import RawTable, Registered
+from polyshare.toolkit.observer.check.series import RawSeries
+from polyshare.toolkit.observer.check.window_search import Found, WindowSearch
+from polyshare.toolkit.observer.notes import Model, Transformer
+from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, spread
+
+_ARRAYS = "the model takes arrays of consecutive rows, which polyshare doesn't cut for it"
+_DROPPED = (
+    "the training dropped {} before it cut its windows, and a prediction doesn't: send only rows that it would keep"
+)
+_MIN_WINDOWS = 16  # fewer can be whole recordings that happen to have the same length
+_FARTHEST = 2000  # rows from a window to its target
+_MAX_ROWS = 2_000_000  # of the windows that show the machine and the time
+
+
+def check(
+    model: Model, sample: Sample, table: RawTable, transformers: list[Transformer], data: Registered
+) -> Outcome | None:
+    """The outcome, if the model's inputs are windows of this table. A model with named inputs keeps taking those."""
+    has_texts = any(values.dtype == object for values in sample.columns)
+    if table.is_array or len(table.columns) > MAX_WIDTH or sample.names or has_texts:
+        return None
+    series = RawSeries(table)
+    found = WindowSearch(sample, series, transformers, is_complete=data.is_complete).find()
+    if found is None:
+        return None
+    if found.doubt:
+        return Outcome.in_doubt(f'{found.doubt.value}; state them in "columns", with "window" and any "steps"')
+    outcome = _matched(found, table, is_complete=data.is_complete)
+    bare = prepared.describe([sample], table, is_complete=True) if outcome.used else Outcome.of("unknown", _ARRAYS)
+    has_several_lengths = any("sizes" in one for one in model.signature.get("inputs", ()))
+    if has_several_lengths or found.count < _MIN_WINDOWS:
+        target.add(bare, model, table.columns, data.columns, transformers)
+        return bare
+    if outcome.used:
+        outcome.signature["steps"] = [_step(found) if model.is_network else _step(found) | _rounding(outcome.used)]
+    outcome.without_steps = bare.preprocessing
+    ahead = _add_target(outcome, model, found, table, transformers)
+    if not _labels(outcome):
+        target.add_computed_classes(outcome, model, data.columns)
+
+    starts = spread(found.starts[found.starts >= 0], _MAX_ROWS // found.rows)
+    rows = found.order.rows[starts[:, np.newaxis] + np.arange(found.rows)]
+    if len(rows):
+        ties.add(outcome, found.tied, [one.column for one in found.columns], table, rows[0, 0])
+    if dropped := series.dropped(found.order, rows, outcome.signature["columns"]):
+        outcome.preprocessing["warnings"] = [_DROPPED.format(dropped)]
+    keys, interval = series.described(found.order, rows, [*outcome.signature["columns"], *_labels(outcome)])
+    if keys:
+        outcome.signature["series"] = keys
+    outcome.signature["reading"] = public_reading(outcome.signature, [*outcome.signature["columns"], *_labels(outcome)])
+    takes_missing = any(np.isnan(values).any() for values in sample.columns)
+    fields = {"by_column": found.by_column, "ahead": ahead, "interval": interval, "takes_missing": takes_missing}
+    outcome.signature["window"] = {"rows": found.rows, **{name: value for name, value in fields.items() if value}}
+    return outcome
+
+
+def _matched(found: Found, table: RawTable, *, is_complete: bool) -> Outcome:
+    used = scales.scalers_of(found.columns)
+    reason = f"{counted(found.count, 'different window')} that the model received equal {found.rows} consecutive rows"
+    if used:
+        reason += f" after {', '.join(dict.fromkeys(scaler.kind for scaler in used))}"
+    if not is_complete:
+        reason += ", but the data are too large to check all"
+    columns = [{"name": one.column.name, "bounds": bounds_of(one.column.values)} for one in found.columns]
+    outcome = Outcome.of("raw" if is_complete else "unknown", reason, columns=columns)
+    outcome.used = used
+    outcome.signature["columns"] = [one.column.name for one in found.columns]
+    outcome.signature["reading"] = {"columns": [one.name for one in table.columns], "header": table.has_header}
+    return outcome
+
+
+def _step(found: Found) -> dict[str, Any]:
+    """A number for each column; or for each value, if the program has scaled whole windows."""
+    rows = found.rows if any(np.ndim(one.mean) for one in found.columns) else 1
+    step = {}
+    for name in ("mean", "std"):
+        by_column = np.array([np.broadcast_to(getattr(one, name), rows) for one in found.columns])
+        step[name] = (by_column if found.by_column else by_column.T).ravel().tolist()
+    return step
+
+
+def _rounding(scalers: list[Transformer]) -> dict[str, str]:
+    kind = scalers[0].kind
+    return {"float32": kind} if all(one.kind == kind and one.received.is_float32 for one in scalers) else {}
+
+
+def _add_target(
+    outcome: Outcome, model: Model, found: Found, table: RawTable, transformers: list[Transformer]
+) -> list[int]:
+    """Describe the answers. Returns the distances from a window's last row to its targets, if they are known."""
+    if model.received.target is None:
+        target.add_unseen(outcome, model, transformers)
+        return []
+    located = quantities.Located(found.order.rows, found.ends, _FARTHEST)
+    ahead = quantities.add(outcome, model, table.columns, transformers, located)
+    if ahead is not None or outcome.target:
+        return ahead or []
+    ahead = _add_labels(outcome, model, found, table, transformers)
+    has_fractions = any(y.dtype.kind == "f" and np.any(y % 1) for y in model.received.target.columns)
+    if has_fractions and not ahead:
+        outcome.target = {"form": "computed"}
+    return ahead
+
+
+def _add_labels(
+    outcome: Outcome, model: Model, found: Found, table: RawTable, transformers: list[Transformer]
+) -> list[int]:
+    """Try the label of each window's last row, then that of the next row, and then that of all its rows."""
+    assert model.received.target
+    ends = found.ends
+    others = [column for column in table.columns if column.name not in outcome.signature["columns"]]
+    is_known = (ends >= 0) & (ends + 1 < len(found.order.rows))
+    for steps, is_compared in ((0, is_known), (1, is_known), (0, is_known & _are_calm(found, others))):
+        windows = np.flatnonzero(is_compared)
+        rows = found.order.rows[ends[windows] + steps]
+        cells = [_in_rows(column, rows) for column in (table.columns if steps else others)]
+        own = replace(model, received=replace(model.received, target=model.received.target.take(windows)))
+        if not (len(windows) and cells):
+            continue
+        outcome.target = None
+        target.add(outcome, own, cells, [], transformers, EMPTY.tied(windows, windows))
+        if _labels(outcome):
+            return [steps]
+    return []
+
+
+def _labels(outcome: Outcome) -> list[str]:
+    """The columns from which the targets are known to come."""
+    found = outcome.signature.get("target") or (outcome.target or {}).get("column") or []
+    return [found] if isinstance(found, str) else found
+
+
+def _are_calm(found: Found, columns: list[Column]) -> np.ndarray:
+    """The windows in which no column of labels changes. For the others, many programs take the most frequent label."""
+    is_calm = np.ones(len(found.starts), bool)
+    for column in columns:
+        values = column.values[found.order.rows]
+        changes = np.cumsum(np.r_[False, values[1:] != values[:-1]])
+        if changes[-1] * found.rows <= len(values):
+            is_calm &= changes[found.starts] == changes[found.starts + found.rows - 1]
+    return is_calm
+
+
+def _in_rows(column: Column, rows: np.ndarray) -> Column:
+    return Column(column.name, partial(column.values.take, rows), lambda: column.texts[rows])

@@ -1,0 +1,138 @@
+"""The notes that the first phase leaves for the second."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import time
+from collections import Counter
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from polyshare.toolkit.observer.sample import Sample
+
+RESTORED_SINCE = "POLYSHARE_RESTORED_SINCE"  # a variable: see polyshare.jobs.launcher.restored
+_STAMPED_BYTES = 1024 * 1024  # at each end of a file
+
+Key = tuple[str | int, ...]  # leads to an object inside nested dicts and lists
+
+
+@dataclass(frozen=True)
+class Place:
+    """Where an object was saved. The `stamp` finds a file again after it was moved or copied."""
+
+    path: Path
+    stamp: bytes
+    key: Key = ()
+
+
+@dataclass
+class Received:
+    """A sample of each input of a model."""
+
+    training: list[Sample] = field(default_factory=list)
+    evaluation: list[Sample] = field(default_factory=list)  # usually without augmentation
+    target: Sample | None = None  # of the rows of `training`
+    is_target_of_outputs: bool = True  # False if the program may compute with the outputs before their loss
+    origin: int = field(default_factory=time.monotonic_ns)  # equal for the checkpoints and copies of one model
+    tokens: list[tuple[int, ...]] = field(default_factory=list)  # some rows of input_ids, without padding
+    categories: dict[int, Counter[str]] = field(default_factory=dict)  # with their rows, by column; only for CatBoost
+    is_sparse: bool | None = None  # only for XGBoost, which takes the zeros of a sparse matrix for missing values
+
+
+@dataclass
+class Model:
+    """A saved model."""
+
+    place: Place
+    order: int  # time.monotonic_ns() of its saving, which all processes share
+    received: Received
+    is_network: bool = False
+    is_xgboost: bool = False
+    has_own_steps: bool = False  # as a pipeline has
+    is_best: bool = False  # according to the program's own record
+    class_count: int | None = None  # of a classifier; of a network, the width of its only output
+    classes: list[str] = field(default_factory=list)  # of an estimator
+    signature: dict[str, Any] = field(default_factory=dict)  # the fields that need no check
+    blueprint: bytes = b""  # see polyshare.toolkit.observer.watch.blueprint
+    problem: str = ""  # why it has no description
+
+    @property
+    def is_named_best(self) -> bool:
+        return "best" in f"{self.place.path} {self.place.key}".lower()
+
+
+@dataclass
+class Transformer:
+    """One fit of a transformer of scikit-learn."""
+
+    kind: str  # the name of its class
+    received: Sample
+    scale: dict[str, list[float]] | None = None  # the `mean` and `std` of a scaler
+    classes: list[Any] | None = None  # of a label encoder
+    place: Place | None = None
+
+
+@dataclass
+class ImageSteps:
+    """A way in which the program prepares images."""
+
+    steps: list[dict[str, Any]]  # see polyshare.toolkit.data.image_steps
+    is_random: bool = False  # whether augmentations were left out
+    unsupported: list[str] = field(default_factory=list)  # other transforms that were left out
+
+
+@dataclass
+class ImageDataset:
+    """A dataset such as MNIST, whose files polyshare can't read."""
+
+    size: int
+    images: list[Any]  # the pixels of some, from all over it
+
+
+@dataclass
+class Notes:
+    models: list[Model] = field(default_factory=list)
+    transformers: list[Transformer] = field(default_factory=list)  # in the order of their fits
+    image_steps: list[ImageSteps] = field(default_factory=list)
+    images: list[str] = field(default_factory=list)  # the paths of each dataset's first ones
+    image_datasets: list[ImageDataset] = field(default_factory=list)
+    classes: list[list[Any]] = field(default_factory=list)  # of each dataset that names some
+    charsets: list[str] = field(default_factory=list)  # with which tables were read
+    warnings: list[str] = field(default_factory=list)  # for the model's metadata
+    failures: list[str] = field(default_factory=list)  # see polyshare.toolkit.observer.failures
+
+    def uses(self) -> dict[str, list[Any]]:
+        """The part that the launcher needs to choose the model's files: see its class `Uses`."""
+        samples = [one for model in self.models for one in (*model.received.training, *model.received.evaluation)]
+        widths = [size for sample in samples for size in (sample.width, *sample.shape)]
+        widths += [model.class_count for model in self.models if model.class_count]
+        unchanged = [model.place for model in self.models if model.place.stamp == stamp(model.place.path)]
+        paths = [str(place.path) for place in unchanged]
+        return {
+            "models": paths,
+            "widths": list(map(int, widths)),
+            "columns": sorted({name for sample in samples for name in sample.names or ()}),
+            "classes": self._class_names(),
+            "warnings": self.warnings[:1],
+        }
+
+    def _class_names(self) -> list[str]:
+        """A label encoder can also have encoded people, so a model must have as many classes."""
+        counts = {model.class_count for model in self.models}
+        encoded = [transformer.classes for transformer in self.transformers if transformer.classes]
+        lists = [*self.classes, *encoded, *(model.classes for model in self.models)]
+        return sorted({str(name) for names in lists if len(names) in counts for name in names})
+
+
+def stamp(path: Path) -> bytes:
+    """A quick digest of a file; empty for a folder."""
+    if not path.is_file():
+        return b""
+    with path.open("rb") as file:
+        start = file.read(_STAMPED_BYTES)
+        size = file.seek(0, os.SEEK_END)
+        file.seek(max(len(start), size - _STAMPED_BYTES))
+        return hashlib.sha256(b"%d %b%b" % (size, start, file.read())).digest()

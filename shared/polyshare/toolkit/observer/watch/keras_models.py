@@ -1,0 +1,173 @@
+"""Watches Keras. Its callbacks don't get the data, so `fit` is wrapped."""
+
+from __future__ import annotations
+
+import itertools
+import time
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from types import ModuleType
+from typing import Any
+
+from polyshare.toolkit.observer import failures
+from polyshare.toolkit.observer.notes import ImageSteps, Model, Place, Received
+from polyshare.toolkit.observer.sample import Sample, step_for
+from polyshare.toolkit.observer.watch import hooks, saving, session
+
+_MAX_ROWS, _MAX_BATCHES = 512, 64  # that are read from a dataset
+_FIRST_IMAGES = 16
+
+_scope = hooks.Scope()
+
+
+@dataclass
+class _Use:
+    """The data of a model. Reading a dataset would change its order, so that waits until the program has ended."""
+
+    received: Received = field(default_factory=Received)
+    datasets: dict[str, Any] = field(default_factory=dict)  # by the field of `received` that they will fill
+
+
+_uses = saving.ByIdentity[_Use]()
+_models = saving.Saved()
+_datasets = saving.ByIdentity[dict[str, Any]]()  # those of a saved model, by its `received`
+
+
+def watch_models(keras: ModuleType) -> None:
+    def saved(part: Any, place_of: Callable[[], Place]) -> None:
+        if isinstance(part, keras.Model):
+            _saved(part, place_of())
+
+    hooks.method(keras.Model, "fit", _fitting, _scope)
+    for name in ("evaluate", "predict", "train_on_batch"):
+        hooks.method(keras.Model, name, _using, _scope)
+    hooks.after(keras.Model, "export", saving.saved)
+    saving.listeners.append(saved)
+    saving.inherited_by_copies.append(_uses)
+    session.at_end.append(_complete)
+
+
+def watch_saving(module: ModuleType) -> None:
+    hooks.after(module, "save_model", saving.saved)
+
+
+def watch_image_folders(module: ModuleType) -> None:
+    hooks.after(module, "image_dataset_from_directory", _image_folder)
+
+
+def watch_text_folders(module: ModuleType) -> None:
+    hooks.after(module, "text_dataset_from_directory", _folder)
+
+
+def _folder(result: Any, /, *_: object, **__: object) -> list[Any]:
+    datasets = list(result) if isinstance(result, list | tuple) else [result]
+    session.notes.classes += [list(one.class_names) for one in datasets if one.class_names]
+    return datasets
+
+
+def _image_folder(result: Any, /, *_: object, image_size: Any = (256, 256), **__: object) -> None:
+    for dataset in _folder(result):
+        session.notes.images += map(str, dataset.file_paths[:_FIRST_IMAGES])
+    _note_resizing(image_size, "linear")
+
+
+def _note_resizing(size: Any, method: str) -> None:
+    sides = [size, size] if isinstance(size, int) else list(size)
+    resize = {"resize": sides, "filter": method}
+    session.notes.image_steps += [ImageSteps([resize]), ImageSteps([resize, {"divide": 255}])]
+
+
+def _use_of(model: object) -> _Use:
+    use = _uses[model] = _uses.get(model) or _Use()
+    return use
+
+
+def _fitting(model: object, x: Any, y: Any = None, *_: object, validation_data: Any = None, **__: object) -> None:
+    use = _uses[model] = _Use(Received(origin=_use_of(model).received.origin))
+    _keep(use, "training", x, y)
+    if validation_data is not None:
+        _using(model, validation_data[0] if isinstance(validation_data, list | tuple) else validation_data)
+
+
+def _using(model: object, x: Any, *_: object, **__: object) -> None:
+    use = _use_of(model)
+    if not use.received.evaluation and "evaluation" not in use.datasets:
+        _keep(use, "evaluation", x)
+
+
+def _keep(use: _Use, purpose: str, x: Any, y: Any = None) -> None:
+    if hasattr(x, "element_spec") or hasattr(x, "on_epoch_end"):
+        use.datasets[purpose] = x
+        return
+    step = max(step_for(array) for _, array in _inputs(x))
+    setattr(use.received, purpose, _samples(x, step))
+    if hasattr(y, "shape"):
+        use.received.target = Sample.of(y, step)
+
+
+def _inputs(x: Any) -> list[tuple[str, Any]]:
+    """The name, if any, and the rows of each input. Keras sorts the inputs of a dict."""
+    if isinstance(x, dict):
+        return [(name, x[name]) for name in sorted(x)]
+    return [("", array) for array in (x if isinstance(x, list | tuple) else [x])]
+
+
+def _samples(x: Any, step: int) -> list[Sample]:
+    samples = []
+    for name, array in _inputs(x):
+        sample = Sample.of(array, step)
+        if name and sample.width == 1:
+            sample.names = [name]
+        samples.append(sample)
+    return samples
+
+
+def _saved(network: Any, place: Place) -> None:
+    use = _use_of(network)
+    model = Model(place, time.monotonic_ns(), use.received, is_network=True)
+    with suppress(AttributeError, ValueError):  # a subclass doesn't know its outputs
+        ((_, model.class_count),) = [output.shape for output in network.outputs]
+    _datasets[use.received] = use.datasets
+    _models.add(model)
+
+
+def _complete() -> None:
+    for model in _models.values():
+        while datasets := _datasets.get(model.received):
+            purpose, dataset = datasets.popitem()
+            with failures.noted("reading a dataset"):
+                inputs, target = _read(dataset)
+                setattr(model.received, purpose, inputs)
+                if purpose == "training":
+                    model.received.target = target
+                _note_generator(dataset)
+        session.notes.models.append(model)
+
+
+def _read(dataset: Any) -> tuple[list[Sample], Sample | None]:
+    """The first rows of a tf.data.Dataset or a PyDataset, and their targets."""
+    source: Iterable[Any]
+    if hasattr(dataset, "element_spec"):
+        source = dataset.as_numpy_iterator()
+    else:
+        source = (dataset[at] for at in range(len(dataset)))
+    batches: list[list[Sample]] = []
+    targets = []
+    for batch in itertools.islice(source, _MAX_BATCHES):
+        batches.append(_samples(batch[0] if isinstance(batch, tuple) else batch, 1))
+        if isinstance(batch, tuple) and len(batch) > 1 and hasattr(batch[1], "shape"):
+            targets.append(Sample.of(batch[1], 1))
+        if sum(len(samples[0]) for samples in batches) >= _MAX_ROWS:
+            break
+    inputs = [Sample.joined(samples) for samples in zip(*batches, strict=True)]
+    target = Sample.joined(targets) if targets else None
+    return inputs, target if target and len(target) == len(inputs[0]) else None
+
+
+def _note_generator(dataset: Any) -> None:
+    """An iterator of ImageDataGenerator knows its files and classes."""
+    if hasattr(dataset, "filepaths"):
+        session.notes.images += [str(dataset.filepaths[at]) for at in dataset.index_array[:_FIRST_IMAGES]]
+        _note_resizing(dataset.target_size, dataset.interpolation)
+        session.notes.classes.append(sorted(dataset.class_indices, key=dataset.class_indices.get))

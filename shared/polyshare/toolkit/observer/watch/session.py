@@ -1,0 +1,84 @@
+"""The notes of this process, and their completion when the program has ended."""
+
+from __future__ import annotations
+
+import os
+import signal
+import sys
+import time
+import warnings
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from types import ModuleType
+
+from polyshare.toolkit.observer import failures
+from polyshare.toolkit.observer.notes import Notes
+from polyshare.toolkit.observer.watch import hooks
+
+_MAX_SECONDS = 60
+_LIBRARIES = (f"{sys.prefix}/lib/", f"{sys.base_prefix}/lib/")  # resolving their thousands of paths is slow
+
+notes = Notes()
+at_end: list[Callable[[], None]] = []  # steps that complete the notes, and that a running program would notice
+
+
+class _TooSlow(BaseException):
+    """Passes the handlers that ignore a failed step."""
+
+
+def finish(folder: Path) -> None:
+    """Complete the notes, and write them to a new file in `folder`."""
+    has_failed = hasattr(sys, "last_value")
+    if has_failed or not at_end:
+        return
+    import json  # late: most processes have no notes
+    import pickle
+
+    with suppress(Exception), warnings.catch_warnings(action="ignore"):  # the notes can't be written
+        _complete()
+        notes.failures += failures.found
+        (folder / f"{time.time_ns()}.notes").write_bytes(pickle.dumps(notes))
+        (folder / f"{time.time_ns()}.uses").write_text(json.dumps(notes.uses()))
+
+
+def _complete() -> None:
+    signal.signal(signal.SIGALRM, _give_up)
+    signal.alarm(_MAX_SECONDS)
+    try:
+        hooks.restore_methods()
+        for step in at_end:
+            with failures.noted("completing the notes"):
+                step()
+    except _TooSlow:
+        notes.models.clear()  # the default one may be missing
+        failures.note("completing the notes", TimeoutError())
+    finally:
+        signal.alarm(0)
+
+
+def watch_pandas(pandas: ModuleType) -> None:
+    """Our reader has to guess the character set of a file that isn't UTF-8, but the program states it."""
+
+    def read(*_: object, encoding: str = "utf-8", **__: object) -> None:
+        if not encoding.lower().startswith("utf"):
+            notes.charsets[:] = [encoding]
+
+    hooks.after(pandas, "read_csv", read)
+
+
+def is_source(file: str | None) -> bool:
+    """Whether a file of Python belongs to the user's source."""
+    if file is None or not file.endswith(".py") or file.startswith(_LIBRARIES):
+        return False
+    return Path(file).resolve().is_relative_to(os.environ["SM_MODULE_DIR"])
+
+
+def source_text() -> str:
+    """The program's files of Python, which the model's readers can fetch anyway."""
+    files = Path(os.environ["SM_MODULE_DIR"]).rglob("*.py")
+    return "\n".join(file.read_text(errors="replace") for file in files if file.is_file())
+
+
+def _give_up(*_: object) -> None:
+    raise _TooSlow

@@ -1,0 +1,276 @@
+"""Notes the modules of PyTorch that the program calls or saves, and their inputs.
+
+PyTorch's hooks don't serve here. Those of a module are pickled with it. The global ones slow every layer down, and
+change the files of TorchScript.
+"""
+
+from __future__ import annotations
+
+import inspect
+import operator
+import sys
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from functools import cached_property, partial
+from typing import Any
+
+import torch
+
+from polyshare.toolkit.observer.notes import Received
+from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, most_rows, positions
+from polyshare.toolkit.observer.watch import hooks, saving, torch_constructions, torch_states
+from polyshare.toolkit.observer.watch.torch_internals import (
+    is_fake,
+    is_wrapped_by_compiler,
+    leaves,
+    map_leaves_with_path,
+    operands_of,
+    unwrapped,
+)
+from polyshare.toolkit.pickles.blueprint import BATCH_SECOND
+from polyshare.toolkit.pickles.torch_weights import marks_of
+
+_MAX_BATCHES = 500  # for the training, and again for the evaluation
+_MAX_TOKEN_ROWS = 512
+_MAX_KEPT_BYTES, _MAX_KEPT = 256 * 1024 * 1024, 64  # of modules that the program may have dropped, besides the newest
+_MAX_OUTPUT = 2**22  # values of a batch that are compared with those of its loss
+_MARKED_TENSORS = 4  # at each end of a module
+_DISTANCES = ("mse", "l1", "smoothl1", "huber")  # the losses that give a model the units of its targets
+_LABELS = ("labels", "label", "targets", "target", "y")  # optional arguments that make a module return its loss
+
+
+@dataclass
+class Calls:
+    """The calls of a module for one purpose, with the same arguments apart from their tensors."""
+
+    template: Any  # (args, kwargs), as for polyshare.toolkit.pickles.blueprint.argument
+    names: list[str]
+    dtypes: list[torch.dtype]
+    devices: list[torch.device]
+    shapes: list[list[tuple[int, ...]]] = field(default_factory=list)  # of each call's tensors
+    batches: list[list[Sample]] = field(default_factory=list)
+    targets: dict[int, Sample] = field(default_factory=dict)  # by batch, if its loss was seen
+    output: torch.Tensor | None = None  # of the newest batch, until its loss
+    is_target_of_outputs: bool = True  # whether each loss got the module's only output unchanged
+    rows: int = 0
+
+    def other_shapes(self) -> list[tuple[int, ...]]:
+        """The shapes of the call whose rows differ from those of the first call in the most axes."""
+
+        def differences(shapes: list[tuple[int, ...]]) -> int:
+            pairs = zip(shapes, self.shapes[0], strict=True)
+            return sum(sum(map(operator.ne, own[1:], first[1:])) for own, first in pairs)
+
+        return max(self.shapes, key=differences)
+
+    def answered(self, output: object) -> None:
+        if isinstance(output, torch.Tensor) and output.numel() <= _MAX_OUTPUT:
+            self.output = output.detach().flatten().clone()
+
+    def samples(self) -> list[Sample]:
+        """If some batches had a loss, the others don't count: programs also predict in the mode for training."""
+        batches = [self.batches[at] for at in self.targets] or self.batches[self._first_batch() :]
+        return [Sample.joined(samples) for samples in zip(*batches, strict=True)]
+
+    def target(self) -> Sample | None:
+        """The targets of the sampled rows, if each has one."""
+        if not self.targets:
+            return None
+        joined = Sample.joined(list(self.targets.values()))
+        return joined if len(joined) == len(self.samples()[0]) else None
+
+    def _first_batch(self) -> int:
+        """Programs often try a new model on a few made-up rows, so a first batch of another size doesn't count."""
+        return int(len(self.batches) > 1 and len(self.batches[0][0]) < len(self.batches[1][0]))
+
+
+@dataclass
+class Seen:
+    """The notes about one module."""
+
+    has_weights: bool
+    calls: dict[bool, Calls] = field(default_factory=dict)  # by whether they trained the module
+    counts: list[int] = field(default_factory=lambda: [0, 0])  # of the calls, in the same way
+    tokens: list[tuple[int, ...]] = field(default_factory=list)
+    marks: dict[frozenset[float], int] = field(default_factory=dict)  # of each state that was taken, with its order
+
+    @cached_property
+    def received(self) -> Received:
+        samples = {trains: calls.samples() for trains, calls in self.calls.items()}
+        target = self.calls[True].target() if True in self.calls else None
+        is_of_outputs = target is not None and self.calls[True].is_target_of_outputs
+        return Received(samples.get(True, []), samples.get(False, []), target, is_of_outputs, tokens=self.tokens)
+
+
+class _Eager(hooks.Scope):
+    hides_frames = True
+
+    def wants(self) -> bool:
+        if torch.compiler.is_compiling() or torch.jit.is_tracing():
+            return False
+        return not is_wrapped_by_compiler(sys._getframe(2))
+
+
+class _Direct(_Eager):
+    """Calls of `forward` in the user's source."""
+
+    def wants(self) -> bool:
+        caller = sys._getframe(2).f_code.co_filename
+        return not _calls.is_busy and not caller.startswith(torch.__path__[0]) and super().wants()
+
+
+seen = saving.ByIdentity[Seen]()
+_kept: list[tuple[torch.nn.Module, int]] = []  # with their bytes; a program's main function drops its modules
+_awaiting_targets: list[Calls] = []  # at most one
+_calls = _Eager()
+_direct = _Direct()
+
+
+def watch() -> None:
+    hooks.method(torch.nn.Module, "__call__", _calling, _calls)
+    hooks.method(torch.Tensor, "backward", _note_gradient, _Eager())
+    hooks.method(torch.nn.Module, "state_dict", note_state, _Eager())
+    hooks.method(torch.nn.Module, "__init__", torch_constructions.note, _Eager())
+
+
+def note_state(module: torch.nn.Module, /, *_: object, keep_vars: bool = False, **__: object) -> None:
+    """Remember the present weights of a module, which the program may save."""
+    if keep_vars or _calls.is_busy:  # for an exporter
+        return
+    module = unwrapped(module)
+    weights = list(module.parameters())
+    trained = [one for one in weights if one.requires_grad] or weights
+    marks = marks_of(trained[:_MARKED_TENSORS] + trained[-_MARKED_TENSORS:])
+    notes = seen.get(module) or _new(module)
+    notes.marks[marks] = time.monotonic_ns()
+    if notes.has_weights:
+        _keep(module)
+
+
+def _calling(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> hooks.After | None:
+    if type(module).__module__ == torch.nn.MSELoss.__module__:
+        _note_loss(module, *args)
+        return None
+    return None if _direct.is_busy else _note_call(module, *args, **kwargs)
+
+
+def _note_gradient(loss: torch.Tensor, /, *_: object, **__: object) -> None:
+    """The targets are in the result of a function such as mse_loss. TorchScript can't compile a wrapper."""
+    if _awaiting_targets and (operands := operands_of(loss)):
+        _note_loss(loss.grad_fn, *operands)
+
+
+def _note_loss(loss: object, *tensors: torch.Tensor) -> None:
+    """The first loss after a sampled batch has that batch's targets."""
+    if not _awaiting_targets:
+        return
+    calls = _awaiting_targets.pop()
+    targets = [one for one in tensors if one.shape[:1] == calls.shapes[-1][0][:1] and not one.requires_grad]
+    if len(targets) == 1:
+        calls.targets[len(calls.batches) - 1] = _sample(targets[0][: len(calls.batches[-1][0])])
+    output, calls.output = calls.output, None
+    is_distance = type(loss).__name__.lower().startswith(_DISTANCES)
+    answers = (one.detach().flatten() for one in tensors if one.requires_grad)
+    calls.is_target_of_outputs &= is_distance and output is not None and any(map(output.equal, answers))
+
+
+def _note_call(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> hooks.After | None:
+    module = unwrapped(module)
+    notes = seen.get(module) or _new(module)
+    trains = module.training and torch.is_grad_enabled()
+    if not notes.has_weights or notes.counts[trains] == _MAX_BATCHES:
+        return None
+    notes.counts[trains] += 1
+    template, named = _arguments(module, args, kwargs)
+    tensors = list(named.values())
+    if not tensors or any(map(is_fake, tensors)):
+        return None
+    first = Calls(template, list(named), [one.dtype for one in tensors], [one.device for one in tensors])
+    calls = notes.calls.setdefault(trains, first)
+    if calls.names == first.names:
+        with torch.no_grad():
+            is_sampled = _add(calls, tensors)
+            _awaiting_targets[:] = [calls] if is_sampled and trains else []
+            _add_tokens(notes, named)
+    return calls.answered if trains and _awaiting_targets else None
+
+
+def _new(module: torch.nn.Module) -> Seen:
+    is_keras = hasattr(module, "trainable_weights")
+    notes = seen[module] = Seen(has_weights=not is_keras and next(module.parameters(), None) is not None)
+    if notes.has_weights:
+        _keep(module)
+        _watch_direct_caller()
+    return notes
+
+
+def _keep(module: torch.nn.Module) -> None:
+    if any(module is kept for kept, _ in _kept):
+        return
+    while len(_kept) > _MAX_KEPT or sum(size for _, size in _kept) > _MAX_KEPT_BYTES:
+        del _kept[0]
+    ready = (one for one in module.parameters() if not torch.nn.parameter.is_lazy(one))
+    _kept.append((module, sum(one.nbytes for one in ready)))
+
+
+def _watch_direct_caller() -> None:
+    """If the program calls model.forward(x), its layers seem to be the models. Then watch that `forward` too."""
+    frame = inspect.currentframe()
+    while frame := frame and frame.f_back:
+        if frame.f_code.co_name == "forward" and isinstance(owner := frame.f_locals.get("self"), torch.nn.Module):
+            hooks.method(type(owner), "forward", _note_call, _direct)
+
+
+def _arguments(module: torch.nn.Module, args: Any, kwargs: Any) -> tuple[Any, dict[str, torch.Tensor]]:
+    """The template of a call without its labels, and its tensors by name."""
+    parameters = list(inspect.signature(type(module).forward).parameters.values())[1:]
+    required = {one.name for one in parameters if one.default is one.empty}
+    names = [one.name for one in parameters if one.kind is one.POSITIONAL_OR_KEYWORD]
+    names += [f"input_{at}" for at in range(len(names), len(args))]
+    tensors: dict[str, torch.Tensor] = {}
+    swapped = torch_states.with_batch_second(module, leaves((args, kwargs)))
+
+    def slot(name: str, path: Any, leaf: object) -> object:
+        if isinstance(leaf, torch.Tensor) and leaf.ndim:
+            own_name = "_".join([name, *(str(key).strip(".[]'") for key in path)])
+            if id(leaf) in swapped:
+                tensors[own_name] = leaf.detach().transpose(0, 1)
+                return BATCH_SECOND
+            tensors[own_name] = leaf
+            return ...
+        is_option = not path and isinstance(leaf, int | float | str)
+        return leaf if is_option else None  # other values can be the dataset's
+
+    def template(name: str, value: object) -> object:
+        if name in _LABELS and name not in required:
+            return None
+        return map_leaves_with_path(partial(slot, name), dict(value) if isinstance(value, Mapping) else value)
+
+    return (list(map(template, names, args)), {name: template(name, kwargs[name]) for name in kwargs}), tensors
+
+
+def _add(calls: Calls, tensors: list[torch.Tensor]) -> bool:
+    """Returns whether the sample had room for this batch."""
+    calls.shapes.append([tuple(one.shape) for one in tensors])
+    room = min(most_rows(one[0].numel()) for one in tensors) - calls.rows
+    if room > 0:
+        calls.batches.append([_sample(one[:room]) for one in tensors])
+        calls.rows += len(tensors[0])
+    return room > 0
+
+
+def _sample(batch: torch.Tensor) -> Sample:
+    flat = batch.detach().reshape(len(batch), -1)
+    if flat.shape[1] > MAX_WIDTH:
+        flat = flat[:, positions(flat.shape[1])]
+    if flat.dtype == torch.bfloat16:
+        flat = flat.float()
+    return Sample(flat.to("cpu", copy=True).numpy(), tuple(batch.shape[1:]))
+
+
+def _add_tokens(notes: Seen, named: dict[str, torch.Tensor]) -> None:
+    if "input_ids" in named and len(notes.tokens) < _MAX_TOKEN_ROWS:
+        ids = named["input_ids"]
+        masks = named.get("attention_mask", torch.ones_like(ids)).bool()
+        notes.tokens += [tuple(row[mask].tolist()) for row, mask in zip(ids, masks, strict=True)]

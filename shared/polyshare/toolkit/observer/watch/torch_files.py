@@ -1,0 +1,187 @@
+"""When the program has ended, finds the module behind each file of PyTorch that it has left."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+import torch
+
+from polyshare.toolkit.model_files.formats import OF_TORCH, PRETRAINED_WEIGHTS, Format, format_of
+from polyshare.toolkit.observer import failures
+from polyshare.toolkit.observer.notes import RESTORED_SINCE, Model, Place, Received, stamp
+from polyshare.toolkit.observer.watch import hooks, session, torch_calls, torch_internals, torch_modules
+from polyshare.toolkit.observer.watch.blueprint import document
+from polyshare.toolkit.observer.watch.torch_modules import Called, Undescribed
+from polyshare.toolkit.pickles import torch_weights
+from polyshare.toolkit.pickles.nested import walk
+
+_MAX_FILES = 32
+_VIEW = "{} contains the whole tensor that a weight was sliced from, which may be private data: save a .clone()"
+_CONFIGURATIONS = ("config.json", "adapter_config.json")
+
+_onnx_files: list[tuple[Place, int, torch.nn.Module]] = []  # only the newest, with its order
+
+
+def watch_torch(_: ModuleType) -> None:
+    torch_calls.watch()
+    hooks.after(torch, "save", _saved)
+    started = float(os.environ.get(RESTORED_SINCE) or time.time())
+    session.at_end.append(partial(_complete, started))
+
+
+def watch_onnx(onnx: ModuleType) -> None:
+    hooks.after(onnx, "export", _exported)
+
+
+def _saved(_: object, obj: object, *__: object, **___: object) -> None:
+    for _, part in walk(obj):
+        if isinstance(part, torch.nn.Module):
+            torch_calls.note_state(part)
+
+
+def _exported(_: object, model: torch.nn.Module, args: object, f: str, *__: object, **___: object) -> None:
+    path = Path(f).resolve()
+    _onnx_files[:] = [(Place(path, stamp(path)), time.monotonic_ns(), torch_internals.unwrapped(model))]
+
+
+def _complete(started: float) -> None:
+    if not any(notes.has_weights for _, notes in torch_calls.seen.items()):
+        return
+    torch.set_grad_enabled(False)
+    for place, order, module in _onnx_files:
+        with failures.noted("describing an ONNX file"):
+            session.notes.models.append(_model(place, order, torch_modules.called(module)))
+    described: dict[object, Model] = {}
+    for path in _files(started):
+        with failures.noted("reading a file of PyTorch"):
+            session.notes.models += _models_in(path, described)
+
+
+def _files(started: float) -> list[Path]:
+    """The new files that can have weights. Of very many, those that are named best, and the newest."""
+    roots = [Path(os.environ[name]) for name in ("SM_MODEL_DIR", "SM_MODULE_DIR")]
+    new = [path for root in roots for path in root.rglob("*") if path.is_file() and path.stat().st_mtime >= started]
+    found = [path for path in new if format_of(path) in OF_TORCH]
+    found.sort(key=lambda path: ("best" in path.name.lower(), path.stat().st_mtime))
+    return sorted(found[-_MAX_FILES:])
+
+
+def _models_in(path: Path, described: dict[object, Model]) -> list[Model]:
+    if _is_pretrained(path.parent):
+        return [_of_folder(path.parent)] if PRETRAINED_WEIGHTS.fullmatch(path.name) else []
+    place = Place(path, stamp(path))
+    saved_as = format_of(path)
+    if saved_as is Format.TORCH_SCRIPT:
+        return [_of_program(place, torch.jit.load(path))]
+    if saved_as is Format.TORCH_EXPORT:
+        program = torch.export.load(path)
+        return [_of_program(place, program.module(), rows=len(program.example_inputs[0][0]))]
+    return list(_of_weights(place, described))
+
+
+def _is_pretrained(folder: Path) -> bool:
+    texts = (path.read_text("utf-8") for name in _CONFIGURATIONS for path in folder.glob(name))
+    return any('"transformers_version"' in text or '"peft_type"' in text for text in texts)
+
+
+def _of_folder(folder: Path) -> Model:
+    """A folder of transformers describes itself, apart from the classes of an adapter."""
+    module, notes = max(torch_calls.seen.items(), key=lambda item: len(item[1].tokens))
+    model = Model(Place(folder, b""), 0, Received(tokens=notes.tokens, origin=notes.received.origin), is_network=True)
+    if step := re.fullmatch(r"checkpoint-(\d+)", folder.name):
+        model.order = int(step[1])
+        states = [json.loads(path.read_bytes()) for path in folder.parent.glob("*/trainer_state.json")]
+        newest: dict[str, Any] = max(states, key=lambda state: state["global_step"], default={})
+        model.is_best = Path(newest.get("best_model_checkpoint") or "").name == folder.name
+    else:  # the program's own save outranks the trainer's checkpoints
+        model.order = sys.maxsize
+        model.is_best = True
+    if (folder / "adapter_config.json").is_file():
+        config = next(one.config for one in module.modules() if hasattr(getattr(one, "config", None), "id2label"))
+        model.signature["classes"] = [str(config.id2label[at]) for at in sorted(config.id2label)]
+        model.signature["config"] = {name: getattr(config, name, None) for name in ("problem_type", "pad_token_id")}
+    return model
+
+
+def _of_program(place: Place, program: Any, rows: int = 2) -> Model:
+    """TorchScript and exported programs can contain further steps. They count as a module if they answer like it."""
+    state = program.state_dict()
+    with failures.noted("comparing an exported program with its module"):
+        module, order = torch_modules.owner(state)
+        called = torch_modules.called(module)
+        torch_modules.load(called.module, state)
+        example = called.example(rows)
+        if isinstance(program, torch.jit.ScriptModule):
+            program.eval()
+        if torch_modules.are_close(torch_modules.tensors_in(program(*example)), called.run(example)):
+            model = _model(place, order, called)
+            model.signature["inputs"] = called.inputs()
+            return model
+    return Model(place, 0, Received(), is_network=True)
+
+
+def _of_weights(place: Place, described: dict[object, Model]) -> Iterator[Model]:
+    """The models in a file of weights. The checkpoints of one module share their description."""
+    content = torch_weights.read(place.path)
+    for key, state in torch_weights.states(content).items():
+        try:
+            module, order = torch_modules.owner(state)
+        except Undescribed:  # such as the state of an optimiser
+            continue
+        if format_of(place.path) is Format.TORCH_SAVE and _has_partial_view(state):
+            session.notes.warnings.append(_VIEW.format(place.path.name))
+        kind = (module, tuple(state))
+        own_place = replace(place, key=key)
+        if kind not in described:
+            described[kind] = _with_blueprint(own_place, module, state)
+        yield replace(described[kind], place=own_place, order=order, is_best=_is_best(content, place.path))
+
+
+def _has_partial_view(state: torch_weights.State) -> bool:
+    """For a slice such as X[:6], torch.save writes all of X."""
+    dense = [one for one in state.values() if one.layout == torch.strided]
+    storages = {one.untyped_storage().data_ptr(): one.untyped_storage().nbytes() for one in dense}
+    for tensor in dense:
+        storages[tensor.untyped_storage().data_ptr()] -= tensor.nbytes
+    return any(unused > 0 for unused in storages.values())
+
+
+def _with_blueprint(place: Place, module: torch.nn.Module, state: torch_weights.State) -> Model:
+    try:
+        called = torch_modules.called(module)
+        called.check_rows()
+        model = _model(place, 0, called)
+        model.signature["inputs"] = called.inputs()
+        model.signature["class"] = type(module).__name__
+        model.blueprint = document.of(called, state)
+    except Exception as error:  # the message of another error can quote the data
+        cause = str(error) if isinstance(error, Undescribed) else f"describing it failed with {type(error).__name__}"
+        return Model(place, 0, Received(), is_network=True, problem=cause[:500])
+    return model
+
+
+def _model(place: Place, order: int, called: Called) -> Model:
+    model = Model(place, order, called.notes.received, is_network=True)
+    answers = called.run(called.example())
+    if len(answers) == 1 and answers[0].ndim == 2:
+        model.class_count = answers[0].shape[1]
+    return model
+
+
+def _is_best(content: Any, path: Path) -> bool:
+    """Whether a checkpoint of Lightning was the best one when it was written."""
+    with suppress(AttributeError, KeyError, TypeError):
+        monitors = [one for one in content["callbacks"].values() if one.get("monitor")]
+        return any(Path(one["best_model_path"]).name == path.name for one in monitors)
+    return False

@@ -1,0 +1,165 @@
+"""Finds the module that some saved weights belong to, and the way to call it. This runs after the program's end."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+
+import torch
+
+from polyshare.toolkit.observer.watch import torch_calls
+from polyshare.toolkit.observer.watch.torch_calls import Calls, Seen
+from polyshare.toolkit.observer.watch.torch_internals import leaves, map_leaves
+from polyshare.toolkit.pickles.blueprint import argument, made_up
+from polyshare.toolkit.pickles.torch_weights import State, marks_of
+
+
+class Undescribed(Exception):
+    """A module can't be described. The message is for the user."""
+
+
+@dataclass(frozen=True)
+class Called:
+    """A module, and the notes that show its inputs."""
+
+    module: torch.nn.Module
+    notes: Seen
+
+    @property
+    def calls(self) -> Calls:
+        """Those of the evaluation, unless they lack the axis of the batch."""
+        both = [self.notes.calls[trains] for trains in sorted(self.notes.calls)]
+        return max(both, key=lambda calls: len(calls.shapes[0][0]))
+
+    def check_rows(self) -> None:
+        """Raises Undescribed if the module takes a whole batch as one sequence."""
+        has_bags = any(isinstance(part, torch.nn.EmbeddingBag) for part in self.module.modules())
+        shapes = self.calls.shapes[0]
+        if has_bags and any(len(shape) == 1 for shape in shapes) and len({shape[0] for shape in shapes}) > 1:
+            raise Undescribed(
+                "its EmbeddingBag takes offsets, and a translation needs one row for each answer: pad the texts to a "
+                "matrix, set padding_idx, and train again"
+            )
+
+    def inputs(self) -> list[dict[str, Any]]:
+        """The inputs as in signature.json. Axes whose sizes have varied together share a name."""
+        ranks = list(map(len, self.calls.shapes[0]))
+        shapes = [one for calls in self.notes.calls.values() for one in calls.shapes if list(map(len, one)) == ranks]
+        free: dict[tuple[int, ...], str] = {}
+        found = []
+        for at, (name, dtype) in enumerate(zip(self.calls.names, self.calls.dtypes, strict=True)):
+            one: dict[str, Any] = {"name": name, "dtype": str(dtype).removeprefix("torch."), "shape": [None]}
+            for sizes in zip(*(call[at][1:] for call in shapes), strict=True):
+                different = sorted(set(sizes))
+                if len(different) == 1:
+                    one["shape"].append(sizes[0])
+                    continue
+                axis = free.setdefault(sizes, f"size_{len(free)}")
+                one["shape"].append(axis)
+                one.setdefault("sizes", {})[axis] = [different[len(different) // 2], different[0], different[-1]]
+            found.append(one)
+        return found
+
+    def example(self, rows: int = 2, shapes: list[tuple[int, ...]] | None = None) -> list[torch.Tensor]:
+        """Made-up inputs, by default with the shapes of the first call."""
+        inputs = zip(shapes or self.calls.shapes[0], self.calls.dtypes, self.calls.devices, strict=True)
+        return [made_up((rows, *shape[1:]), dtype).to(device) for shape, dtype, device in inputs]
+
+    def run(self, inputs: list[torch.Tensor]) -> list[torch.Tensor]:
+        self.module.eval()
+        return run(self.module, self.calls.template, inputs)
+
+
+def run(module: torch.nn.Module, template: Any, inputs: list[torch.Tensor]) -> list[torch.Tensor]:
+    """Call a module. `template` has its arguments, as for polyshare.toolkit.pickles.blueprint.argument."""
+    waiting = (one.clone() for one in inputs)
+    args, kwargs = map_leaves(lambda leaf: argument(leaf, waiting), template)
+    return tensors_in(module(*args, **kwargs))
+
+
+def tensors_in(values: object) -> list[torch.Tensor]:
+    return [leaf for leaf in leaves(values) if isinstance(leaf, torch.Tensor) and leaf.ndim]
+
+
+def are_close(first: list[torch.Tensor], second: list[torch.Tensor]) -> bool:
+    """`torch.testing` can't serve here, because its imports fail while Python exits."""
+    if [(one.shape, one.dtype) for one in first] != [(one.shape, one.dtype) for one in second]:
+        return False
+    return all(torch.allclose(*pair, rtol=1e-4, atol=1e-5, equal_nan=True) for pair in zip(first, second, strict=True))
+
+
+def owner(state: State) -> tuple[torch.nn.Module, int]:
+    """The module that had these weights, and when they were taken. Raises Undescribed."""
+    fitting = [(module, notes) for module, notes in _known() if names_in(module, state)]
+    marks = marks_of(state.values()) if fitting else frozenset()
+    taken = [(module, order) for module, notes in fitting for own, order in notes.marks.items() if own <= marks]
+    if taken:
+        return max(taken, key=lambda pair: pair[1])
+    for module, _ in fitting:
+        if len(fitting) == 1 or marks_of(module.parameters()) <= marks:
+            return module, 0
+    raise Undescribed
+
+
+def names_in(module: torch.nn.Module, state: State) -> dict[str, str]:
+    """For each of a module's tensors in `state`, its name there; empty if the state is not of such a module.
+
+    The names in the state can have a common prefix, and the state can lack frozen weights.
+    """
+    own = module.state_dict(keep_vars=True)
+    first = next(iter(state))
+    for prefix in (first.removesuffix(name) for name in own if first.endswith(name)):
+        names = {saved.removeprefix(prefix): saved for saved in state}
+        if all(name in own and own[name].shape == state[saved].shape for name, saved in names.items()):
+            covered = {id(own[name]) for name in names}
+            if all(id(one) in covered for one in module.parameters() if one.requires_grad):
+                return names
+    return {}
+
+
+def load(module: torch.nn.Module, state: State) -> dict[int, str]:
+    """Give a module the saved weights. Returns the name in `state` for the id of each of its tensors."""
+    whole = next(outer for outer, _ in _known() if module in outer.modules() and names_in(outer, state))
+    own = whole.state_dict(keep_vars=True)
+    names = names_in(whole, state)
+    with torch.inference_mode():
+        for name, saved in names.items():
+            own[name].copy_(state[saved])
+    return {id(own[name]): saved for name, saved in names.items()}
+
+
+def called(module: torch.nn.Module) -> Called:
+    """How to call a module. If the program never did, a copy, a part or a wrapper can show it. Raises Undescribed."""
+    others = [Called(other, notes) for other, notes in _known() if notes.calls]
+    for other in others:
+        if other.module is module:
+            return other
+    for other in others:
+        if type(other.module) is type(module) and repr(other.module) == repr(module):
+            return Called(module, other.notes)
+    for other in others:
+        borrowed = Called(module, other.notes)
+        if _passes_on(borrowed, other.module) or _passes_on(other, module):
+            return borrowed
+    for other in others:  # such as the network of a LightningModule without `forward`
+        if set(other.module.parameters()) == set(module.parameters()):
+            return other
+    raise Undescribed(f"the program never called {type(module).__name__} as a whole, so its inputs are unknown")
+
+
+def _known() -> list[tuple[torch.nn.Module, Seen]]:
+    return [(module, notes) for module, notes in torch_calls.seen.items() if notes.has_weights]
+
+
+def _passes_on(outer: Called, inner: torch.nn.Module) -> bool:
+    """Whether a module passes its inputs unchanged to one of its parts."""
+    if inner not in outer.module.modules():
+        return False
+    passed = []
+    example = outer.example()
+    hook = inner.register_forward_pre_hook(lambda _, *given: passed.append(tensors_in(given)), with_kwargs=True)
+    with hook, suppress(Exception):
+        outer.run(example)
+        return are_close(passed[0], example)
+    return False

@@ -1,0 +1,29 @@
+"""What the gate is asked to check."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, Self
+
+from polyshare.toolkit.programs.signature import Signature
+
+
+@dataclass(kw_only=True)
+class Task(Signature):
+    """A model's signature, with the settings that decide which rows it gets."""
+
+    rules: Mapping[
+        str, Any
+    ]  # the whole signature.json, which has the rules for reading data (polyshare.toolkit.data.rules)
+    rows: int | None = None  # how many to generate
+    row_size: int = 0  # of a heavy row
+    example: bool = False  # whether the user chose the data, which must then be readable
+    reduced: str | None = None  # float16 or int8
+    calibrated: bool | None = None  # whether some registered rows calibrate the reduction
+    certified: bool = False  # whether it has a certificate already, so that no loss is measured
+    messages: list[str] = field(default_factory=list)  # collects the reader's errors, which can quote the data
+
+    @classmethod
+    def of(cls, document: Mapping[str, Any]) -> Self:
+        return super().of({**document, "rules": document})

@@ -1,0 +1,153 @@
+"""Builds one ONNX graph from single operators and from graphs that other converters wrote."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import numpy as np
+import onnx
+from onnx import TensorProto, compose, helper, numpy_helper
+
+from polyshare.toolkit.programs.translators.common import exact_scales
+from polyshare.toolkit.programs.translators.common.harness import Unsupported
+from polyshare.toolkit.programs.translators.sklearn.categories import Categories
+
+ML = 3  # the version of ai.onnx.ml: skl2onnx 1.20.0 does not know version 4
+KINDS = {
+    "float32": TensorProto.FLOAT,
+    "float64": TensorProto.DOUBLE,
+    "int64": TensorProto.INT64,
+    "bool": TensorProto.BOOL,
+    "string": TensorProto.STRING,
+}
+
+
+@dataclass(frozen=True)
+class Block:
+    """Some columns of a table: a value of the graph with the shape [rows, width]."""
+
+    name: str
+    width: int
+    kind: str  # a key of KINDS
+    sparse: bool = False  # in scikit-learn; XGBoost takes the zeros of a sparse table for missing values
+    column: str = ""  # the name of the model's input column that it passes on, if it is a single one
+    values: Categories = field(default_factory=Categories)  # of that column
+
+
+Table = Sequence[Block]
+
+
+class Builder:
+    """The nodes and constants of a graph. It computes in `dtype`: float32 or float64."""
+
+    def __init__(self, dtype: str, opset: int) -> None:
+        self.dtype, self.opset = dtype, opset
+        self.nodes: list[onnx.NodeProto] = []
+        self.constants: list[TensorProto] = []
+        self.domains = {"": opset, "ai.onnx.ml": ML}
+        self.limits: list[str] = []  # facts that the certificate must name
+        self.narrow: list[str] = []  # parts that compute in float32, whatever the graph's type
+        self._known: dict[bytes, str] = {}  # names by serialised node or constant
+        self._parts = 0
+
+    def node(self, operator: str, *inputs: str, called: str = "", domain: str = "", **attributes: Any) -> str:
+        """Add an operator with one output, unless the graph has the same one; returns the output's name."""
+        node = helper.make_node(operator, list(inputs), [called], domain=domain, **attributes)
+        key = node.SerializeToString(deterministic=True)
+        if key not in self._known:
+            node.output[0] = self._known[key] = called or f"value/{len(self.nodes)}"
+            self.nodes.append(node)
+            self.domains.setdefault(domain, 1)
+        return self._known[key]
+
+    def constant(self, value: Any) -> str:
+        array = np.asarray(value)
+        tensor = numpy_helper.from_array(array.astype(object) if array.dtype.kind == "U" else array)
+        key = tensor.SerializeToString(deterministic=True)
+        if key not in self._known:
+            tensor.name = self._known[key] = f"constant/{len(self.constants)}"
+            self.constants.append(tensor)
+        return self._known[key]
+
+    def number(self, value: Any) -> str:
+        """A constant of the graph's floating-point type."""
+        return self.constant(np.asarray(value, dtype=self.dtype))
+
+    def cast(self, name: str, kind: str) -> str:
+        return self.node("Cast", name, to=KINDS[kind])
+
+    def rounded(self, name: str) -> str:
+        """The numbers rounded to float32: for formulas that magnify the rounding errors of float64."""
+        return self.cast(self.cast(name, "float32"), self.dtype)
+
+    def shaped(self, name: str, *shape: int) -> str:
+        return self.node("Reshape", name, self.constant(np.array(shape, dtype=np.int64)))
+
+    def affine(self, rows: str, weights: Any, bias: Any) -> str:
+        """rows × weights + bias"""
+        return self.node("Add", self.node("MatMul", rows, self.number(weights)), self.number(bias))
+
+    def row_sums(self, rows: str) -> str:
+        """The sum of each row [rows, 1]."""
+        return self.node("ReduceSum", rows, self.constant(np.array([1])), keepdims=1)
+
+    def embed(self, model: onnx.ModelProto, **feed: str) -> list[str]:
+        """Add the graph of another converter with these values as its inputs; returns its outputs.
+
+        Its floating-point outputs get the type of this graph.
+        """
+        self._parts += 1
+        prefix = f"part/{self._parts}/"
+        part = compose.add_prefix(model, prefix).graph
+        for name, value in feed.items():
+            self.node("Identity", value, called=f"{prefix}{name}")
+        self.nodes.extend(part.node)
+        self.constants.extend(part.initializer)
+        floats = {TensorProto.FLOAT: "float32", TensorProto.DOUBLE: "float64"}
+        kinds = [floats.get(one.type.tensor_type.elem_type, self.dtype) for one in part.output]
+        return [
+            one.name if kind == self.dtype else self.cast(one.name, self.dtype)
+            for one, kind in zip(part.output, kinds, strict=True)
+        ]
+
+    def pick(self, table: Table, positions: Sequence[int]) -> list[Block]:
+        """These columns of a table, in this order."""
+        where = [(block, column) for block in table for column in range(block.width)]
+        chosen: list[tuple[Block, list[int]]] = []
+        for block, column in (where[position] for position in positions):
+            if chosen and chosen[-1][0] is block and block.width > 1:
+                chosen[-1][1].append(column)
+            else:
+                chosen.append((block, [column]))
+        return [self._part_of(block, columns) for block, columns in chosen]
+
+    def _part_of(self, block: Block, columns: list[int]) -> Block:
+        if columns == list(range(block.width)):
+            return block
+        gathered = self.node("Gather", block.name, self.constant(np.array(columns)), axis=1)
+        return replace(block, name=gathered, width=len(columns), sparse=False)
+
+    def joined(self, table: Table, kind: str = "") -> Block:
+        """A table as one block of numbers, or of `kind`. Raises Unsupported for text among numbers."""
+        kind = kind or self.dtype
+        for block in table:
+            column = f"the column {block.column!r}" if block.column else "a column"
+            if block.kind == "string" != kind:
+                raise Unsupported(
+                    f"the model takes texts or dates in {column} as numbers: encode them in the pipeline, for example "
+                    "with OneHotEncoder, and train again"
+                )
+            if kind == "string" != block.kind:
+                raise Unsupported(f"a vectoriser gets numbers in {column}: give it a column of texts, and train again")
+        names = [block.name if block.kind == kind else self.cast(block.name, kind) for block in table]
+        name = names[0] if len(names) == 1 else self.node("Concat", *names, axis=1)
+        return Block(name, sum(block.width for block in table), kind, any(block.sparse for block in table))
+
+    def model(self, inputs: list[onnx.ValueInfoProto], outputs: list[onnx.ValueInfoProto]) -> onnx.ModelProto:
+        graph = helper.make_graph(self.nodes, "model", inputs, outputs, self.constants)
+        opsets = [helper.make_opsetid(domain, version) for domain, version in self.domains.items()]
+        model = helper.make_model(graph, opset_imports=opsets, ir_version=8)
+        exact_scales.protect(model)
+        return model

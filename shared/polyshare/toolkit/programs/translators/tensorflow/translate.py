@@ -1,0 +1,57 @@
+"""Converts TensorFlow, Keras and TFLite models to ONNX (harness.translate)."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import tensorflow as tf
+import tf2onnx
+
+from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.translators.common import exact_scales, harness
+from polyshare.toolkit.programs.translators.networks import first_step, graph
+from polyshare.toolkit.programs.translators.tensorflow import converter_fixes, loading
+
+NEWEST_OPSET = 18  # of tf2onnx 1.17.0
+
+
+def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Conversion]:
+    opset = options["opset"]
+    if opset > NEWEST_OPSET:
+        raise harness.Unsupported(f"tf2onnx supports opsets up to {NEWEST_OPSET}, not {opset}")
+    stated = options["stated"]
+    loaded = loading.load(folder / file, stated)
+    dtype = graph.float_type(loaded.inputs, options["dtype"])
+    result = loaded.convert(opset)
+    converted = result.model
+    converter_fixes.gelu(converted)
+    exact_scales.protect(converted)
+    graph.check_operators(converted, "tf2onnx")
+    signature = Conversion(
+        translator="tensorflow",
+        framework="tensorflow",
+        framework_version=tf.__version__,
+        converter="tf2onnx",
+        converter_version=tf2onnx.__version__,
+        model=loaded.kind,
+        loaded_by=loaded.loaded_by,
+        dtype=dtype,
+        dtype_reason="the model's own",
+        limits=result.limits,
+        native={"inputs": loaded.inputs, "arguments": stated.get("arguments")},
+        **graph.interface(converted, loaded.inputs, loaded.outputs, "call", _with_hints(stated, result.hints)),
+    )
+    return converted.SerializeToString(deterministic=True), signature
+
+
+def _with_hints(stated: dict[str, Any], hints: dict[str, dict[str, Any]]) -> dict[str, Any]:
+    """The model's description with the hints of its layers. Stated hints replace those of the same kind."""
+    inputs = {name: {"name": name, **own} for name, own in hints.items()}
+    for one in stated.get("inputs", []):
+        inputs.setdefault(one.get("name"), {}).update(one)
+    return {**stated, "inputs": list(inputs.values())}
+
+
+def main() -> None:
+    harness.translate(first_step.converter(convert))

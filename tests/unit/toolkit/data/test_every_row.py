@@ -1,0 +1,93 @@
+"""A model answers every row of a file, and the notices name the lines that are not rows."""
+
+import io
+
+import numpy as np
+import openpyxl
+import pandas as pd
+import pytest
+
+from polyshare.toolkit.data.files.sources import Source
+from polyshare.toolkit.data.inputs import Reader
+from polyshare.toolkit.data.report import ReadingReport, Unreadable
+from tests.support.parcels import read, xlsx
+
+GAP = -1
+
+
+def answered(content, columns="ab", name="a.csv"):
+    """The first value of each row that a model gets, and the notices."""
+    signature = {
+        "inputs": [{"name": "X", "dtype": "float64", "shape": [None, len(columns)]}],
+        "encoding": [{"column": column, "missing": GAP} for column in columns],
+    }
+    reader = Reader.of(signature, ReadingReport())
+    source = Source.in_memory(name, content.encode() if isinstance(content, str) else content)
+    rows = np.concatenate(
+        [reader.conversion.whole(table, reader.report).arrays["X"] for table in reader.tables(source)]
+    )
+    return rows[:, 0].tolist(), "\n".join(reader.report.text())
+
+
+@pytest.mark.parametrize("values", [[1, GAP, 3], [GAP, 2, 3], [1, 2, GAP], [GAP, GAP], [GAP], [1, GAP, 3] * 400])
+@pytest.mark.parametrize("columns", ["a", "ab", "abc"])
+@pytest.mark.parametrize("separator", [",", "\t", ";"])
+@pytest.mark.parametrize("header", [True, False])
+def test_every_row_that_pandas_writes_is_answered(values, columns, separator, header):
+    frame = pd.DataFrame(dict.fromkeys(columns, values)).replace(GAP, np.nan)
+    found, notices = answered(frame.to_csv(sep=separator, index=False, header=header) + "\n\n", columns)
+    assert found == values
+    assert f"of only missing values in a.csv, line {values.index(GAP) + 1 + header}" in notices
+
+
+@pytest.mark.parametrize("columns", ["a", "ab"])
+def test_empty_rows_of_a_sheet_are_answered(columns):
+    file = io.BytesIO()
+    pd.DataFrame(dict.fromkeys(columns, (None, 2, None, None, 5))).to_excel(file, index=False)
+    assert answered(file.getvalue(), columns, "a.xlsx")[0] == [GAP, 2, GAP, GAP, 5]
+
+
+def test_sheet_that_is_almost_empty_is_refused():
+    book, file = openpyxl.load_workbook(io.BytesIO(xlsx(rows=[["a", "b"], [1, 2]]))), io.BytesIO()
+    book.active.cell(600_000, 1, 5)
+    book.save(file)
+    with pytest.raises(Unreadable, match="599,997 empty rows above row 600000"):
+        answered(file.getvalue(), name="a.xlsx")
+
+
+@pytest.mark.parametrize("repeats", [1, 500])
+@pytest.mark.parametrize("end", ["\n", "\r\n"])
+def test_blank_line_is_a_row_only_within_a_single_column(repeats, end):
+    found, _ = answered(("a\n" + "\n1\n \n3\n" * repeats + "\n \n").replace("\n", end), "a")
+    assert found == [GAP, 1, GAP, 3] * repeats
+    found, notices = answered(("a,b\n" + "\n1,1\n\n3,3\n" * repeats + "\n\n").replace("\n", end))
+    assert found == [1, 3] * repeats
+    assert f"left out: {2 * repeats:,} empty rows in a.csv, line 2, 4" in notices
+
+
+def test_blank_lines_above_a_table_without_a_header_are_named():
+    found, notices = answered("\n\n1\n2\n", "a")
+    assert (found, "the first row is in line 3" in notices) == ([1, 2], True)
+
+
+def test_lines_that_are_not_rows_are_named():
+    rows = "1,2\n# checked\n" * 8 + "a,b\n,\n3,4\n,\nTotal,20\n,\n"
+    found, notices = answered(f"a,b\n{rows}")
+    assert found == [*[1] * 8, GAP, 3]
+    assert [line for line in notices.splitlines() if line.startswith("left out")] == [
+        "left out: 8 comments in a.csv, line 3, 5, 7, 9, 11, 13, 15, 17",
+        "left out: 2 empty rows in a.csv, line 21, 23",
+        "left out: 1 repeated header in a.csv, line 18",
+        "left out: 1 total in a.csv, line 22",
+    ]
+
+
+@pytest.mark.parametrize(("content", "message"), [("a,b\n\n\n", "has a header and no rows"), ("\n \n", "is empty")])
+def test_file_of_blank_lines_is_refused(content, message):
+    with pytest.raises(Unreadable, match=message):
+        answered(content)
+
+
+def test_training_leaves_out_empty_rows(tmp_path):
+    trained, report = read(tmp_path, "a,y\n1.5,no\n,\n2.5,yes\n,\n")
+    assert (trained.train.x.tolist(), "1 empty row in a.csv, line 3" in report) == ([[1.5], [2.5]], True)

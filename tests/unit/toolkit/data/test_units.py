@@ -1,0 +1,169 @@
+"""A value keeps its unit, and a training's decisions hold for later rows."""
+
+import datetime
+
+import numpy as np
+import pandas as pd
+import pyarrow as pa
+import pytest
+
+from polyshare.toolkit.data import bounds
+from polyshare.toolkit.data.cells import durations
+from polyshare.toolkit.data.report import ReadingReport, Unreadable
+from polyshare.toolkit.data.training.dataset import Dataset
+from tests.support.encoded import inputs
+from tests.support.parcels import read
+
+START = 1_735_689_600  # 2025-01-01, in UTC
+NEW_KEYS = ("separator", "marks", "durations", "unix_times", "below_header")
+
+
+def rules_of(folder, cells, separator=",", top="", **parameters):
+    lines = (f"{cell}{separator}{at * 7 % 31 + 0.5}\n" for at, cell in enumerate(cells))
+    return read(folder, f"a{separator}y\n{top}{''.join(lines)}", **parameters)[0].rules
+
+
+def of_format_5(rules):
+    return {**rules, "reading": {key: value for key, value in rules["reading"].items() if key not in NEW_KEYS}}
+
+
+def first_values(rules, data, report=None, **parameters):
+    data = ("new.csv", data.encode()) if isinstance(data, str) else data
+    return inputs(rules, data, report, **parameters)[:, 0].tolist()
+
+
+def parquet(unit, seconds):
+    frame = pd.DataFrame({"a": pd.to_timedelta(seconds, unit="s").as_unit(unit), "y": np.sin(seconds)})
+    return frame.to_parquet()
+
+
+@pytest.fixture
+def clock(tmp_path):
+    return rules_of(tmp_path, START + 3600 * np.arange(50))
+
+
+@pytest.mark.parametrize("data", [[{"a": START * 1000}], f"a\n{START}\n{START * 1000}\n"])
+def test_unix_time_in_another_unit_is_refused(clock, data):
+    with pytest.raises(Unreadable, match=r"'a' looks like a Unix time in milliseconds, but .* had seconds"):
+        first_values(clock, data)
+
+
+@pytest.mark.parametrize("value", [0, -999, 20231115])
+def test_clock_does_not_run_backwards(value):
+    half_a_year = {"column": "a", "clock": [1.70e9, 1.717e9]}
+    assert value < bounds.limits(half_a_year)[0]
+
+
+def test_dates_become_unix_times(clock):
+    cells = ["2025-01-01T00:00:07Z", "2025-01-01 01:00:07+01:00", datetime.datetime(2025, 1, 1, 0, 0, 7), START + 7]
+    assert first_values(clock, [{"a": cell} for cell in cells]) == [START + 7] * 4
+
+
+@pytest.mark.parametrize(("value", "is_far"), [(START + 10**8, False), (START // 60, True), (0, True)])
+def test_clock_may_run_on_but_not_jump(clock, value, is_far):
+    first_values(clock, [{"a": value}], report := ReadingReport())
+    assert bool(report.far_values) == is_far
+
+
+def test_files_of_one_training_get_one_unit_of_durations(tmp_path):
+    seconds = np.arange(60, 90)
+    encoded, _ = read(tmp_path, {"a.parquet": parquet("ms", seconds), "b.parquet": parquet("ns", seconds)})
+    assert encoded.train.x[:, 0].tolist() == 2 * (1000 * seconds).tolist()
+    with pytest.raises(Unreadable, match="'a' is a number without a unit"):
+        first_values(encoded.rules, [{"a": 60_000}])
+
+
+def test_continued_training_keeps_its_base_models_unit(tmp_path):
+    (tmp_path / "train").mkdir()
+    (tmp_path / "train/a.parquet").write_bytes(parquet("ns", np.arange(60, 90)))
+    dataset = Dataset(tmp_path, {}, base={"durations": {"a": "ms"}})
+    assert dataset.encode(classifies=False, fill=True, like=[{"column": "a"}]).train.x[0, 0] == 60_000
+
+
+def test_stored_model_keeps_its_counts_of_durations(tmp_path):
+    rules = of_format_5(read(tmp_path, {"a.parquet": parquet("ms", np.arange(60, 90))})[0].rules)
+    assert first_values(rules, [{"a": 60_000}]) == [60_000]
+    assert first_values(rules, ("b.parquet", parquet("ms", np.array([60]))), report := ReadingReport()) == [60_000]
+    assert "count as milliseconds" in " ".join(report.text())
+
+
+def test_durations_are_read_as_programs_write_them():
+    seconds = np.random.default_rng(0).integers(-(10**9), 10**9, 100) / np.repeat([1, 1000, 10**5, 10**6], 25)
+    values = pd.to_timedelta(seconds, unit="s").round("us")
+    for write in (str, pd.Timedelta.isoformat, lambda value: str(value.to_pytimedelta())):
+        cells = pa.chunked_array([list(map(write, values))])
+        assert durations.seconds(cells) == pytest.approx(seconds, abs=1e-5)
+    assert np.isnan(durations.seconds(pa.chunked_array([["P", "PT", "P1M", "17:30", "5", ""]]))).all()
+
+
+def test_code_counts_after_float32_and_json(tmp_path):
+    rules = rules_of(tmp_path, [1, 2, 3, 99.9] * 9, missing="99.9")
+    assert first_values(rules, [{"a": one} for one in (float(np.float32(99.9)), 99.9000015259, 99.9001)]) == [
+        2,
+        2,
+        99.9001,
+    ]
+
+
+def test_code_in_float32_is_suggested(tmp_path):
+    frame = pd.DataFrame({"a": np.float32([1, 2, 3, 99.9] * 9), "y": np.sin(range(36))})
+    assert "missing=99.9" in read(tmp_path, {"a.parquet": frame.to_parquet()})[1]
+
+
+def test_row_alone_does_not_lose_its_mark_of_thousands(tmp_path):
+    rules = read(tmp_path, "a\ty\n" + "".join(f"1.{at:03}\t{at},5\n" for at in range(0, 900, 29)))[0].rules
+    assert first_values(rules, "a\ty\n1.234\t2,5\n") == [1234]
+    assert first_values(rules, "a,y\n1.234,2\n") == [1.234]
+    with pytest.raises(Unreadable, match="can mark decimals or thousands"):
+        first_values(rules, "a\ty\n1.234\t2\n")
+    assert first_values(rules, "a\ty\n1.234\t2\n", decimal="comma") == [1234]
+
+
+@pytest.mark.parametrize(
+    ("cells", "new", "choice"),
+    [
+        (np.arange(30) / 8, 'a,y\n"1,234",1\n"2,5",1\n', {"decimal": "comma"}),
+        ([f"{day}/01/2025" for day in range(1, 29)], "a,y\n01/02/2025,1\n02/13/2025,1\n", {"dates": "mdy"}),
+    ],
+)
+def test_other_rows_do_not_change_a_cells_meaning(tmp_path, cells, new, choice):
+    rules = rules_of(tmp_path, cells)
+    with pytest.raises(Unreadable, match=f"Choose with --param {next(iter(choice))}="):
+        first_values(rules, new)
+    assert first_values(rules, new, **choice) == first_values(of_format_5(rules), new)
+
+
+def test_number_without_the_unit_is_read_alike_in_any_company(tmp_path):
+    rules = rules_of(tmp_path, [f"{at % 9} kg" for at in range(30)], numbers="a")
+    assert first_values(rules, "a\n7\n") == first_values(rules, "a\n7\n1 kg\n2 kg\n")[:1] == [7]
+
+
+def test_another_currency_is_refused(tmp_path):
+    rules = rules_of(tmp_path, [f"${at % 9}" for at in range(30)])
+    assert first_values(rules, [{"a": "5 USD"}]) == first_values(rules, [{"a": 5}]) == [5]
+    with pytest.raises(Unreadable, match=r"is in €, but the training data were in \$"):
+        first_values(rules, [{"a": "€5"}])
+
+
+def test_loggers_other_unit_gets_a_warning(tmp_path):
+    rules = rules_of(tmp_path, np.arange(30) % 7, top="kW,m\nAvg,Smp\n")
+    assert first_values(rules, "a,y\nW,m\nAvg,Smp\n3,\n", report := ReadingReport()) == [3]
+    assert "states 'W' for column 'a', but the training data had 'kW'" in " ".join(report.text())
+
+
+def test_month_and_minute_have_their_own_units(tmp_path):
+    content = "MM,mm,y\nmo,mn,m\n" + "".join(f"{at % 3 + 1},{at % 6 * 10},{at * 7 % 31}.5\n" for at in range(30))
+    first_values(read(tmp_path, content)[0].rules, content, report := ReadingReport())
+    assert "but the training data had" not in " ".join(report.text())
+
+
+@pytest.mark.parametrize("formats", ["12s,12s", "3n,14n", "I4,F8.2", "%d,%6.1f"])
+def test_row_of_formats_is_no_reading(tmp_path, formats):
+    rules = rules_of(tmp_path, np.arange(30) % 7, top=f"{formats}\n")
+    assert first_values(rules, f"a,y\n{formats}\n3,1\n") == [3]
+
+
+@pytest.mark.parametrize("name", ["time/s", "Time / µs", "t [ms]", "Test Time (h)", "time in seconds"])
+def test_time_is_found_under_its_unit(tmp_path, name):
+    rows = "".join(f"{at * 0.7:.2f},{at * 7 % 31},{at * 11 % 53}.5\n" for at in range(200))
+    assert read(tmp_path, f"{name},a,y\n{rows}")[0].rules["series"]["time"] == name

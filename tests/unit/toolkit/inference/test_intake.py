@@ -1,0 +1,225 @@
+"""What the predictor says about unusual inputs, and what it refuses. test_contract.py compares the answers."""
+
+import io
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from polyshare.toolkit.inference import Predictor, Refused, TooManyRows
+from polyshare.toolkit.inference.session import Session
+from tests.support.echo_model import echo_model
+from tests.support.predictions import models
+from tests.support.predictions.doors import Doors
+
+SENSORS = [{"column": "heat", "missing": 20.0, "bounds": [10, 40]}, {"column": "damp", "bounds": [0, 1]}]
+
+
+@pytest.fixture
+def echo(tmp_path):
+    def make(encoding):
+        path = echo_model(tmp_path / "m", X=("float64", len(encoding)))
+        return Predictor(path, {"encoding": encoding, "target": "y"})
+
+    return make
+
+
+@pytest.fixture
+def opened(tmp_path):
+    return lambda kind: Doors(kind(tmp_path).folder).predictor
+
+
+def categories(*texts, **more):
+    return [{"column": "kind", "equals": text} | more.get(text, {}) for text in texts]
+
+
+def x_of(answers):
+    return answers.outputs["X_out"].tolist()
+
+
+READINGS = [[20.0, 0.5], [65535.0, 0.5], [41.0, 0.5], [-999.0, 0.5]]
+FRAME = pd.DataFrame(READINGS, columns=["heat", "damp"])
+
+
+@pytest.mark.parametrize(
+    "data", [READINGS, np.array(READINGS), {"X": READINGS}, FRAME, FRAME.to_dict("records")], ids=type
+)
+def test_far_values_are_answered_named_and_counted(echo, data):
+    answers = echo(SENSORS).predict(data)
+    assert (x_of(answers), answers.far_values) == (READINGS, {"heat": 2})
+    (notice,) = answers.notices
+    assert notice.startswith("notice: 2 values far outside the training's range of 10 to 40, in rows 2, 4; first in")
+    assert notice.endswith("row 2, column 'heat'")
+
+
+def test_far_values_of_a_long_file_have_one_notice(echo):
+    answers = echo(SENSORS).predict_file("a.csv", b"heat,damp\n" + (b"20,0.5\n" * 19_999 + b"-999,0.5\n") * 12)
+    lines = ", ".join(str(20_000 * part + 1) for part in range(1, 11))
+    assert answers.notices == [
+        f"notice: 12 values far outside the training's range of 10 to 40, in lines {lines} and 2 more; "
+        "first in a.csv, line 20001, column 'heat'"
+    ]
+
+
+@pytest.mark.parametrize("form", [list, pd.DataFrame])
+def test_reset_clocks_and_lost_zones_are_named(echo, form):
+    model = echo([{"column": "at", "time": "days", "zone": "Europe/Vienna", "years": [2024, 2025]}])
+    rows = [{"at": at} for at in ("2031-01-01T08:00Z", "1970-01-01T00:00Z", "2024-06-01T08:00")]
+    assert model.predict(form(rows)).notices == [
+        "notice: 1 value far outside the training's range of 2024 to 2025; first in the table, row 2, column 'at'",
+        "notice: 1 time without a zone, counted as the local time of the training (Europe/Vienna); first in the table, "
+        "row 3, column 'at'",
+    ]
+    with pytest.raises(Refused, match="may be a Unix time"):
+        model.predict(form([{"at": 1718267340000}]))
+
+
+def test_parameters_that_would_have_no_effect_are_named(echo):
+    model = echo(SENSORS)
+    assert "names the column 'heet'" in model.predict(FRAME[:1], {"missing": "heet:99"}).notices[0]
+    assert "field 'missing' beside" in model.predict({"inputs": {"X": READINGS[:1]}, "missing": "20"}).notices[0]
+    with pytest.raises(Refused, match="missing is a list"):
+        model.predict(FRAME, {"missing": '{"heat": 99}'})
+
+
+def test_arrays_get_the_rules_for_missing_values(echo):
+    model, array = echo(SENSORS), np.array([[-999, 0.5], [np.nan, 0.5]])
+    assert x_of(model.predict(array, {"missing": "-999"})) == [[20, 0.5]] * 2
+    assert x_of(model.predict(np.ma.masked_equal(array, -999))) == [[20, 0.5]] * 2
+    assert array[0, 0] == -999
+
+
+def test_numbers_that_can_be_cells_or_features_are_refused(echo):
+    model = echo([*categories("1", "2"), {"column": "size"}])  # with the target, the training had three columns too
+    with pytest.raises(Refused, match=r"name the columns \(kind, size\), or name the input"):
+        model.predict([[1, 0, 5]])
+    assert x_of(model.predict([[1, 5]])) == x_of(model.predict({"X": [[1, 0, 5]]})) == [[1, 0, 5]]
+
+
+@pytest.mark.parametrize(
+    ("known", "cell", "position"),
+    [
+        (["007", "12"], 7, 0),
+        (["007", "12"], "7.0", 0),
+        (["0", "1"], True, 1),
+        (["FALSE", "TRUE"], 0.0, 0),
+        (["1.234", "2"], 1.234, 0),
+        (["2024-01-31", "soon"], pd.Timestamp("2024-01-31"), 0),
+        (["1.1", "2"], "1.10", None),
+        (["07", "007"], 7, None),
+    ],
+)
+def test_a_category_keeps_its_meaning_in_another_type(echo, known, cell, position):
+    answers = echo(categories(*known)).predict({"kind": cell})
+    assert x_of(answers) == [[at == position for at in range(2)]]
+    assert bool(answers.notices) == (position is None)
+
+
+def test_a_category_keeps_its_meaning_in_an_input_of_texts(tmp_path):
+    rules = {"texts": {"code": [{"empty": ""}]}, "categories": {"code": [["007", "12"]]}}
+    model = Predictor(echo_model(tmp_path / "m", code=("string",)), rules)
+    assert model.predict({"code": [7, 12.0, "x"]}).outputs["code_out"].tolist() == ["007", "12", "x"]
+
+
+def test_a_gap_is_the_category_none_only_if_the_training_had_no_gaps(echo):
+    answers = echo(categories("None", "alpha", **{"None": {"missing": 1.0}})).predict({"kind": np.nan})
+    assert x_of(answers) == [[1, 0]]
+    assert "read as the category 'None'" in answers.notices[0]
+    answers = echo(categories("None", "alpha")).predict({"kind": np.nan})
+    assert x_of(answers) == [[0, 0]]
+    assert "keep_default_na=False" in answers.notices[0]
+
+
+def test_columns_can_be_in_an_index_or_nested(echo):
+    assert x_of(echo(SENSORS).predict(FRAME[:1].set_index("heat"))) == READINGS[:1]
+    nested = echo([{"column": "air.heat"}, {"column": "damp"}])
+    assert x_of(nested.predict({"air": {"heat": 3}, "damp": 4, "earlier": [{"damp": 5}]})) == [[3, 4]]
+
+
+@pytest.mark.parametrize(
+    ("data", "message"),
+    [
+        ({"heat": 1, "earlier": [{"heat": 2, "damp": 3}]}, "has no column 'damp'"),
+        ({"heat": [1, 2], "damp": 3}, "column 'heat' is a list"),
+        ({"heat": [1, 2], "damp": [3]}, "different lengths"),
+        (pd.Series({"warmth": 1, "wetness": 2}), "has no column 'heat'"),
+        ({"instances": READINGS, "inputs": READINGS}, "only one of these"),
+        ({"inputs": READINGS, "params": {"dates": "dmy"}}, "'params' is not read"),
+        ({"columns": ["heat", "heat"], "data": READINGS}, "the same name"),
+        ({1, 2}, "has a set in the place of a number"),
+        ([Path("a.csv"), Path("b.csv")], "or pass one Path"),
+        ([[]], "row 1 has no cells"),
+        (io.StringIO("heat,damp"), "an open file"),
+        (FRAME.to_json() * 9, "such as json.loads"),
+        ("a" * 999, "no file or folder"),
+    ],
+    ids=range(13),
+)
+def test_refusal_names_the_cause(echo, data, message):
+    with pytest.raises(Refused, match=message):
+        echo(SENSORS).predict(data, paths=True)
+
+
+def test_too_many_rows_are_refused_before_the_model_runs(echo, monkeypatch):
+    model = echo(SENSORS)
+    csv = FRAME.to_csv(index=False).encode()
+    assert len(model.predict_file("a.csv", csv, most_rows=4)) == len(model.predict(FRAME, most_rows=4)) == 4
+    monkeypatch.delattr(Session, "run")
+    for data in (READINGS, np.array(READINGS), {"X": READINGS}, FRAME, FRAME.to_dict("list"), FRAME.to_dict("records")):
+        with pytest.raises(TooManyRows):
+            model.predict(data, most_rows=3)
+    for name, content in (("a.csv", csv), ("a.jsonl", FRAME.to_json(orient="records", lines=True).encode())):
+        with pytest.raises(TooManyRows):
+            model.predict_file(name, content, most_rows=3)
+
+
+def test_rows_with_different_fields_are_answered_or_refused_at_once(echo):
+    rows = [{"heat": 20, "damp": 0.5, f"key {at}": 1} for at in range(50_000)]  # as a table, 2.5 billion cells
+    assert len(echo(SENSORS).predict(rows)) == len(rows)
+    with pytest.raises(Refused, match="too many different fields"):
+        echo(SENSORS).predict_file("a.jsonl", "\n".join(map(str, rows)).replace("'", '"').encode())
+
+
+def test_bytes_are_not_taken_for_scaled_pixels(tmp_path):
+    model = Predictor(echo_model(tmp_path / "m", X=("float32", 3, 2, 2)), {"ranges": {"X": [0, 1]}})
+    with pytest.raises(Refused, match="pixels of at most 1"):
+        model.predict(np.full((1, 3, 2, 2), 200, np.uint8))
+
+
+def test_floats_in_the_shape_of_the_input_get_a_notice(opened):
+    (notice,) = opened(models.Picture).predict(np.zeros((1, 3, 5, 6), np.float32)).notices
+    assert "must be preprocessed already" in notice
+
+
+def test_a_missing_first_text_is_a_row(opened):
+    answers = opened(models.Text).predict(pd.Series([None, "a film"], [8, 9]))
+    assert list(answers.to_pandas().index) == [8, 9]
+    assert "warning: the table, row 1 has no text" in answers.notices
+
+
+def test_empty_rows_of_texts_are_answered_or_named(opened):
+    model = opened(models.Text)
+    assert len(model.predict_file("a.csv", b"id,text\n1,fine\n,\n3,dull\n")) == 3
+    answers = model.predict_file("a.txt", b"fine\n\ndull\n\n")
+    assert (len(answers), answers.notices[0]) == (2, "left out: 1 empty row in a.txt, line 2")
+
+
+def test_stated_column_counts_like_one_with_a_usual_name(opened):
+    model = opened(models.Text)
+    found = model.predict({"body": "a film", "replies": [{"text": "dull"}]}, {"text": "body"})
+    assert found.records() == model.predict("a film").records()
+
+
+def test_tabs_win_over_the_commas_of_texts(opened):
+    model, pair = opened(models.Pair), ("a film?", "fine, 10,10,10 dull.")
+    assert model.predict_file("body.tsv", "\t".join(pair).encode()).records() == model.predict([pair]).records()
+
+
+def test_a_file_and_its_name_are_told_apart(opened, tmp_path, monkeypatch):
+    model = opened(models.Text)
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "reviews").write_text("a film\nfine\n")
+    with pytest.raises(Refused, match=r"pass Path\('reviews'\) for the file, or \['reviews'\] for the text"):
+        model.predict("reviews", paths=True)
+    assert len(model.predict("reviews")) == len(model.predict(["reviews"], paths=True)) == 1

@@ -1,0 +1,25 @@
+import numpy as np
+import pytest
+
+from polyshare.toolkit.inference.session import CUDA, ProviderChoice, RunFailed, Session
+from tests.support.echo_model import pair_model
+
+
+def test_cuda_computes_in_float32_unless_the_user_asks_for_tf32():
+    assert ProviderChoice(CUDA, {"device_id": "1"}).all_options() == {"use_tf32": "0", "device_id": "1"}
+    assert ProviderChoice(CUDA, {"use_tf32": "1"}).all_options() == {"use_tf32": "1"}
+    assert ProviderChoice().all_options() == {}
+
+
+@pytest.mark.parametrize(
+    ("operator", "values", "cause"),
+    [
+        ("Gather", [2], "no category or token that the model knows"),
+        ("Add", [1, 2, 3], "a size that the model doesn't take"),
+        ("Expand", [2**40, 2**10, 2], "needs more memory"),
+    ],
+)
+def test_errors_of_onnx_runtime_come_with_their_likely_cause(tmp_path, operator, values, cause):
+    session = Session(pair_model(tmp_path / "model.onnx", operator), ProviderChoice())
+    with pytest.raises(RunFailed, match=f"{cause}.*ONNX Runtime says"):
+        session.run(["y"], {"x": np.array(values)})
