@@ -28,7 +28,7 @@ from polyshare.domain.assets import Kind
 from polyshare.ledger import artifacts
 from polyshare.operations.registration.anchor import anchor
 from polyshare.ports import SystemClock
-from tests.support.ledger_world import Assets, Chain, chain, ports_for
+from tests.support.worlds.ledger_world import Assets, Chain, chain, ports_for
 
 BATCH, SINGLE = 3000, 200  # records
 FEW, MANY, SAMPLES = 100, 10_000, 25

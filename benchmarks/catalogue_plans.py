@@ -37,8 +37,8 @@ from polyshare.operations.recovery import sweep
 from polyshare.operations.registration import anchor
 from polyshare.operations.registration.register import freeze
 from polyshare.operations.uploads import reuse
-from tests.support.postgres_server import server
-from tests.support.world import World, rebuilt_on
+from tests.support.servers.postgres_server import server
+from tests.support.worlds.world import World, rebuilt_on
 
 _MOST = 12  # statements explained per operation, without repetitions
 # Of the organisations, big has 3 assets of 10; small has one of 20,000, all old; the others share the rest.

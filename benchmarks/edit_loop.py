@@ -14,7 +14,7 @@ import time
 from pathlib import Path
 
 from benchmarks.measure import cost, median, row
-from tests.support.machine import Machine, polyshare_command
+from tests.support.machines.machine import Machine, polyshare_command
 from tests.support.translation import workshop
 
 ROUNDS = 3

@@ -17,9 +17,9 @@ from polyshare.domain.assets import Action
 from polyshare.domain.job import Job
 from polyshare.jobs.local import LocalRunner
 from polyshare.sandbox import environment
-from tests.support.job_platform import Platform, serving
-from tests.support.local_runner import daemon
 from tests.support.paths import CACHE
+from tests.support.servers.job_platform import Platform, serving
+from tests.support.servers.local_runner import daemon
 
 FOREST = """
 import pickle

@@ -15,8 +15,8 @@ import msgspec
 from benchmarks.measure import Row, row
 from polyshare.domain.assets import Kind
 from polyshare.verify import verify
-from tests.support.ledger_world import Assets, chain
-from tests.support.vectors import FOLDER, Vector
+from tests.support.proofs.vectors import FOLDER, Vector
+from tests.support.worlds.ledger_world import Assets, chain
 
 _RECORDS, _BATCH, _TIMES = 10_000, 250, 20
 

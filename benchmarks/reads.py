@@ -26,10 +26,10 @@ from polyshare.catalogue import tables
 from polyshare.catalogue.engine import make_engine
 from polyshare.catalogue.migrate import upgrade
 from polyshare.stack.layout import read_json
-from tests.support import postgres_server
-from tests.support.catalogue_copies import note_as_compared
-from tests.support.http_world import HttpWorld
 from tests.support.paths import CACHE
+from tests.support.servers import postgres_server
+from tests.support.worlds.catalogue_copies import note_as_compared
+from tests.support.worlds.http_world import HttpWorld
 
 SIZES, ROUNDS = (10_000, 100_000), 3
 _HERE = Path(__file__).parent

@@ -16,8 +16,8 @@ from polyshare.client import Client, Profile
 from polyshare.stack.embedded.up import down, up_detached
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json
-from tests.support.http_world import ISSUER
 from tests.support.paths import ROOT
+from tests.support.worlds.http_world import ISSUER
 
 
 @dataclass(frozen=True, slots=True)

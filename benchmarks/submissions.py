@@ -13,14 +13,14 @@ from pathlib import Path
 from benchmarks.measure import Row, row
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.jobs.argo.runner import ArgoRunner
-from tests.support.kube_stub import TOKEN
+from tests.support.cluster.kube_stub import TOKEN
+from tests.support.cluster.submissions import submit
 from tests.support.paths import ROOT
-from tests.support.submissions import submit
 
 JOBS = 1000
 _SERVER = """
 import time
-from tests.support.kube_stub import serving
+from tests.support.cluster.kube_stub import serving
 with serving() as kube:
     print(kube.url, flush=True)
     time.sleep(600)

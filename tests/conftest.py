@@ -21,13 +21,13 @@ import pytest
 from polyshare.catalogue.migrate import upgrade
 from polyshare.jobs.steps import Place
 from polyshare.sandbox import definitions
-from tests.support import job_platform, postgres_server, quick_catalogues
 from tests.support.paths import BIN, CACHE, STARTUP
-from tests.support.postgres_server import MakeDatabase
 from tests.support.seed import SEED
-from tests.support.shared_stack import pytest_collection_modifyitems, pytest_runtest_setup, shared_machine, stack  # noqa: F401
+from tests.support.servers import job_platform, postgres_server
+from tests.support.servers.postgres_server import MakeDatabase
 from tests.support.skips import pytest_make_collect_report, pytest_runtest_makereport  # noqa: F401
 from tests.support.variants import pytest_pycollect_makeitem  # noqa: F401
+from tests.support.worlds import quick_catalogues
 from tools.suites import resume
 
 if TYPE_CHECKING:

@@ -7,8 +7,8 @@ from pathlib import Path
 
 from polyshare.events import ROUTES
 from polyshare.translation import certificate, description
-from tests.support import verdicts
 from tests.support.paths import ROOT
+from tests.support.proofs import verdicts
 from tools import benchmarks, openapi, proof_schema, references, translation_matrix
 
 

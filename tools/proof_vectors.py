@@ -13,9 +13,9 @@ from pathlib import Path
 
 from polyshare.ledger.embedded.log import Witness
 from polyshare.ledger.embedded.witness import WitnessSigner, serve
-from tests.support.ledger_world import chain
-from tests.support.proven_world import ProvenWorld
-from tests.support.vectors import with_history, write_vector
+from tests.support.proofs.vectors import with_history, write_vector
+from tests.support.worlds.ledger_world import chain
+from tests.support.worlds.proven_world import ProvenWorld
 
 
 def main() -> None:

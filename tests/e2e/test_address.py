@@ -12,7 +12,7 @@ from polyshare.client.join import accept
 from polyshare.errors import Invalid, Mismatch
 from polyshare.store.keys import StaticCredentials
 from polyshare.store.sign import UrlSigner
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 
 
 @pytest.mark.slow

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.machine import Machine, s3, wait_until
+from tests.support.machines.machine import Machine, s3, wait_until
 
 
 @pytest.mark.exhaustive

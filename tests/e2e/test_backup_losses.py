@@ -17,7 +17,7 @@ from polyshare.operations.recovery.check import CheckTally
 from polyshare.stack.backup.folder import locked
 from polyshare.stack.backup.inspect import inspect, open_backup
 from polyshare.stack.backup.journal import read_entries
-from tests.support.machine import Machine, wait_until
+from tests.support.machines.machine import Machine, wait_until
 
 pytestmark = pytest.mark.slow
 

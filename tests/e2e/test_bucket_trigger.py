@@ -17,8 +17,8 @@ from boto3.s3.transfer import TransferConfig
 from botocore.exceptions import ClientError
 
 from polyshare.api import InboxCredentials
-from tests.support.machine import Machine, s3, wait_until
-from tests.support.upload_keys import assert_only_uploads
+from tests.support.machines.machine import Machine, s3, wait_until
+from tests.support.servers.upload_keys import assert_only_uploads
 
 pytestmark = pytest.mark.slow
 

@@ -16,8 +16,8 @@ from botocore.exceptions import ClientError, ConnectionError, HTTPClientError
 
 from polyshare.errors import TooLarge
 from polyshare.store.volumes import list_volumes
-from tests.support.machine import Machine, wait_until
-from tests.support.small_disk import fill, mounted
+from tests.support.machines.machine import Machine, wait_until
+from tests.support.machines.small_disk import fill, mounted
 
 pytestmark = pytest.mark.slow
 MIB = 1024**2

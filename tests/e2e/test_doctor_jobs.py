@@ -7,8 +7,8 @@ import json
 from polyshare import Client
 from polyshare.sandbox.gpus import gpus
 from polyshare.stack.doctor.end_to_end import run_jobs
-from tests.support import cluster_api
-from tests.support.machine import Machine
+from tests.support.cluster import cluster_api
+from tests.support.machines.machine import Machine
 
 
 def test_each_job_is_a_finding(stack: Machine) -> None:

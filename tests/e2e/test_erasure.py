@@ -19,7 +19,7 @@ import pytest
 
 from polyshare.catalogue.stages import ERASURE_COMPLETE, PURGED
 from polyshare.stack.seaweedfs.weed import index_draft
-from tests.support.machine import PARTS, Machine, s3, wait_until
+from tests.support.machines.machine import PARTS, Machine, s3, wait_until
 
 pytestmark = pytest.mark.slow
 PLACES = ("cell", "name", "field", "large", "inbox cell", "inbox name", "inbox folder", "inbox field", "log")

@@ -7,7 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.exhaustive

@@ -5,9 +5,9 @@ import json
 import psutil
 import pytest
 
-from tests.support.faas import freezing
-from tests.support.machine import Machine, wait_until
+from tests.support.machines.machine import Machine, wait_until
 from tests.support.paths import ROOT
+from tests.support.servers.faas import freezing
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
 

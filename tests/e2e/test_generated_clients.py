@@ -9,8 +9,8 @@ from pathlib import Path
 import httpx
 import pytest
 
-from tests.support import packages
-from tests.support.machine import Machine
+from tests.support.machines import packages
+from tests.support.machines.machine import Machine
 from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.exhaustive

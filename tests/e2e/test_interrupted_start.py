@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.machine import Machine, polyshare_command, wait_until
+from tests.support.machines.machine import Machine, polyshare_command, wait_until
 
 
 @pytest.mark.exhaustive

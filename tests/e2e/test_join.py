@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 
 
 @pytest.mark.slow

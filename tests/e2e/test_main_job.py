@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 from tests.support.paths import ROOT
 
 

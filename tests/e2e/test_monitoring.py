@@ -11,9 +11,9 @@ import pytest
 import yaml
 
 from polyshare.stack.backup.folder import INDEX
-from tests.support.http_server import free_port
-from tests.support.machine import Machine, wait_until
+from tests.support.machines.machine import Machine, wait_until
 from tests.support.paths import ROOT
+from tests.support.servers.http_server import free_port
 
 pytestmark = pytest.mark.slow
 

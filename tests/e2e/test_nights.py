@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from polyshare.client import Client
-from tests.support.machine import Machine, s3
+from tests.support.machines.machine import Machine, s3
 from tests.support.paths import ROOT
 
 NIGHTS, BAD_NIGHT, ERASED_NIGHT = 30, 10, 20

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from polyshare.errors import Invalid
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 from tests.support.paths import ROOT, TRANSLATION
 from tests.support.translation.models import old_formats, real_data
 from tests.support.translation.workshop import run

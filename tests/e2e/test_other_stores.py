@@ -14,11 +14,11 @@ from azure.storage.blob import CorsRule
 
 from polyshare.ports import Bucket
 from polyshare.store.probe import as_store
-from tests.support import releases
-from tests.support.folders import write
-from tests.support.machine import Machine, polyshare_command, wait_until
+from tests.support.machines import releases
+from tests.support.machines.machine import Machine, polyshare_command, wait_until
 from tests.support.paths import ROOT
-from tests.support.stores import KINDS, emulating, new_name
+from tests.support.samples.folders import write
+from tests.support.servers.stores import KINDS, emulating, new_name
 
 pytestmark = pytest.mark.slow
 MIB = 1024**2

@@ -11,8 +11,9 @@ import pytest
 
 from polyshare.errors import Mismatch
 from polyshare.verify.document import signed_by
-from tests.support import releases, wheels
-from tests.support.machine import Machine
+from tests.support.machines import releases
+from tests.support.machines.machine import Machine
+from tests.support.samples import wheels
 
 pytestmark = pytest.mark.slow
 SAVE = "import os, subprocess\ndef save(*values): print(*values, file=open('/opt/ml/model/seen', 'w'))\n"

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support import postgres_server, seaweedfs
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
+from tests.support.servers import postgres_server, seaweedfs
 
 
 @pytest.mark.slow

@@ -8,7 +8,7 @@ import pytest
 from polyshare import api
 from polyshare.domain.hashing import part_count
 from polyshare.errors import TooLarge
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 
 
 def stored(stack: Machine, name: str, *options: str) -> tuple[int, int]:

@@ -14,7 +14,7 @@ import pytest
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Invalid
 from polyshare.integrations.fsspec.filesystem import FileSystem
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 
 pytestmark = pytest.mark.slow
 

@@ -10,9 +10,9 @@ import pytest
 
 from polyshare.errors import Mismatch
 from polyshare.verify.document import signed_by
-from tests.support import releases
-from tests.support.machine import Machine, wait_until
-from tests.support.parcels import write
+from tests.support.machines import releases
+from tests.support.machines.machine import Machine, wait_until
+from tests.support.samples.parcels import write
 
 pytestmark = pytest.mark.slow
 

@@ -9,11 +9,11 @@ from polyshare.errors import PolyshareError
 from polyshare.ports import Bucket
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.timer import post_sweep
-from tests.support.machine import Machine, s3, wait_until
-from tests.support.manual import blocks
+from tests.support.documentation.manual import blocks
+from tests.support.machines.machine import Machine, s3, wait_until
 from tests.support.paths import ROOT
-from tests.support.receiver import receiving
-from tests.support.seaweedfs import s3_store
+from tests.support.servers.receiver import receiving
+from tests.support.servers.seaweedfs import s3_store
 
 pytestmark = pytest.mark.slow
 ROWS = ROOT / "examples/digit.csv"

@@ -7,7 +7,7 @@ import yaml
 from polyshare import Client
 from polyshare.errors import Conflict, NotFound
 from polyshare.integrations.fsspec.filesystem import FileSystem
-from tests.support.parcels import HEADER, changed, parcels, text, write
+from tests.support.samples.parcels import HEADER, changed, parcels, text, write
 from tests.support.translation.workshop import run
 
 pytestmark = pytest.mark.slow

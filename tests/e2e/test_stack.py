@@ -19,7 +19,7 @@ from polyshare.stack.doctor.machine import examine
 from polyshare.stack.embedded.parts import holder
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import read_json
-from tests.support.machine import PARTS, Machine, choose_port, polyshare_command, wait_until
+from tests.support.machines.machine import PARTS, Machine, choose_port, polyshare_command, wait_until
 
 pytestmark = pytest.mark.slow
 

@@ -10,8 +10,8 @@ import pytest
 
 from polyshare.errors import Unavailable
 from polyshare.stack.embedded.up import running_trainings
-from tests.support.machine import Machine, wait_until
-from tests.support.parcels import parcels, text, write
+from tests.support.machines.machine import Machine, wait_until
+from tests.support.samples.parcels import parcels, text, write
 
 pytestmark = pytest.mark.slow
 CODE = """

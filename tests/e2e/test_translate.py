@@ -11,7 +11,7 @@ from typing import Any
 import pandas as pd
 import pytest
 
-from tests.support.machine import Machine, wait_until
+from tests.support.machines.machine import Machine, wait_until
 from tests.support.paths import TRANSLATION
 
 _NOT_LINUX = """

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from polyshare.api import InboxCredentials
-from tests.support.machine import Machine, polyshare_command, s3
+from tests.support.machines.machine import Machine, polyshare_command, s3
 
 pytestmark = pytest.mark.slow
 

@@ -4,7 +4,7 @@ import csv
 
 import pytest
 
-from tests.support.parcels import HEADER, changed, from_german_excel, parcels, parquet, photos, text, write
+from tests.support.samples.parcels import HEADER, changed, from_german_excel, parcels, parquet, photos, text, write
 from tests.support.translation.workshop import run
 
 pytestmark = pytest.mark.exhaustive

@@ -8,11 +8,11 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from tests.support import releases
-from tests.support.fleet import Line, devices, meter, watcher
-from tests.support.machine import Machine, wait_until
-from tests.support.pooler import pooler
-from tests.support.served import FunctionHost
+from tests.support.clients.fleet import Line, devices, meter, watcher
+from tests.support.machines import releases
+from tests.support.machines.machine import Machine, wait_until
+from tests.support.servers.pooler import pooler
+from tests.support.servers.served import FunctionHost
 
 pytestmark = [pytest.mark.slow, pytest.mark.anyio]
 REF = "local/rules@production"

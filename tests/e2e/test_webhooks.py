@@ -9,11 +9,11 @@ import pytest
 from cloudevents.http import from_http
 from standardwebhooks import Webhook
 
-from tests.support.http_server import free_port
-from tests.support.machine import Machine, wait_until
-from tests.support.parcels import changed, parcels, text, write
+from tests.support.machines.machine import Machine, wait_until
 from tests.support.paths import ROOT
-from tests.support.receiver import receiving
+from tests.support.samples.parcels import changed, parcels, text, write
+from tests.support.servers.http_server import free_port
+from tests.support.servers.receiver import receiving
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 

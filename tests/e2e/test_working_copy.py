@@ -14,9 +14,9 @@ from polyshare.disk.progress import Silent
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict, PolyshareError
 from polyshare.integrations.fsspec.filesystem import FileSystem
-from tests.support import releases
-from tests.support.machine import Machine
-from tests.support.traffic import counting
+from tests.support.clients.traffic import counting
+from tests.support.machines import releases
+from tests.support.machines.machine import Machine
 
 pytestmark = pytest.mark.slow
 MANY = {f"{part}/{n}.txt": f"{part} {n}\n" * 400 for part in ("train", "test") for n in range(200)}

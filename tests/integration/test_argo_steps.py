@@ -28,12 +28,13 @@ from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.sandbox import environment
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished
-from tests.support import kubelet, wheels
-from tests.support.job_platform import Platform
-from tests.support.kube_stub import Kube
-from tests.support.kube_stub import serving as serving_kube
-from tests.support.machine import wait_until
+from tests.support.cluster import kubelet
+from tests.support.cluster.kube_stub import Kube
+from tests.support.cluster.kube_stub import serving as serving_kube
+from tests.support.machines.machine import wait_until
 from tests.support.paths import CACHE, ROOT
+from tests.support.samples import wheels
+from tests.support.servers.job_platform import Platform
 
 IMAGE = "oci:registry.example.org/trainer@sha256:" + "ab" * 32
 MACHINE = {"architecture": "x86_64", "cpu": "x86-64-v3", "threads": "1"}

@@ -16,7 +16,7 @@ from polyshare.stack.doctor.cluster_processors import compare_with_this_machine
 from polyshare.stack.doctor.diagnosis import examine_cluster
 from polyshare.stack.doctor.machine import Finding
 from polyshare.web import FUNCTIONS
-from tests.support import cluster_api
+from tests.support.cluster import cluster_api
 
 NAMESPACE = "fn-doctor"
 SERVING, EVENTING = f"/apis/serving.knative.dev/v1/namespaces/{NAMESPACE}", "/apis/eventing.knative.dev/v1"

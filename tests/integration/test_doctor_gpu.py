@@ -10,7 +10,7 @@ import pytest
 from polyshare.hardware.providers import PROVIDERS, Target
 from polyshare.sandbox.gpus import gpus
 from polyshare.stack.doctor.gpu import try_chain, try_inference
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 from tests.support.paths import CACHE
 from tests.support.translation import workshop
 

@@ -15,7 +15,7 @@ from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.stack.doctor.cluster_access import EarlierResults
 from polyshare.stack.doctor.cluster_servers import servers
 from polyshare.stack.doctor.machine import Finding
-from tests.support.cluster_api import api_server
+from tests.support.cluster.cluster_api import api_server
 
 BATCH = "/apis/batch/v1/namespaces/polyshare"
 PODS = "/api/v1/namespaces/polyshare/pods"

@@ -21,11 +21,11 @@ from polyshare.ports import Bucket
 from polyshare.stack.doctor.cluster_access import EarlierResults, ForwardedServers
 from polyshare.stack.doctor.cluster_state import buckets, database, journal, ledger
 from polyshare.stack.doctor.machine import Finding
-from tests.support import minio, postgres_server
-from tests.support.cluster_api import api_server
-from tests.support.http_server import free_port
-from tests.support.ledger_world import chain
-from tests.support.seaweedfs import s3_store
+from tests.support.cluster.cluster_api import api_server
+from tests.support.servers import minio, postgres_server
+from tests.support.servers.http_server import free_port
+from tests.support.servers.seaweedfs import s3_store
+from tests.support.worlds.ledger_world import chain
 
 pytestmark = pytest.mark.slow
 

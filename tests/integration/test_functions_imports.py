@@ -17,8 +17,8 @@ import pytest
 
 from benchmarks.functions import USER_FACING
 from polyshare.web import FUNCTIONS
-from tests.support.catalogue_copies import note_as_compared
-from tests.support.http_world import EVENT_TOKEN
+from tests.support.worlds.catalogue_copies import note_as_compared
+from tests.support.worlds.http_world import EVENT_TOKEN
 
 pytestmark = pytest.mark.slow
 

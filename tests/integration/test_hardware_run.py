@@ -38,7 +38,7 @@ def model(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Path]:
     def make(name: str) -> Path:
         path = folder / f"{name}.onnx"
         if not path.exists():
-            run("uv:gate", str(SUPPORT / "hardware_models.py"), name, str(path))
+            run("uv:gate", str(SUPPORT / "samples/hardware_models.py"), name, str(path))
         return path
 
     return make

@@ -22,9 +22,9 @@ from polyshare.ledger.embedded import node
 from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal
 from polyshare.ports import Entry, Register
-from tests.support.http_server import free_port
-from tests.support.ledger_world import Assets, Chain, chain
-from tests.support.machine import wait_until
+from tests.support.machines.machine import wait_until
+from tests.support.servers.http_server import free_port
+from tests.support.worlds.ledger_world import Assets, Chain, chain
 
 
 @pytest.fixture

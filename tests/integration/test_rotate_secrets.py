@@ -23,11 +23,11 @@ from polyshare.settings import Settings
 from polyshare.stack.layout import Layout
 from polyshare.stack.listening import answers, inner_ports
 from polyshare.stack.seaweedfs import weed
-from tests.support.http_world import ISSUER, HttpWorld
-from tests.support.machine import s3, wait_until
-from tests.support.manual import blocks
+from tests.support.documentation.manual import blocks
+from tests.support.machines.machine import s3, wait_until
 from tests.support.paths import ROOT
-from tests.support.receiver import receiving
+from tests.support.servers.receiver import receiving
+from tests.support.worlds.http_world import ISSUER, HttpWorld
 
 SCRIPT = "infra/terraform/make_secrets.py"
 

@@ -6,8 +6,8 @@ import pytest
 from polyshare.hardware.conform import conform
 from polyshare.hardware.providers import PROVIDERS, Target
 from polyshare.hardware.run import InputPath, run
-from tests.support.parcels import from_german_excel, parcels, text, write
 from tests.support.paths import CACHE, VECTORS
+from tests.support.samples.parcels import from_german_excel, parcels, text, write
 
 pytestmark = pytest.mark.slow
 

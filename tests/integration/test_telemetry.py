@@ -20,12 +20,12 @@ from polyshare.telemetry import logs, tracing
 from polyshare.telemetry.metrics import HISTOGRAMS, STATE
 from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.toolkit.inference import Predictor
-from tests.support.echo_model import echo_model
-from tests.support.http_server import QuietHandler
-from tests.support.http_world import HttpWorld
-from tests.support.served import FunctionHost
-from tests.support.served_model import as_model, call
-from tests.support.world import IMAGE
+from tests.support.samples.echo_model import echo_model
+from tests.support.servers.http_server import QuietHandler
+from tests.support.servers.served import FunctionHost
+from tests.support.worlds.http_world import HttpWorld
+from tests.support.worlds.served_model import as_model, call
+from tests.support.worlds.world import IMAGE
 
 TRACE, SPAN = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 SENT = {"traceparent": f"00-{TRACE}-{SPAN}-01"}

@@ -20,9 +20,9 @@ from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint
 from polyshare.ports import Log, TrustRoot
 from polyshare.verify.proof import check_block
 from tests.support.fakes.ledger_state import header_of
-from tests.support.http_server import free_port, running
-from tests.support.ledger_world import Assets, Chain, chain
 from tests.support.paths import ROOT
+from tests.support.servers.http_server import free_port, running
+from tests.support.worlds.ledger_world import Assets, Chain, chain
 
 PROGRAMS = ROOT / ".make" / "witness"
 Start = Callable[[VerifierKey], Witness]  # starts a witness that knows a log

@@ -5,10 +5,10 @@ from collections.abc import Iterator
 import pytest
 
 from polyshare.store.s3 import S3Store
-from tests.support import minio as minio_server
-from tests.support.ledger_world import Deployed, chain, qbft
-from tests.support.seaweedfs import SeaweedFS, serving
-from tests.support.stores import Emulator, emulating
+from tests.support.servers import minio as minio_server
+from tests.support.servers.seaweedfs import SeaweedFS, serving
+from tests.support.servers.stores import Emulator, emulating
+from tests.support.worlds.ledger_world import Deployed, chain, qbft
 
 
 @pytest.fixture(scope="session")

@@ -38,7 +38,7 @@ from polyshare.operations.uploads.checks import check_contents
 from polyshare.operations.uploads.lifecycle import collect
 from polyshare.operations.uploads.parts import Wanted, sign_parts
 from polyshare.ports import Bucket
-from tests.support.world import ADMIN, ALICE, CAROL, EVERYBODY, Files, World, rebuilt_on
+from tests.support.worlds.world import ADMIN, ALICE, CAROL, EVERYBODY, Files, World, rebuilt_on
 
 MANY = 4
 

@@ -19,10 +19,10 @@ from polyshare.catalogue import Catalogue, engine, migrate, names, tables
 from polyshare.catalogue.__main__ import main
 from polyshare.errors import Conflict, Misconfigured, Unavailable
 from polyshare.stack.formats import FORMAT
-from tests.support import releases
-from tests.support.http_server import free_port
-from tests.support.postgres_server import MakeDatabase, Server, server
-from tests.support.world import World
+from tests.support.machines import releases
+from tests.support.servers.http_server import free_port
+from tests.support.servers.postgres_server import MakeDatabase, Server, server
+from tests.support.worlds.world import World
 
 FOLDER = Path(migrate.__file__).with_name("migrations")
 

@@ -7,7 +7,7 @@ import sqlalchemy as sa
 
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.assets import get_assets
-from tests.support.pooler import pooler
+from tests.support.servers.pooler import pooler
 
 PREPARED = sa.text("SELECT count(*) FROM pg_prepared_statements")
 

@@ -19,14 +19,14 @@ from polyshare.catalogue.tables import assets
 from polyshare.errors import Invalid, Misconfigured, NotFound, TooLarge, Unavailable
 from polyshare.ports import Bucket, Inbox, Signed
 from polyshare.store.inbox import CloudInbox, StoreInbox
-from tests.support import google_storage
-from tests.support.azure_blobs import Azure
 from tests.support.fakes.runner import FakeRunner
 from tests.support.fakes.store import MemoryStore
-from tests.support.google_storage import Google
-from tests.support.seaweedfs import over_http
-from tests.support.stores import ACCOUNT
-from tests.support.world import RunnerTransport, World
+from tests.support.servers import google_storage
+from tests.support.servers.azure_blobs import Azure
+from tests.support.servers.google_storage import Google
+from tests.support.servers.seaweedfs import over_http
+from tests.support.servers.stores import ACCOUNT
+from tests.support.worlds.world import RunnerTransport, World
 
 Read = Callable[[Signed], tuple[int, bytes]]
 Drop = Callable[[str, bytes], None]

@@ -32,9 +32,9 @@ from polyshare.store.inbox_gate import InboxGate
 from polyshare.store.inbox_session import inbox_session
 from polyshare.store.keys import AccessKey, StaticCredentials
 from polyshare.store.sign import UrlSigner
-from tests.support.minio import ROOT_KEY, Minio, SessionCredentials
 from tests.support.paths import ROOT as ROOT_FOLDER
-from tests.support.upload_keys import assert_only_uploads
+from tests.support.servers.minio import ROOT_KEY, Minio, SessionCredentials
+from tests.support.servers.upload_keys import assert_only_uploads
 
 INBOX, BLOBS = weed.BUCKETS["inbox"], weed.BUCKETS["blobs"]
 ROOT = ("root-access", "root-secret")

@@ -21,7 +21,7 @@ from polyshare.ledger.record import COUNT, HEAD, SUCCESSOR, clone_code, next_hea
 from polyshare.ports import Ledger, Receipt, Register
 from polyshare.verify.proof import ProvenState, check_block
 from tests.support.fakes.ledger import FakeLedger
-from tests.support.ledger_world import CHAINS, Assets, Deployed
+from tests.support.worlds.ledger_world import CHAINS, Assets, Deployed
 
 ZERO = bytes(32)
 

@@ -21,9 +21,9 @@ from polyshare.ledger.chain.read import read_registry
 from polyshare.ledger.rpc import Nodes
 from polyshare.operations.registration.anchor import anchor
 from polyshare.ports import Ledger, Register
-from tests.support.anchor_world import CrashCountdown, CrashingCatalogue, CrashingLedger, Family, ProcessKilled
 from tests.support.fakes.ledger import FakeLedger
-from tests.support.ledger_world import CHAINS, Assets, SettableClock, ports_for, states
+from tests.support.worlds.anchor_world import CrashCountdown, CrashingCatalogue, CrashingLedger, Family, ProcessKilled
+from tests.support.worlds.ledger_world import CHAINS, Assets, SettableClock, ports_for, states
 
 
 @pytest.fixture(params=["fake", *CHAINS])

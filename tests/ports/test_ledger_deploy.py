@@ -23,8 +23,8 @@ from polyshare.ledger.embedded.node import NodeFolder
 from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import NodeRefused, Nodes, Rpc, hexadecimal
 from polyshare.settings import Settings
-from tests.support.http_server import free_port
-from tests.support.ledger_world import CHAINS, Assets, Chain, Deployed, chain, qbft, read_contract_of
+from tests.support.servers.http_server import free_port
+from tests.support.worlds.ledger_world import CHAINS, Assets, Chain, Deployed, chain, qbft, read_contract_of
 
 
 @pytest.fixture(params=CHAINS, scope="module")

@@ -27,8 +27,8 @@ from polyshare.ledger.chain.keys import ORDER
 from polyshare.ledger.chain.kms import KmsSigner
 from polyshare.ledger.chain.signing import find_signer, sign_transaction
 from polyshare.ledger.chain.writer import ChainLedger
-from tests.support.http_server import free_port
-from tests.support.ledger_world import Assets, Chain, chain
+from tests.support.servers.http_server import free_port
+from tests.support.worlds.ledger_world import Assets, Chain, chain
 
 REGION = "eu-central-1"
 

@@ -17,8 +17,8 @@ from polyshare.ledger.chain.keys import make_key
 from polyshare.ledger.chain.rights import allowing
 from polyshare.ledger.chain.writer import ChainLedger
 from polyshare.operations.registration.anchor import anchor
-from tests.support.anchor_world import CrashCountdown, CrashingLedger, Family, ProcessKilled
-from tests.support.ledger_world import CHAINS, Assets, Deployed, SettableClock, chain, ports_for, qbft, states
+from tests.support.worlds.anchor_world import CrashCountdown, CrashingLedger, Family, ProcessKilled
+from tests.support.worlds.ledger_world import CHAINS, Assets, Deployed, SettableClock, chain, ports_for, qbft, states
 
 
 @pytest.fixture(params=CHAINS, scope="module")

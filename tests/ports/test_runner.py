@@ -22,8 +22,8 @@ from polyshare.errors import Invalid, Unavailable
 from polyshare.jobs.argo.kubernetes import WORKFLOWS
 from polyshare.jobs.argo.runner import ArgoRunner
 from polyshare.jobs.local import LocalRunner
+from tests.support.cluster.kube_stub import Kube, serving
 from tests.support.fakes.runner import FakeRunner
-from tests.support.kube_stub import Kube, serving
 
 
 class Nobody:

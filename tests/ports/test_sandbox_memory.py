@@ -11,7 +11,7 @@ import pytest
 from polyshare.sandbox.isolation import bubblewrap
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Run
-from tests.support.sandbox_attacks import MIB, bare
+from tests.support.attackers.sandbox_attacks import MIB, bare
 
 pytestmark = pytest.mark.slow
 

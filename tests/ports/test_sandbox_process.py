@@ -14,10 +14,10 @@ from polyshare.sandbox.isolation import bubblewrap, landlock
 from polyshare.sandbox.isolation.process import PlainProcess
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Mount, Run
-from tests.support.folders import write
-from tests.support.machine import wait_until
+from tests.support.attackers.sandbox_attacks import bare
+from tests.support.machines.machine import wait_until
 from tests.support.paths import ROOT
-from tests.support.sandbox_attacks import bare
+from tests.support.samples.folders import write
 
 pytestmark = pytest.mark.slow
 

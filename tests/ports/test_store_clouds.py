@@ -18,7 +18,7 @@ from polyshare.ports import Bucket
 from polyshare.store.azure import AzureStore
 from polyshare.store.google import GoogleStore
 from polyshare.store.probe import probe
-from tests.support.stores import ACCOUNT, emulating, new_name
+from tests.support.servers.stores import ACCOUNT, emulating, new_name
 
 pytestmark = pytest.mark.slow
 BUCKETS = {bucket: f"test-{bucket}" for bucket in Bucket}

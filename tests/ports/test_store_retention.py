@@ -14,8 +14,8 @@ from polyshare.ports import Bucket
 from polyshare.store.inbox import StoreInbox
 from polyshare.store.probe import probe
 from polyshare.store.s3 import S3Store
-from tests.support.minio import Minio
-from tests.support.world import World
+from tests.support.servers.minio import Minio
+from tests.support.worlds.world import World
 
 
 @pytest.fixture

@@ -23,7 +23,7 @@ from polyshare.ports import Bucket
 from polyshare.settings import Settings
 from polyshare.store.keys import RoleCredentials
 from polyshare.store.s3 import S3Store
-from tests.support.http_server import QuietHandler
+from tests.support.servers.http_server import QuietHandler
 
 REGION = "eu-west-1"
 HOUR, SOON = 3600, 300  # botocore renews sessions that expire within 10 minutes

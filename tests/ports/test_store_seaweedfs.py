@@ -32,8 +32,8 @@ from polyshare.stack.listening import inner_ports
 from polyshare.stack.processes import Supervisor
 from polyshare.stack.seaweedfs import weed
 from polyshare.stack.seaweedfs.inbox_keys import InboxKeys
-from tests.support.http_server import QuietHandler
-from tests.support.seaweedfs import serving
+from tests.support.servers.http_server import QuietHandler
+from tests.support.servers.seaweedfs import serving
 
 INBOX, BLOBS = weed.BUCKETS["inbox"], weed.BUCKETS["blobs"]
 

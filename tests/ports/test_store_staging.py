@@ -20,10 +20,10 @@ from polyshare.store.inbox import StoreInbox
 from polyshare.store.probe import as_store
 from polyshare.store.staging import STAGING, StagingStore
 from tests.support.fakes.runner import FakeRunner
-from tests.support.seaweedfs import over_http
 from tests.support.seed import SEED
-from tests.support.stores import new_name
-from tests.support.world import Files, RunnerTransport, World
+from tests.support.servers.seaweedfs import over_http
+from tests.support.servers.stores import new_name
+from tests.support.worlds.world import Files, RunnerTransport, World
 
 pytestmark = pytest.mark.slow
 LARGE = bytes(SMALLEST_PART) + b"tail"

@@ -10,8 +10,8 @@ import tempfile
 from pathlib import Path
 
 from tests.releases.registries import describe, fill
-from tests.support import releases
-from tests.support.machine import Machine
+from tests.support.machines import releases
+from tests.support.machines.machine import Machine
 from tests.support.paths import VECTORS
 
 # Logs and caches name the paths of the machine that recorded them.

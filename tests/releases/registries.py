@@ -11,8 +11,8 @@ import pytest
 
 from polyshare.errors import PolyshareError
 from polyshare.stack.layout import read_json
-from tests.support import releases
-from tests.support.machine import wait_until
+from tests.support.machines import releases
+from tests.support.machines.machine import wait_until
 
 PROGRAMS = Path(__file__).with_name("programs")
 PREDICT = "run", "fetched/translation/model.onnx", "--input", "digit.csv", "--output"

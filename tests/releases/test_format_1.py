@@ -31,9 +31,9 @@ from polyshare.stack.layout import read_json
 from polyshare.verify import Found, verify, verify_document
 from tests.releases.pages import check_pages
 from tests.releases.registries import check_refused
-from tests.support.format_1 import Cluster, Embedded
-from tests.support.machine import polyshare_command, wait_until
-from tests.support.verdicts import in_javascript
+from tests.support.machines.format_1 import Cluster, Embedded
+from tests.support.machines.machine import polyshare_command, wait_until
+from tests.support.proofs.verdicts import in_javascript
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]  # the first run installs the environments of both releases
 

@@ -9,7 +9,7 @@ from polyshare.jobs import contract
 from polyshare.sandbox import sources
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
-from tests.support import releases
+from tests.support.machines import releases
 from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.slow

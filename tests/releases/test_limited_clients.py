@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support import releases
-from tests.support.machine import Machine
+from tests.support.machines import releases
+from tests.support.machines.machine import Machine
 
 pytestmark = pytest.mark.slow
 BULK = Path(__file__).parent / "programs" / "bulk.py"

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support import releases
-from tests.support.machine import Machine
+from tests.support.machines import releases
+from tests.support.machines.machine import Machine
 
 pytestmark = pytest.mark.exhaustive
 

@@ -5,8 +5,8 @@ import subprocess
 import pandas as pd
 import pytest
 
-from tests.support import releases
-from tests.support.machine import Machine
+from tests.support.machines import releases
+from tests.support.machines.machine import Machine
 from tests.support.paths import ROOT
 
 NEWEST = ".make/newest-python"

@@ -18,9 +18,9 @@ from polyshare.catalogue.migrate import upgrade
 from polyshare.catalogue.tables import REVISION
 from polyshare.stack.formats import FORMAT, format_of, write_format
 from polyshare.stack.layout import Layout, read_json
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 from tests.support.paths import ROOT, STARTUP
-from tests.support.postgres_server import MakeDatabase
+from tests.support.servers.postgres_server import MakeDatabase
 
 pytestmark = pytest.mark.slow
 

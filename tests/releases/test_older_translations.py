@@ -12,8 +12,8 @@ from polyshare.catalogue.migrate import upgrade
 from polyshare.errors import Erased
 from polyshare.ports import Bucket
 from polyshare.stack.doctor.machine import older_translations
-from tests.support import releases
-from tests.support.world import World, listed_for, rebuilt
+from tests.support.machines import releases
+from tests.support.worlds.world import World, listed_for, rebuilt
 
 MEMBERS = {"alice", "bob", "rita", "ada"}
 ALL = {*MEMBERS, "carol", "dave", "anybody"}

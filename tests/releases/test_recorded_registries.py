@@ -12,8 +12,8 @@ from polyshare.stack.layout import read_json
 from tests.releases import registries
 from tests.releases.pages import check_pages
 from tests.releases.record import archive_of
-from tests.support import releases
-from tests.support.machine import Machine
+from tests.support.machines import releases
+from tests.support.machines.machine import Machine
 
 pytestmark = pytest.mark.slow
 

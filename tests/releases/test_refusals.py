@@ -13,9 +13,9 @@ from polyshare.catalogue import migrate
 from polyshare.errors import Conflict
 from polyshare.stack.formats import FORMAT
 from tests.releases.registries import check_refused
-from tests.support import releases
-from tests.support.machine import Machine
-from tests.support.postgres_server import MakeDatabase
+from tests.support.machines import releases
+from tests.support.machines.machine import Machine
+from tests.support.servers.postgres_server import MakeDatabase
 
 pytestmark = pytest.mark.slow
 

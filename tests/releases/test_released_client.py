@@ -11,12 +11,12 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.support import releases
-from tests.support.folders import write
-from tests.support.machine import Machine
-from tests.support.planted import Planted
-from tests.support.planted_reports import REPORTS
+from tests.support.access.planted import Planted
+from tests.support.access.planted_reports import REPORTS
+from tests.support.machines import releases
+from tests.support.machines.machine import Machine
 from tests.support.predictions.models import Readings
+from tests.support.samples.folders import write
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support import releases
+from tests.support.machines import releases
 from tests.support.paths import ROOT
 
 CONTRACTS = "shared/polyshare/ledger/contracts"

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from polyshare.sandbox import definitions, sources
-from tests.support import releases
+from tests.support.machines import releases
 
 pytestmark = pytest.mark.slow
 

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from polyshare import events
-from tests.support.releases import RELEASES, environ
+from tests.support.machines.releases import RELEASES, environ
 
 pytestmark = pytest.mark.slow
 

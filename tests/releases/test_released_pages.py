@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.support.manual import PAGES, POINTERS, pages_named_in
-from tests.support.releases import RELEASES, checkout
+from tests.support.documentation.manual import PAGES, POINTERS, pages_named_in
+from tests.support.machines.releases import RELEASES, checkout
 
 pytestmark = pytest.mark.slow
 

@@ -19,8 +19,8 @@ from polyshare.stack.formats import FORMAT
 from polyshare.stack.layout import read_json
 from tests.releases import registries
 from tests.releases.pages import check_pages
-from tests.support import releases
-from tests.support.machine import Machine, wait_until
+from tests.support.machines import releases
+from tests.support.machines.machine import Machine, wait_until
 from tests.support.paths import CACHE
 
 pytestmark = [pytest.mark.slow, pytest.mark.in_ci("format-2-sqlite")]

@@ -17,7 +17,7 @@ from polyshare.operations.jobs.requests import begin
 from polyshare.operations.reading.fetch_asset import document
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.rebuild import rebuild
-from tests.support.world import ADMIN, ALICE, ANONYMOUS, World
+from tests.support.worlds.world import ADMIN, ALICE, ANONYMOUS, World
 
 OWNER = Caller("olga", {"other": Role.PUBLISHER})
 FRAMEWORK = {"framework": "scikit-learn"}  # the framework used to translate the fake runner's models

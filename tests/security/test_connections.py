@@ -14,7 +14,7 @@ import pytest
 import uvicorn
 
 from polyshare.web.connection import LimitedProtocol
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 
 GET = b"GET / HTTP/1.1\r\nhost: here\r\n"
 POST = b"POST / HTTP/1.1\r\nhost: here\r\ncontent-length: 12\r\n\r\n"

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from polyshare.sandbox import environment, sources
-from tests.support.machine import Machine, wait_until
-from tests.support.parcels import write
+from tests.support.machines.machine import Machine, wait_until
 from tests.support.paths import CACHE, ROOT
+from tests.support.samples.parcels import write
 
 
 @pytest.fixture

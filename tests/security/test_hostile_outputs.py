@@ -20,8 +20,8 @@ from polyshare.jobs.remote import read_document
 from polyshare.jobs.steps import Place
 from polyshare.sandbox.run import Finished
 from polyshare.translation import isolated_find, model_search
-from tests.support.job_platform import Platform, serving
-from tests.support.machine import Machine, wait_until
+from tests.support.machines.machine import Machine, wait_until
+from tests.support.servers.job_platform import Platform, serving
 
 DONE = Finished("done", "", 0, 1, 1, 1)
 DEEP = b"[" * 500_000

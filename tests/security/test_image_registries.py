@@ -16,8 +16,8 @@ from polyshare.errors import Invalid, Unavailable
 from polyshare.sandbox import image_tags
 from polyshare.sandbox.isolation import container
 from polyshare.transport.destinations import Destinations
-from tests.support.http_server import running
-from tests.support.world import World
+from tests.support.servers.http_server import running
+from tests.support.worlds.world import World
 
 DIGEST = "sha256:" + "ab" * 32
 

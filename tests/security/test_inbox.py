@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from polyshare.ports import Bucket
-from tests.support.world import World
+from tests.support.worlds.world import World
 
 HUGE = 40_000_000
 

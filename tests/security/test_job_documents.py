@@ -12,8 +12,8 @@ from polyshare.errors import Invalid
 from polyshare.jobs.remote import JobUrl
 from polyshare.jobs.steps import Place, perform
 from polyshare.sandbox import environment
-from tests.support.job_platform import Platform
 from tests.support.paths import CACHE
+from tests.support.servers.job_platform import Platform
 
 PIN = f"sha256:{'0' * 64}"
 

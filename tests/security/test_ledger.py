@@ -11,7 +11,7 @@ import httpx
 import pytest
 
 from polyshare.stack.layout import read_json
-from tests.support.machine import Machine, wait_until
+from tests.support.machines.machine import Machine, wait_until
 from tests.support.paths import ROOT
 
 ADDRESS = "0x" + "11" * 20

@@ -13,7 +13,7 @@ import pytest
 
 from polyshare.stack.embedded.app import create
 from polyshare.stack.layout import read_json, write_json
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 
 pytestmark = pytest.mark.slow
 

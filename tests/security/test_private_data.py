@@ -9,9 +9,9 @@ import httpx
 import numpy as np
 import pytest
 
-from tests.support import planted
-from tests.support.folders import write
-from tests.support.planted import Planted
+from tests.support.access import planted
+from tests.support.access.planted import Planted
+from tests.support.samples.folders import write
 from tests.support.seed import SEED
 
 PLACES = random.Random(SEED).sample(sorted(planted.PLACES), len(planted.PLACES))

@@ -11,7 +11,7 @@ from polyshare.errors import Conflict, Forbidden, NotFound
 from polyshare.operations.journal.changes import ErasureBegun
 from polyshare.operations.reading.status import status
 from polyshare.ports import Bucket
-from tests.support.world import ALICE, BOB, CAROL, Files, World, listed_for, rebuilt
+from tests.support.worlds.world import ALICE, BOB, CAROL, Files, World, listed_for, rebuilt
 
 pytestmark = pytest.mark.in_ci("sqlite")
 

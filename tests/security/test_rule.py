@@ -1,6 +1,6 @@
-"""Every route × kind of asset × history × caller, against tests/support/rule.py.
+"""Every route × kind of asset × history × caller, against tests/support/access/rule.py.
 
-Classify each new route: in tests/support/doors.py if it leads to an asset, and otherwise in OTHERS.
+Classify each new route: in tests/support/access/doors.py if it leads to an asset, and otherwise in OTHERS.
 """
 
 import sqlite3
@@ -11,10 +11,21 @@ import pytest
 from polyshare.domain.assets import ANONYMOUS
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.outdated import check_database
-from tests.support.doors import DATASET, DOORS, FILES, IMPORTED, KINDS, REQUIRE, SECRET, TRANSLATION, filled, knock
-from tests.support.http_world import FOLDER, HttpWorld
-from tests.support.rule import Facts
-from tests.support.world import ADMIN, ALICE, BOB, CAROL, DAVE, READER, function
+from tests.support.access.doors import (
+    DATASET,
+    DOORS,
+    FILES,
+    IMPORTED,
+    KINDS,
+    REQUIRE,
+    SECRET,
+    TRANSLATION,
+    filled,
+    knock,
+)
+from tests.support.access.rule import Facts
+from tests.support.worlds.http_world import FOLDER, HttpWorld
+from tests.support.worlds.world import ADMIN, ALICE, BOB, CAROL, DAVE, READER, function
 
 OTHERS = """
 # Jobs, which have their requester's access: see test_access.py.

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from tests.support.parcels import write
 from tests.support.paths import TRANSLATION
+from tests.support.samples.parcels import write
 from tests.support.translation import workshop
 from tests.support.translation.evaluations import evaluated
 

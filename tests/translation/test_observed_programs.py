@@ -20,8 +20,8 @@ from polyshare.translation.answers import OtherAnswers
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.runs import TranslationFailed
 from tests.support.predictions.doors import Doors, Refusal
-from tests.support.served_model import as_model, call
 from tests.support.translation.workshop import Workshop
+from tests.support.worlds.served_model import as_model, call
 from tests.translation.programs import final_answers, later_rows, series
 from tests.translation.programs import generated as ways
 from tests.translation.programs.generated import cases

@@ -15,10 +15,10 @@ from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
 from polyshare.toolkit.data.report import MESSAGES
 from polyshare.translation.pipeline import TranslationFailed
-from tests.support import planted
-from tests.support.folders import write
+from tests.support.access import planted
+from tests.support.access.planted import Planted
 from tests.support.paths import CACHE
-from tests.support.planted import Planted
+from tests.support.samples.folders import write
 from tests.support.seed import SEED
 from tests.translation.programs.trainings import Trained
 

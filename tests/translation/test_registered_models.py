@@ -10,7 +10,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.support.parcels import write
+from tests.support.samples.parcels import write
 from tests.support.translation.evaluations import evaluated
 
 pytestmark = pytest.mark.slow

@@ -15,10 +15,10 @@ from polyshare.toolkit.inference import Predictor
 from polyshare.translation import certificate
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.pipeline import TranslationFailed
-from tests.support import served_model
 from tests.support.paths import CACHE, TRANSLATION
 from tests.support.translation import workshop
 from tests.support.translation.workshop import Workshop
+from tests.support.worlds import served_model
 
 pytestmark = pytest.mark.slow
 CPU = Target(named("cpu"))

@@ -12,9 +12,9 @@ import pytest
 from polyshare.jobs.steps import Place, perform
 from polyshare.sandbox import environment
 from polyshare.translation import certificate
-from tests.support.job_platform import Platform
-from tests.support.parcels import write
 from tests.support.paths import CACHE
+from tests.support.samples.parcels import write
+from tests.support.servers.job_platform import Platform
 from tests.support.translation.evaluations import evaluated
 from tests.support.translation.workshop import Workshop
 

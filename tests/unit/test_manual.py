@@ -2,7 +2,7 @@
 
 import re
 
-from tests.support.manual import DOCS, PAGES, POINTERS, pages_named_in, source_files
+from tests.support.documentation.manual import DOCS, PAGES, POINTERS, pages_named_in, source_files
 from tests.support.paths import ROOT
 
 

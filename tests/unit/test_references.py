@@ -11,8 +11,8 @@ from polyshare import Client, verify
 from polyshare.api import WebhookData
 from polyshare.settings import Settings
 from polyshare.telemetry import logs
-from tests.support.http_world import HttpWorld
 from tests.support.paths import ROOT
+from tests.support.worlds.http_world import HttpWorld
 from tools import references
 from tools.definitions import Definition
 

@@ -6,8 +6,8 @@ import pytest
 
 from polyshare.cli import main
 from polyshare.stack.formats import FORMAT
-from tests.support.http_world import HttpWorld
 from tests.support.paths import ROOT
+from tests.support.worlds.http_world import HttpWorld
 
 VERSION = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
 

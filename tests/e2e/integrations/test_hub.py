@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 
 pytestmark = pytest.mark.slow
 

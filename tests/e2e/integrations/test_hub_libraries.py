@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.machine import Machine
-from tests.support.packages import python
+from tests.support.machines.machine import Machine
+from tests.support.machines.packages import python
 
 TRANSFORMERS = """
 import sys, torch

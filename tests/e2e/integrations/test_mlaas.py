@@ -14,8 +14,8 @@ import pytest
 import requests
 
 from polyshare.domain.hashing import SMALLEST_PART
-from tests.support.machine import Machine
-from tests.support.packages import python
+from tests.support.machines.machine import Machine
+from tests.support.machines.packages import python
 
 pytestmark = pytest.mark.slow
 SECONDS = 60

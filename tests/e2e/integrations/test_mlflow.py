@@ -13,8 +13,8 @@ import pytest
 from polyshare import Client
 from polyshare.domain.assets import Visibility
 from polyshare.errors import Mismatch
-from tests.support.lying_registry import lying_registry
-from tests.support.machine import Machine
+from tests.support.attackers.lying_registry import lying_registry
+from tests.support.machines.machine import Machine
 from tests.support.paths import SUPPORT
 from tests.support.translation.workshop import run as run_program
 
@@ -75,7 +75,7 @@ def run(stack: Machine, folder: Path, program: str, *arguments: str, **environ: 
 
 
 def test_onnx_models_are_loaded_and_others_refused_with_its_own_errors(stack: Machine, tmp_path: Path) -> None:
-    run_program("uv:gate", str(SUPPORT / "hardware_models.py"), "columns", str(tmp_path / "columns.onnx"))
+    run_program("uv:gate", str(SUPPORT / "samples/hardware_models.py"), "columns", str(tmp_path / "columns.onnx"))
     with stack.client() as client:
         for _ in range(3):
             client.import_model(tmp_path / "columns.onnx", name="columns")

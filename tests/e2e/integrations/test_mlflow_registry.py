@@ -16,7 +16,7 @@ from polyshare.client import Profile
 from polyshare.disk.progress import Silent
 from polyshare.domain.assets import Visibility
 from polyshare.errors import Conflict, Invalid
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore")]
 

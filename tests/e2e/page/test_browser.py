@@ -18,12 +18,12 @@ from PIL import Image
 from playwright.sync_api import Browser, Page, expect
 
 from polyshare.toolkit.inference import Predictor
-from tests.support.echo_model import echo_model, weighted_model
-from tests.support.machine import Machine
-from tests.support.measurements import csv, meter, notes
-from tests.support.parcels import from_german_excel, parcels, text
+from tests.support.machines.machine import Machine
 from tests.support.paths import ROOT
 from tests.support.predictions.models import Readings, certify
+from tests.support.samples.echo_model import echo_model, weighted_model
+from tests.support.samples.measurements import csv, meter, notes
+from tests.support.samples.parcels import from_german_excel, parcels, text
 from tests.support.seed import SEED
 
 OWN = re.compile(r"(blob:)?http://(127\.0\.0\.1|[0-9a-f]+\.localhost):")

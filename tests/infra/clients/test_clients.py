@@ -3,8 +3,8 @@
 import pytest
 
 from polyshare.stack.embedded.caddy import authority_path
-from tests.support.http_server import free_port
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
+from tests.support.servers.http_server import free_port
 from tests.support.standard_clients.runner import CLIENTS, run
 from tests.support.standard_clients.tunnel import tunnel
 

@@ -18,7 +18,7 @@ from polyshare.stack.doctor import api_server
 from polyshare.stack.doctor.preflight import network
 from polyshare.stack.doctor.preflight.probes import Probes
 from tests.support.cluster.world import get, kubectl, wait
-from tests.support.machine import Machine, polyshare_command
+from tests.support.machines.machine import Machine, polyshare_command
 
 DOCTOR = ("doctor", "--cluster", "--namespace", "polyshare-unused")
 NETWORK = "NetworkPolicy, DNS and API server"

@@ -171,7 +171,7 @@ def test_a_job_leaves_no_token_behind(cluster: Cluster, cluster_stack: ClusterSt
 
 def test_files_in_the_inbox_become_a_dataset(cluster_stack: ClusterStack) -> None:
     from polyshare.api import InboxCredentials
-    from tests.support.machine import s3
+    from tests.support.machines.machine import s3
 
     key = InboxCredentials(**cluster_stack.json("inbox", "credentials"))
     client = s3(key)

@@ -15,8 +15,8 @@ import yaml
 from polyshare.domain.job import RunState
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.jobs.argo.runner import ArgoRunner
+from tests.support.cluster.submissions import submit
 from tests.support.cluster.world import Cluster, get, kubectl
-from tests.support.submissions import submit
 
 COUNT = 300
 WAITING = {

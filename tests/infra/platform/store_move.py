@@ -13,7 +13,7 @@ import pytest
 from tests.infra.platform.deployment import HOST, NAMESPACE, forwarded
 from tests.support.cluster.world import get, kubectl, wait
 from tests.support.paths import BIN, ROOT
-from tests.support.stores import ACCOUNT, ACCOUNT_KEY, emulating
+from tests.support.servers.stores import ACCOUNT, ACCOUNT_KEY, emulating
 
 
 @pytest.fixture

@@ -3,8 +3,8 @@
 import time
 
 from tests.infra.platform.deployment import NAMESPACE, kill, pods
+from tests.support.clients.fleet import watcher
 from tests.support.cluster.world import kubectl, wait
-from tests.support.fleet import watcher
 
 PROVE = "serving.knative.dev/service=prove"
 

@@ -26,7 +26,7 @@ from tests.infra.platform.figures import Figures
 from tests.infra.platform.node import SMALL_GPU
 from tests.infra.platform.user import User
 from tests.support.cluster.world import get, gpus, kubectl, wait
-from tests.support.machine import s3
+from tests.support.machines.machine import s3
 from tests.support.paths import ROOT
 
 REGISTRATIONS = 50

@@ -10,9 +10,10 @@ import numpy as np
 
 from tests.infra.platform.deployment import JOBS, Deployment
 from tests.infra.platform.user import User
-from tests.support import contract, wheels
+from tests.support import contract
 from tests.support.cluster.world import kubectl, wait
 from tests.support.paths import BIN, ROOT
+from tests.support.samples import wheels
 
 ENVIRON = dict(os.environ)  # the fixture `user` later trusts only the certificate of the deployment
 AUTHORITIES = ssl.get_default_verify_paths().cafile

@@ -12,9 +12,9 @@ import tomllib
 import pytest
 
 from tests.infra.platform.deployment import NAMESPACE, NEWEST_KNATIVE, in_database, installed_knative
-from tests.support import releases
 from tests.support.cluster.world import get, kubectl, wait
-from tests.support.manual import PAGES
+from tests.support.documentation.manual import PAGES
+from tests.support.machines import releases
 from tests.support.paths import ROOT
 
 KEPT = ("address", "record", "metadata", "content", "request", "result", "lineage")

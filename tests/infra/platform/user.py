@@ -13,7 +13,7 @@ from polyshare import Client
 from polyshare.client import Profile
 from tests.infra.platform.deployment import NAMESPACE
 from tests.support.cluster.world import wait
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 
 
 class User(Machine):

@@ -15,7 +15,7 @@ from polyshare.ledger.rpc import Nodes, Rpc
 from polyshare.operations.registration.anchor import anchor
 from polyshare.ports import Register, SystemClock, TrustRoot
 from tests.infra.qbft.network import Network
-from tests.support.ledger_world import Assets, ports_for, states
+from tests.support.worlds.ledger_world import Assets, ports_for, states
 
 
 @dataclass

@@ -12,7 +12,7 @@ from polyshare.ledger.chain.keys import make_key
 from polyshare.ledger.rpc import Nodes
 from tests.infra.qbft.anchoring import Anchoring
 from tests.infra.qbft.network import PROGRAM, Network, network
-from tests.support.ledger_world import Assets
+from tests.support.worlds.ledger_world import Assets
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

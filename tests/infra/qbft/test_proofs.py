@@ -23,8 +23,8 @@ from polyshare.ports import TrustRoot, Validators
 from polyshare.verify.proof import check_block
 from tests.infra.qbft.network import Network, Validator
 from tests.infra.qbft.votes import propose, wait_until
-from tests.support.proven_world import ProvenWorld
-from tests.support.vectors import with_history, write_vector
+from tests.support.proofs.vectors import with_history, write_vector
+from tests.support.worlds.proven_world import ProvenWorld
 
 
 def join(network: Network) -> Validator:

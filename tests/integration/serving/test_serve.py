@@ -24,11 +24,11 @@ from polyshare.domain.hashing import digest_bytes
 from polyshare.events import ASSET_REGISTERED
 from polyshare.ledger.record import trust_root_document
 from polyshare.stack.seaweedfs import weed
-from tests.support import seaweedfs
-from tests.support.http_server import QuietHandler, listening
-from tests.support.ledger_world import Assets, chain, states
-from tests.support.postgres_server import MakeDatabase
-from tests.support.served import TOKEN, FunctionHost, Served
+from tests.support.servers import seaweedfs
+from tests.support.servers.http_server import QuietHandler, listening
+from tests.support.servers.postgres_server import MakeDatabase
+from tests.support.servers.served import TOKEN, FunctionHost, Served
+from tests.support.worlds.ledger_world import Assets, chain, states
 
 BYTES = b"1,2\n3,4\n"
 

@@ -15,8 +15,8 @@ from polyshare.errors import Unavailable
 from polyshare.ledger.chain.read import read_asset, read_registry
 from polyshare.ledger.record import revocation_digest
 from tests.seeded.faults.load import Ledger
-from tests.support.ledger_world import read_contract_of
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
+from tests.support.worlds.ledger_world import read_contract_of
 
 _QUIET = 300.0  # seconds until all started work must be finished
 _OPEN = {

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from polyshare import Client
 from polyshare.errors import Conflict, Unavailable
-from tests.support.machine import Machine, s3
+from tests.support.machines.machine import Machine, s3
 
 if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client

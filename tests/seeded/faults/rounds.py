@@ -14,7 +14,7 @@ from pathlib import Path
 
 from tests.seeded.faults.books import check
 from tests.seeded.faults.load import Load
-from tests.support.machine import PARTS, Machine
+from tests.support.machines.machine import PARTS, Machine
 
 _STUCK = 300.0  # seconds without an acknowledgement that count as a hang
 

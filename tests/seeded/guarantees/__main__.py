@@ -7,8 +7,8 @@ import sys
 import time
 
 from tests.seeded.guarantees.history import play
-from tests.support import quick_catalogues
 from tests.support.seed import SEED
+from tests.support.worlds import quick_catalogues
 
 REPORT_EVERY = 50  # histories; `--first` resumes an interrupted run
 

@@ -26,8 +26,8 @@ from tests.seeded.guarantees.registry import (
     Translation,
     evaluate_once,
 )
-from tests.support.vouched_registry import vouched_registry
-from tests.support.world import ADMIN, ALICE, CAROL
+from tests.support.worlds.vouched_registry import vouched_registry
+from tests.support.worlds.world import ADMIN, ALICE, CAROL
 
 LENGTHS = 5, 10, 15, 30  # steps between the first release and the recovery
 _REFUSALS = (Conflict, Erased, Forbidden, Invalid, NotFound, TooManyRequests)

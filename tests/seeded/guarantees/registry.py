@@ -11,9 +11,9 @@ from polyshare.catalogue.tables import jobs
 from polyshare.errors import NotFound
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.outdated import check_database
-from tests.support import scored_models
 from tests.support.fakes.evaluator import evaluate
-from tests.support.world import ADMIN, CAROL
+from tests.support.worlds import scored_models
+from tests.support.worlds.world import ADMIN, CAROL
 
 NAME, ALIAS = "acme/late", "production"
 REF = f"{NAME}@{ALIAS}"

@@ -17,8 +17,8 @@ from polyshare.errors import Conflict, PolyshareError, Unavailable
 from polyshare.events import INBOX_CHANGED, Event
 from polyshare.ports import Bucket, Signed
 from tests.seeded.simulation.cluster import Cluster, NoAnswer
-from tests.support.rule import Facts
-from tests.support.world import ADMIN, ALICE, BOB, CAROL, IMAGE, Files
+from tests.support.access.rule import Facts
+from tests.support.worlds.world import ADMIN, ALICE, BOB, CAROL, IMAGE, Files
 
 CONTENTS = tuple(b"%d,%d\n" % (n, n * n) for n in range(6))  # few, so that assets share bytes
 NAMES = ("digits", "iris", None)

@@ -33,10 +33,10 @@ from tests.seeded.simulation.faults import (
     SlowLedger,
 )
 from tests.seeded.simulation.scheduler import InTurn, Life, Scheduler, Task
-from tests.support.catalogue_copies import dump, restore
 from tests.support.fakes.runner import FakeRunner
 from tests.support.fakes.store import MemoryStore
-from tests.support.world import ManualClock, SeededRandom, serve, settings_for, take_event
+from tests.support.worlds.catalogue_copies import dump, restore
+from tests.support.worlds.world import ManualClock, SeededRandom, serve, settings_for, take_event
 
 T = TypeVar("T")
 SERVERS = ("server-1", "server-2")

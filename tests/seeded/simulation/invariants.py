@@ -36,7 +36,7 @@ from polyshare.verify.attestations import digest
 from tests.seeded.simulation.actors import ClientRecords
 from tests.seeded.simulation.cluster import Cluster
 from tests.support.fakes.runner import perform
-from tests.support.world import EVERYBODY, file_json
+from tests.support.worlds.world import EVERYBODY, file_json
 
 ENDS = {
     Kind.DATASET: {State.REGISTERED},

@@ -22,7 +22,7 @@ import yaml
 
 from polyshare.stack.layout import write_json
 from tests.support.cluster.images import Content, ImageRegistry
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 from tests.support.paths import ROOT
 
 FOLDER = ROOT / "infra" / "workflows"

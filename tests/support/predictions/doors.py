@@ -19,9 +19,9 @@ from polyshare.hardware.workbench import NotRun
 from polyshare.toolkit.inference import Predictor, Refused
 from polyshare.toolkit.inference.evaluation.evaluating import evaluate
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest
-from tests.support.evaluator import options
-from tests.support.parcels import write
-from tests.support.served_model import as_model, call
+from tests.support.predictions.evaluator import options
+from tests.support.samples.parcels import write
+from tests.support.worlds.served_model import as_model, call
 
 MEDIA_TYPES = {
     ".csv": "text/csv",

@@ -15,8 +15,8 @@ import pandas as pd
 import pyarrow as pa
 from PIL import Image
 
-from tests.support.parcels import saved, zipped
 from tests.support.predictions import models
+from tests.support.samples.parcels import saved, zipped
 
 
 class Forms(NamedTuple):

@@ -9,8 +9,8 @@ import numpy as np
 import pandas as pd
 
 from polyshare.translation import certificate
-from tests.support.echo_model import token_model, weighted_model
 from tests.support.paths import VECTORS
+from tests.support.samples.echo_model import token_model, weighted_model
 
 ZONE = ZoneInfo("America/Los_Angeles")
 WORDS = ["[PAD]", "[UNK]", "[CLS]", "[SEP]", "[MASK]", "dull", "fine", "10", "/", "a", "film", "none"]

@@ -6,7 +6,7 @@ from contextlib import contextmanager, suppress
 
 import pytest
 
-from tests.support.http_server import QuietHandler, listening
+from tests.support.servers.http_server import QuietHandler, listening
 from tests.support.standard_clients.runner import generated_client
 
 

@@ -5,8 +5,8 @@ import subprocess
 
 import pytest
 
-from tests.support.machine import Machine
-from tests.support.manual import blocks
+from tests.support.documentation.manual import blocks
+from tests.support.machines.machine import Machine
 from tests.support.paths import ROOT
 from tests.systems.windows import wine
 

@@ -16,11 +16,11 @@ from cryptography.hazmat.primitives.asymmetric import ed25519
 from polyshare.cli import table
 from polyshare.ledger.embedded.anvil import ensure_anvil
 from polyshare.sandbox.definitions import pin
-from tests.support import wheels
-from tests.support.http_server import free_port
-from tests.support.manual import blocks
+from tests.support.documentation.manual import blocks
 from tests.support.paths import ROOT
-from tests.support.receiver import receiving
+from tests.support.samples import wheels
+from tests.support.servers.http_server import free_port
+from tests.support.servers.receiver import receiving
 
 MODEL = "local/species@production"
 TRAIN = "model add --dataset local/penguins --image uv:sklearn --param target=species --no-translate"

@@ -25,7 +25,7 @@ import numpy as np
 from polyshare.api import Visibility
 from polyshare.errors import PolyshareError
 from polyshare.verify.document import inputs_of
-from tests.support.machine import Machine
+from tests.support.machines.machine import Machine
 
 
 def main(out, cases):

@@ -19,7 +19,7 @@ from typing import Literal
 
 import numpy as np
 
-from tests.support.parcels import write
+from tests.support.samples.parcels import write
 from tests.support.seed import SEED
 from tests.translation.tables import fleets
 from tests.translation.tables.fleets import FRESH_PARTS, LAYOUTS, TARGET

@@ -18,9 +18,9 @@ from polyshare.auth.tokens import AUDIENCE, AcceptedIssuer, TokenAuthenticator
 from polyshare.domain.assets import ANONYMOUS, Role
 from polyshare.errors import Misconfigured, Unauthenticated, Unavailable
 from polyshare.web.access.callers import caller_of
-from tests.support.http_world import ISSUER, HttpWorld
-from tests.support.local_issuer import NOW, LocalIssuer
-from tests.support.world import ALICE
+from tests.support.servers.local_issuer import NOW, LocalIssuer
+from tests.support.worlds.http_world import ISSUER, HttpWorld
+from tests.support.worlds.world import ALICE
 
 
 @pytest.fixture

@@ -7,7 +7,7 @@ import pytest
 from polyshare.operations.reading import listing as module
 from polyshare.operations.reading.listing import listing
 from tests.support.seed import SEED
-from tests.support.world import ALICE, CAROL, World
+from tests.support.worlds.world import ALICE, CAROL, World
 
 ODD_TEXTS = ('"', 'a"b', "a%", "%", "a b", "a*", "a OR b", "a/_", "ä", "'", "\\", "name:a")
 

@@ -10,8 +10,8 @@ import sqlalchemy as sa
 from polyshare.operations.governance.impact import impact
 from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.overview import View
-from tests.support import scored_models
-from tests.support.world import ADMIN, World
+from tests.support.worlds import scored_models
+from tests.support.worlds.world import ADMIN, World
 
 SYSTEM_PYTHON = Path("/usr/bin/python3")
 PARSE = """

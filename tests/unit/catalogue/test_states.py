@@ -10,7 +10,7 @@ from polyshare.catalogue import tables
 from polyshare.catalogue.assets import Asset, get_asset, move_asset
 from polyshare.catalogue.jobs import JobRow, JobState, get_job, move_job
 from polyshare.domain.assets import State
-from tests.support.world import World
+from tests.support.worlds.world import World
 
 
 @pytest.mark.parametrize(("table", "kind"), [(tables.assets, Asset), (tables.jobs, JobRow)])

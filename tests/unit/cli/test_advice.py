@@ -6,8 +6,8 @@ import sys
 import pytest
 
 from polyshare.cli import main
-from tests.support.parcels import HEADER, parcels, text
-from tests.support.served_model import REF
+from tests.support.samples.parcels import HEADER, parcels, text
+from tests.support.worlds.served_model import REF
 
 
 @pytest.fixture

@@ -29,12 +29,12 @@ from polyshare.ports import Bucket
 from polyshare.serving.commands.follow import Follow
 from polyshare.serving.copy_store import CopyStore
 from polyshare.serving.follower import Follower
-from tests.support.advice import advised, advising_texts, covers
+from tests.support.documentation.advice import advised, advising_texts, covers
 from tests.support.fakes.ledger import FakeLedger
-from tests.support.http_server import running
-from tests.support.machine import Machine, polyshare_command
+from tests.support.machines.machine import Machine, polyshare_command
 from tests.support.paths import ROOT
-from tests.support.served_model import FILES, REF
+from tests.support.servers.http_server import running
+from tests.support.worlds.served_model import FILES, REF
 
 pytestmark = pytest.mark.slow
 

@@ -20,8 +20,8 @@ from polyshare.cli.output import Output
 from polyshare.cli.start.access import _link_in
 from polyshare.client import Client, Profile
 from polyshare.transport.connections import Connections
-from tests.support.http_server import QuietHandler, listening
 from tests.support.paths import ROOT
+from tests.support.servers.http_server import QuietHandler, listening
 
 
 def commands() -> Iterator[tuple[str, click.Command]]:

@@ -13,7 +13,7 @@ import pytest
 
 from polyshare.cli import main
 from polyshare.sandbox.environment import folder_digest
-from tests.support.machine import polyshare_command
+from tests.support.machines.machine import polyshare_command
 
 
 @pytest.fixture(autouse=True)

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from polyshare.api import Status
 from polyshare.cli.find.trainings import _news
 from polyshare.client import Client
-from tests.support.scored_models import add_model, add_rows
-from tests.support.world_server import WorldServer, serving
+from tests.support.worlds.scored_models import add_model, add_rows
+from tests.support.worlds.world_server import WorldServer, serving
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from polyshare.cli import main
-from tests.support.http_server import QuietHandler, listening
+from tests.support.servers.http_server import QuietHandler, listening
 
 ASSET = {
     "id": "01a2835f-2b4d-71e2-ac55-b8aea5031a92",

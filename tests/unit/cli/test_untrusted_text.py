@@ -20,8 +20,8 @@ from polyshare.serving.copy_store import CopyStore
 from polyshare.serving.follower import Follower
 from polyshare.telemetry import logs
 from tests.support.seed import SEED
-from tests.support.served_model import REF
-from tests.support.world import RunnerTransport
+from tests.support.worlds.served_model import REF
+from tests.support.worlds.world import RunnerTransport
 
 BREAKS = ["\n", "\r", "\r\n", "\v", "\f", "\x1c", "\x1e", "\x85", "\u2028", "\u2029"]
 COMMANDS = ["\x1b[2K", "\x1b[1A", "\x1bE", "\x9b1A", "\x1b]0;title\x07", "\b\b", "\u202e"]

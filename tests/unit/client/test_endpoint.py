@@ -12,9 +12,9 @@ import pytest
 
 from polyshare import api, errors
 from polyshare.client import Client, Profile
-from tests.support.http_server import reply
-from tests.support.scripted_registry import problem
-from tests.support.systems import posix_only
+from tests.support.machines.systems import posix_only
+from tests.support.servers.http_server import reply
+from tests.support.servers.scripted_registry import problem
 
 
 def answer(code: int, document: object, **headers: str) -> Any:

@@ -6,10 +6,10 @@ import pytest
 
 from polyshare import Client
 from polyshare.errors import Invalid
-from tests.support.folders import read, write
-from tests.support.manual_job import ManualJob
-from tests.support.world import CAROL, IMAGE
-from tests.support.world_server import serving
+from tests.support.samples.folders import read, write
+from tests.support.worlds.manual_job import ManualJob
+from tests.support.worlds.world import CAROL, IMAGE
+from tests.support.worlds.world_server import serving
 
 SOURCES = {
     "one file": {"train.py": "print()"},

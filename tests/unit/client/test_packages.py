@@ -14,9 +14,9 @@ from polyshare.client.packages.resolve import Resolver, Unresolvable
 from polyshare.client.registration.package_dataset import build_packages, register_packages
 from polyshare.disk.progress import Silent
 from polyshare.jobs import requirements
-from tests.support import wheels
-from tests.support.http_server import QuietHandler, listening
-from tests.support.world_server import serving
+from tests.support.samples import wheels
+from tests.support.servers.http_server import QuietHandler, listening
+from tests.support.worlds.world_server import serving
 
 HAS = {"base": "2.0", "top": "2.0", "torch": "1.0", "trees-cpu": "1.0"}
 

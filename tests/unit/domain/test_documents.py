@@ -12,7 +12,7 @@ from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid
 from polyshare.operations.reading.listing import listing
 from polyshare.translation.model_search import framework_of
-from tests.support.world import ALICE, World
+from tests.support.worlds.world import ALICE, World
 
 CARD = "---\nlicense: mit\nlanguage: no\nversion: 1.10\ntags:\n- tabular\n- café\nconfigs:\n- name: a\n---\n# Parcels\n"
 MARKED = ["utf-8-sig", "utf-16", "utf-32"]

@@ -14,7 +14,7 @@ from polyshare import errors
 from polyshare.disk.progress import Silent
 from polyshare.disk.scan import scan
 from polyshare.integrations.origins import local
-from tests.support.http_server import listening
+from tests.support.servers.http_server import listening
 
 
 def test_a_folder_is_downloaded_for_the_registration() -> None:

@@ -11,7 +11,7 @@ from polyshare.errors import Invalid
 from polyshare.jobs import contract
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
-from tests.support.parcels import write
+from tests.support.samples.parcels import write
 
 PARAMETERS = {"epochs": 3, "name": "x", "flag": True, "layers": [1, 2]}
 

@@ -4,7 +4,7 @@ import pytest
 
 from polyshare.jobs import imported_code
 from polyshare.translation.options import ConversionOptions
-from tests.support.folders import write
+from tests.support.samples.folders import write
 
 BOOSTER = {"model.json": '{"learner": {}}'}
 WEIGHTS = b"\x02\0\0\0\0\0\0\0{}"

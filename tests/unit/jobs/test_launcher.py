@@ -13,9 +13,9 @@ from polyshare.jobs import contract, launcher
 from polyshare.sandbox import environment
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.run import HOME, Run
-from tests.support import wheels
-from tests.support.parcels import write
 from tests.support.paths import CACHE
+from tests.support.samples import wheels
+from tests.support.samples.parcels import write
 
 SHOW = "; print(VALUE)"
 PKG = {"pkg/__init__.py": "", "pkg/model.py": "VALUE = 'found'"}

@@ -14,7 +14,7 @@ from polyshare.jobs import contract
 from polyshare.jobs.launcher.arguments import WARNING
 from polyshare.jobs.launcher.plan import WORK_LIST, Plan
 from polyshare.sandbox.supervision.processes import sigterm_handlers, terminate
-from tests.support.parcels import write
+from tests.support.samples.parcels import write
 
 SAVE = """import os, pathlib, shutil
 def save(path, data=b'1'):

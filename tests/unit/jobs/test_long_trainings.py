@@ -12,7 +12,7 @@ from polyshare.jobs import outputs
 from polyshare.jobs.steps import perform
 from polyshare.sandbox import environment
 from polyshare.sandbox.supervision import scratch
-from tests.support import wheels
+from tests.support.samples import wheels
 
 pytestmark = pytest.mark.slow
 START = """import glob, os, pathlib, time

@@ -10,8 +10,8 @@ from polyshare.jobs.local import LocalRunner
 from polyshare.jobs.steps import perform
 from polyshare.sandbox import environment
 from polyshare.sandbox.choose import choose
-from tests.support.local_runner import daemon
-from tests.support.machine import wait_until
+from tests.support.machines.machine import wait_until
+from tests.support.servers.local_runner import daemon
 
 pytestmark = pytest.mark.slow
 ON_SIGTERM = b"""

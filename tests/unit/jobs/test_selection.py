@@ -9,9 +9,9 @@ from polyshare.jobs.launcher.arguments import WARNING
 from polyshare.jobs.launcher.frozen import working_folder as frozen
 from polyshare.jobs.launcher.observation import Uses
 from polyshare.jobs.launcher.working_folder import WorkingFolder
-from tests.support import planted
-from tests.support.planted import Planted
-from tests.support.planted_reports import REPORTS
+from tests.support.access import planted
+from tests.support.access.planted import Planted
+from tests.support.access.planted_reports import REPORTS
 from tests.support.translation import workshop
 
 pytestmark = pytest.mark.slow

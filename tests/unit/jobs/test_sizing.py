@@ -17,8 +17,8 @@ from polyshare.jobs.steps import Place, perform
 from polyshare.operations.jobs.requests import begin
 from polyshare.sandbox import environment, machine
 from polyshare.sandbox.limits import Limits
-from tests.support.job_platform import Platform
-from tests.support.world import World
+from tests.support.servers.job_platform import Platform
+from tests.support.worlds.world import World
 
 MIB, GIB = 1024**2, 1024**3
 SERVER = Capacity(memory=64 * GIB, disk=1000 * GIB)

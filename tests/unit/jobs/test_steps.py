@@ -20,7 +20,7 @@ from polyshare.jobs.record import comparable
 from polyshare.jobs.steps import Place, perform
 from polyshare.sandbox import environment
 from polyshare.sandbox.run import Sandbox
-from tests.support.job_platform import Platform
+from tests.support.servers.job_platform import Platform
 
 CSV = b"a,b,kind\n" + b"".join(b"%d,%d,%d\n" % (i, i * i % 7, i % 2) for i in range(60))
 

@@ -14,7 +14,7 @@ import pytest
 
 from polyshare.errors import Misconfigured, Mismatch, Unavailable
 from polyshare.ledger.rpc import NodeRefused, Nodes, Rpc
-from tests.support.http_server import QuietHandler
+from tests.support.servers.http_server import QuietHandler
 
 
 class Node(ThreadingHTTPServer):

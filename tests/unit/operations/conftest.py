@@ -1,6 +1,6 @@
 import pytest
 
-from tests.support.world import World
+from tests.support.worlds.world import World
 
 
 @pytest.fixture

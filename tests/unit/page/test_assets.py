@@ -7,10 +7,10 @@ import pytest
 
 from polyshare.domain.scores import show_score
 from polyshare.page.views import charts
-from tests.support.http_world import HttpWorld
-from tests.support.packed import SMALL, Packed
-from tests.support.page_requests import EVIL, get, send, tab
-from tests.support.world import ALICE, ANONYMOUS, BOB, CAROL, READER
+from tests.support.clients.page_requests import EVIL, get, send, tab
+from tests.support.worlds.http_world import HttpWorld
+from tests.support.worlds.packed import SMALL, Packed
+from tests.support.worlds.world import ALICE, ANONYMOUS, BOB, CAROL, READER
 
 
 @pytest.fixture

@@ -13,9 +13,9 @@ from polyshare.toolkit.data.cells.spelling import BY_MARK
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.inputs import Reader
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
-from tests.support.measurements import csv, meter, notes, ordinary
-from tests.support.parcels import read, text
 from tests.support.paths import ROOT
+from tests.support.samples.measurements import csv, meter, notes, ordinary
+from tests.support.samples.parcels import read, text
 
 PROGRAM = Path(__file__).with_name("encode_rows.mjs")
 ENCODING_JS = ROOT / "shared/polyshare/page/static/encoding.js"

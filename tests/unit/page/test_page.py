@@ -15,10 +15,10 @@ from polyshare.client.auth.signing import sign
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.manifest import content_root
 from polyshare.domain.signature import statement
+from tests.support.clients.page_requests import EVIL, get, send, tab
 from tests.support.fakes.runner import entry_of
-from tests.support.http_world import HttpWorld
-from tests.support.page_requests import EVIL, get, send, tab
-from tests.support.world import ADMIN, ANONYMOUS, CAROL, READER, Files
+from tests.support.worlds.http_world import HttpWorld
+from tests.support.worlds.world import ADMIN, ANONYMOUS, CAROL, READER, Files
 
 PNG = b"\x89PNG\r\n\x1a\n" + bytes(20)
 

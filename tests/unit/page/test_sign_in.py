@@ -18,8 +18,8 @@ from polyshare.client.auth.device_flow import sign_in
 from polyshare.errors import Unauthenticated
 from polyshare.page.sign_in import codes as links
 from polyshare.page.sign_in import sessions
-from tests.support.http_server import QuietHandler, listening
-from tests.support.http_world import HttpWorld, Reply
+from tests.support.servers.http_server import QuietHandler, listening
+from tests.support.worlds.http_world import HttpWorld, Reply
 
 GROUPS = [f"department-{number}" for number in range(500)]
 

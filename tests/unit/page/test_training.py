@@ -6,9 +6,9 @@ from html import unescape
 import pytest
 
 from polyshare.catalogue.tables import assets
-from tests.support.http_world import HttpWorld
-from tests.support.page_requests import get, send
-from tests.support.world import ALICE, CAROL
+from tests.support.clients.page_requests import get, send
+from tests.support.worlds.http_world import HttpWorld
+from tests.support.worlds.world import ALICE, CAROL
 
 CODE = {"run.py": b"import lib", "lib/__init__.py": b"x = 1"}
 

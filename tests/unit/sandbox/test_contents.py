@@ -11,8 +11,8 @@ import pytest
 from packaging.version import Version
 
 from polyshare.sandbox import definitions, environment, sources
-from tests.support.folders import write
 from tests.support.paths import ROOT
+from tests.support.samples.folders import write
 
 TRAINERS = ("sklearn", "boosting", "torch", "tensorflow", "jax")
 

@@ -11,9 +11,9 @@ import pytest
 from polyshare.errors import TooLarge
 from polyshare.jobs.local import LocalRunner
 from polyshare.sandbox.isolation import container
-from tests.support.job_platform import Platform
-from tests.support.local_runner import daemon
-from tests.support.machine import wait_until
+from tests.support.machines.machine import wait_until
+from tests.support.servers.job_platform import Platform
+from tests.support.servers.local_runner import daemon
 
 # A container is a file with its arguments. Like a real one, it outlives the process that started it.
 ENGINE = """#!/bin/sh

@@ -22,8 +22,8 @@ from polyshare.errors import Invalid, NotFound, Unavailable
 from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.sandbox import definitions, environment, installer, sources
 from polyshare.sandbox.run import ignore_log
-from tests.support import wheels
 from tests.support.paths import CACHE, ROOT
+from tests.support.samples import wheels
 
 ENVIRONMENTS = ROOT / "shared" / "environments"
 

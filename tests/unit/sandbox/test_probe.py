@@ -15,7 +15,7 @@ from polyshare.sandbox import environment
 from polyshare.sandbox.isolation import bubblewrap
 from polyshare.sandbox.isolation.trial import try_out
 from polyshare.sandbox.run import Sandbox
-from tests.support.job_platform import Platform
+from tests.support.servers.job_platform import Platform
 
 
 @pytest.fixture

@@ -12,8 +12,8 @@ import pytest
 
 from polyshare.sandbox.isolation import bubblewrap
 from polyshare.sandbox.isolation.remedy import remedy
-from tests.support.folders import write
 from tests.support.paths import SUPPORT
+from tests.support.samples.folders import write
 
 ENGINE = """#!/bin/sh
 case "$*" in
@@ -40,9 +40,9 @@ def refused(folder: Path, fault: str, *command: str) -> subprocess.CompletedProc
         (folder / name).write_text(ENGINE.format(fault=fault))
         (folder / name).chmod(0o755)
     environ = {**os.environ, "PATH": f"{folder}:{os.environ['PATH']}", "TMPDIR": str(folder)}
-    prefix = sys.executable, SUPPORT / "without_namespaces.py"
+    prefix = sys.executable, SUPPORT / "machines/without_namespaces.py"
     done = subprocess.run([*prefix, *command], env=environ, cwd=folder, capture_output=True, text=True, timeout=120)
-    if "without_namespaces.py" in done.stderr:
+    if "machines/without_namespaces.py" in done.stderr:
         pytest.skip("this machine refuses user namespaces to the test itself")
     return done
 

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 import polyshare
 from polyshare.client import Client
 from polyshare.toolkit.data.report import as_typed, respelled
-from tests.support.served_model import LABELS, REF, ROWS, call
+from tests.support.worlds.served_model import LABELS, REF, ROWS, call
 
 UNSURE = ROWS[0] | {"shipped": "03/04/2024"}
 PLAIN = ROWS[0] | {"shipped": "2024-04-03"}

@@ -14,9 +14,9 @@ from polyshare.serving.copy_store import CopyStore
 from polyshare.serving.hook import Hook
 from polyshare.serving.link import Link
 from polyshare.waiting import polls
-from tests.support.followers import follower_of, poll, polled
-from tests.support.lying_registry import lying_registry
-from tests.support.served_model import REF
+from tests.support.attackers.lying_registry import lying_registry
+from tests.support.worlds.followers import follower_of, poll, polled
+from tests.support.worlds.served_model import REF
 
 pytestmark = pytest.mark.slow
 

@@ -12,8 +12,8 @@ from polyshare.client.connection import Connection
 from polyshare.client.copies import Policy
 from polyshare.serving.schedule import Schedule
 from polyshare.waiting import wait_until
-from tests.support.followers import follower_of, polled
-from tests.support.served_model import REF, served
+from tests.support.worlds.followers import follower_of, polled
+from tests.support.worlds.served_model import REF, served
 
 
 def hint_for(late, follower):

@@ -8,7 +8,7 @@ from polyshare.errors import Unavailable
 from polyshare.serving import knative
 from polyshare.serving.commands.serve import serve
 from polyshare.serving.server.call import MOST_REQUESTS
-from tests.support.served_model import REF, call, served
+from tests.support.worlds.served_model import REF, call, served
 
 
 def downloading():

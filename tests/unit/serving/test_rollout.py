@@ -11,8 +11,8 @@ from polyshare.cli import main
 from polyshare.client.profile import save_profile
 from polyshare.errors import Unavailable
 from polyshare.serving import knative
-from tests.support.http_server import QuietHandler, listening, reply
-from tests.support.served_model import REF
+from tests.support.servers.http_server import QuietHandler, listening, reply
+from tests.support.worlds.served_model import REF
 
 PLACEMENT = ["--node-selector", "pool=ml", "--toleration", "pool=ml:NoSchedule"]
 PRINT = ["serve", REF, "--max-age", "1h", *PLACEMENT, "--knative", "example.org/serve:1"]

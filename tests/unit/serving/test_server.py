@@ -25,10 +25,10 @@ from polyshare.telemetry import logs
 from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.toolkit.inference import Predictor
 from polyshare.toolkit.inference.pretrained import media
-from tests.support.echo_model import echo_model
-from tests.support.parcels import from_german_excel, text
 from tests.support.predictions.models import Readings
-from tests.support.served_model import LABELS, PARCELS, PROBABILITIES, REF, ROWS, as_model, call, late_registry
+from tests.support.samples.echo_model import echo_model
+from tests.support.samples.parcels import from_german_excel, text
+from tests.support.worlds.served_model import LABELS, PARCELS, PROBABILITIES, REF, ROWS, as_model, call, late_registry
 
 INFER = "/v2/models/late/infer"
 CSV = {"content-type": "text/csv"}

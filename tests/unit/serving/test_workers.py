@@ -12,7 +12,7 @@ import pytest
 
 import polyshare
 from polyshare.cli import main
-from tests.support.served_model import FILES, LABELS, REF, ROWS
+from tests.support.worlds.served_model import FILES, LABELS, REF, ROWS
 
 FORKS = f"""
 import os, pickle, sys, polyshare

@@ -20,7 +20,7 @@ from polyshare.stack.doctor.preflight.load_balancer import judge_without_probe
 from polyshare.stack.doctor.preflight.network import judge_policies
 from polyshare.stack.doctor.preflight.storage import choose_class, judge_class, judge_volume
 from polyshare.stack.doctor.preflight.variables import Variables, assign, to_hcl
-from tests.support import cluster_api
+from tests.support.cluster import cluster_api
 
 GKE = "cloud.google.com/gke-accelerator"
 

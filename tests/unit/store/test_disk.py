@@ -15,8 +15,8 @@ from polyshare.ports import Bucket
 from polyshare.store.disk import Disk, free_bytes, remote_free_bytes
 from polyshare.store.sync import server
 from tests.support.fakes.ledger import FakeLedger
-from tests.support.small_disk import mounted
-from tests.support.world import settings_for
+from tests.support.machines.small_disk import mounted
+from tests.support.worlds.world import settings_for
 
 
 def test_only_what_changed_in_the_bucket_is_flushed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

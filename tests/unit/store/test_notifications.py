@@ -13,9 +13,9 @@ from hypothesis import strategies as st
 
 from polyshare.operations.inbox.sources import completed_by
 from polyshare.store.notifications import handshake, keys
-from tests.support.http_world import EVENT_TOKEN, HttpWorld
 from tests.support.paths import VECTORS
-from tests.support.world import ALICE
+from tests.support.worlds.http_world import EVENT_TOKEN, HttpWorld
+from tests.support.worlds.world import ALICE
 
 NOTIFICATIONS = sorted((VECTORS / "notifications").glob("*.json"))
 NAMES = st.sampled_from(

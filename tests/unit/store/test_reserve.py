@@ -11,8 +11,8 @@ from polyshare.store.inbox_gate import InboxGate
 from polyshare.store.keys import StaticCredentials
 from polyshare.store.reserve import Reserve, Space
 from polyshare.store.sign import UrlSigner
-from tests.support.small_disk import fill, mounted
-from tests.support.world import ManualClock
+from tests.support.machines.small_disk import fill, mounted
+from tests.support.worlds.world import ManualClock
 
 MIB = 2**20
 

@@ -14,7 +14,7 @@ import pytest
 
 from polyshare.errors import Unavailable
 from polyshare.telemetry import logs
-from tests.support.http_world import EVENT_TOKEN, HttpWorld
+from tests.support.worlds.http_world import EVENT_TOKEN, HttpWorld
 
 TRACE = "0af7651916cd43dd8448eb211c80319c"
 

@@ -16,8 +16,8 @@ from polyshare.domain.job import Job
 from polyshare.events import ASSET_ANCHORED, Event, parse
 from polyshare.jobs.remote import Remote
 from polyshare.telemetry import tracing
-from tests.support.http_world import HttpWorld
-from tests.support.world import IMAGE
+from tests.support.worlds.http_world import HttpWorld
+from tests.support.worlds.world import IMAGE
 
 TRACE, SPAN = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 SENT = {"traceparent": f"00-{TRACE}-{SPAN}-01"}

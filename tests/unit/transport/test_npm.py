@@ -16,9 +16,9 @@ import pytest
 from polyshare.errors import Unavailable
 from polyshare.ledger.embedded import anvil
 from polyshare.transport.npm import Package
-from tests.support.http_server import listening
-from tests.support.http_world import HttpWorld
-from tests.support.world import ALICE
+from tests.support.servers.http_server import listening
+from tests.support.worlds.http_world import HttpWorld
+from tests.support.worlds.world import ALICE
 
 TOOL = Package("tool", "@maker/tool", "1.0.0", "sha512-other", {"tool": "bin/tool"}, mode=0o755)
 FILE = "/@maker/tool/-/tool-1.0.0.tgz"

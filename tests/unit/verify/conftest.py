@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.fakes.ledger import FakeLedger
-from tests.support.proven_world import ProvenWorld
+from tests.support.worlds.proven_world import ProvenWorld
 
 
 @pytest.fixture

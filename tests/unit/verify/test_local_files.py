@@ -22,7 +22,7 @@ from polyshare.errors import Invalid, Unavailable
 from polyshare.verify import verify
 from polyshare.verify.document import DOCUMENT, PARTIAL, facts, files_of, manifest_of, only, side_by_side
 from polyshare.verify.local_files import identify
-from tests.support.proven_world import FILES, ProvenWorld
+from tests.support.worlds.proven_world import FILES, ProvenWorld
 
 
 class StubClient:

@@ -8,7 +8,7 @@ import pytest
 from jsonschema import Draft202012Validator
 
 from tests.support.paths import ROOT
-from tests.support.vectors import FOLDER
+from tests.support.proofs.vectors import FOLDER
 from tools.proof_schema import schema
 
 

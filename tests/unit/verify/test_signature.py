@@ -19,10 +19,10 @@ from polyshare.domain.signature import NAMESPACE, parse_key, signing_key, statem
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.ledger.record import trust_root_document
 from polyshare.verify.attestations import statement as attestation_statement
-from tests.support.attacks import Case
+from tests.support.attackers.attacks import Case
 from tests.support.fakes.ledger import FakeLedger
-from tests.support.proven_world import ProvenWorld
-from tests.support.verdicts import in_javascript, judge
+from tests.support.proofs.verdicts import in_javascript, judge
+from tests.support.worlds.proven_world import ProvenWorld
 
 pytestmark = pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="there is no ssh-keygen")
 

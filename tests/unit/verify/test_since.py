@@ -19,9 +19,9 @@ from polyshare.domain.assets import Kind
 from polyshare.domain.job import PLAIN_PROCESS
 from polyshare.ledger.record import trust_root_document
 from polyshare.verify.attestations import as_recorded, statement
-from tests.support.attacks import Case
-from tests.support.proven_world import attestation
-from tests.support.verdicts import in_javascript, judge
+from tests.support.attackers.attacks import Case
+from tests.support.proofs.verdicts import in_javascript, judge
+from tests.support.worlds.proven_world import attestation
 
 
 def claims(

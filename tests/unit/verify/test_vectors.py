@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from polyshare.verify import Report, verify
-from tests.support.vectors import FOLDER, Vector
+from tests.support.proofs.vectors import FOLDER, Vector
 
 VECTORS = {path.stem: Vector.read(path) for path in sorted(FOLDER.glob("*.json"))}
 VOUCHED = {

@@ -22,10 +22,10 @@ from polyshare.ports import Log, Result
 from polyshare.verify import verify
 from polyshare.verify.document import files_of, manifest_of, only
 from polyshare.verify.versions import outcome_nodes
-from tests.support.attacks import Case, case
-from tests.support.proven_world import ProvenWorld
-from tests.support.vectors import FOLDER, Vector
-from tests.support.verdicts import in_javascript, judge
+from tests.support.attackers.attacks import Case, case
+from tests.support.proofs.vectors import FOLDER, Vector
+from tests.support.proofs.verdicts import in_javascript, judge
+from tests.support.worlds.proven_world import ProvenWorld
 
 REFUTED = "1 NOT VERIFIED: a claim is refuted"
 PARTIAL = "0 VERIFIED: only some of the asset's files"

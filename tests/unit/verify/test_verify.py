@@ -24,7 +24,7 @@ from polyshare.verify import Check, Outcome, Report
 from polyshare.verify.document import files_of, manifest_of, only
 from polyshare.verify.steps import Steps
 from tests.support.fakes.ledger import FakeLedger
-from tests.support.proven_world import ProvenWorld
+from tests.support.worlds.proven_world import ProvenWorld
 
 
 def outcomes(report: Report) -> dict[str, str]:

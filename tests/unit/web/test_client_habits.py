@@ -10,7 +10,7 @@ from polyshare import api
 from polyshare.catalogue.tables import idempotency
 from polyshare.errors import Invalid
 from polyshare.integrations.huggingface.bodies import Operation
-from tests.support.http_world import HttpWorld
+from tests.support.worlds.http_world import HttpWorld
 from tools import openapi
 
 FILE = {"path": "a.csv", "size": 1, "digest": "sha256:" + sha256(b"a").hexdigest()}

@@ -11,9 +11,9 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.tables import audit
 from polyshare.ports import Bucket
-from tests.support.http_world import HttpWorld
-from tests.support.packed import SMALL, Packed
-from tests.support.world import READER
+from tests.support.worlds.http_world import HttpWorld
+from tests.support.worlds.packed import SMALL, Packed
+from tests.support.worlds.world import READER
 
 
 @pytest.fixture

@@ -12,9 +12,9 @@ from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.operations.registration.staging import Staging
 from polyshare.ports import Bucket
 from polyshare.web.files.form import form_parts
-from tests.support.archives import tar_gz
-from tests.support.http_world import HttpWorld
-from tests.support.world import ALICE, CAROL, IMAGE, READER
+from tests.support.samples.archives import tar_gz
+from tests.support.worlds.http_world import HttpWorld
+from tests.support.worlds.world import ALICE, CAROL, IMAGE, READER
 
 FORM = {"content-type": "multipart/form-data; boundary=edge"}
 END = b"--edge--\r\n"

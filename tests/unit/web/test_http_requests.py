@@ -19,9 +19,9 @@ from polyshare.catalogue.outbox import deliver
 from polyshare.catalogue.tables import jobs, outbox
 from polyshare.domain.assets import Caller, Role
 from polyshare.ports import Signed
-from tests.support.http_world import EVENT_TOKEN, Broker, HttpWorld, path_of
-from tests.support.scored_models import add_model, add_rows, evaluate
-from tests.support.world import ADMIN, ALICE, ANONYMOUS, READER
+from tests.support.worlds.http_world import EVENT_TOKEN, Broker, HttpWorld, path_of
+from tests.support.worlds.scored_models import add_model, add_rows, evaluate
+from tests.support.worlds.world import ADMIN, ALICE, ANONYMOUS, READER
 from tools import openapi
 
 DOCUMENT = openapi.document()

@@ -13,8 +13,8 @@ import sqlalchemy as sa
 
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import digest_bytes
-from tests.support.http_world import HttpWorld, Reply
-from tests.support.world import ANONYMOUS, IMAGE
+from tests.support.worlds.http_world import HttpWorld, Reply
+from tests.support.worlds.world import ANONYMOUS, IMAGE
 
 STRANGER = Caller("mallory", {"other": Role.ADMIN})
 COLLEAGUE = Caller("bob", {"acme": Role.PUBLISHER})

@@ -10,11 +10,11 @@ from prometheus_client.parser import text_string_to_metric_families
 from polyshare.catalogue import Catalogue
 from polyshare.errors import TooLarge
 from polyshare.operations.monitoring import read_state
-from tests.support.catalogue_copies import note_as_compared
-from tests.support.http_world import EVENT_TOKEN, HttpWorld
-from tests.support.machine import wait_until
-from tests.support.receiver import receiving
-from tests.support.world import ADMIN, READER, unavailable
+from tests.support.machines.machine import wait_until
+from tests.support.servers.receiver import receiving
+from tests.support.worlds.catalogue_copies import note_as_compared
+from tests.support.worlds.http_world import EVENT_TOKEN, HttpWorld
+from tests.support.worlds.world import ADMIN, READER, unavailable
 
 TOKEN = "for-prometheus"
 

@@ -14,8 +14,8 @@ from joserfc import jwt
 from joserfc.jwk import RSAKey
 
 from polyshare.catalogue.tables import assets
-from tests.support.http_world import EVENT_TOKEN, HttpWorld
-from tests.support.local_issuer import LocalIssuer
+from tests.support.servers.local_issuer import LocalIssuer
+from tests.support.worlds.http_world import EVENT_TOKEN, HttpWorld
 
 FILE = "acme/My Data (1).csv"
 ACCOUNT = "push@acme.iam.gserviceaccount.com"

@@ -6,8 +6,8 @@ import pytest
 
 from polyshare.auth.request_counter import RequestCounter
 from polyshare.events import SWEEP_DUE, Event
-from tests.support.http_world import HttpWorld
-from tests.support.world import ALICE, BOB
+from tests.support.worlds.http_world import HttpWorld
+from tests.support.worlds.world import ALICE, BOB
 
 
 @pytest.fixture

@@ -12,7 +12,7 @@ import pytest
 from polyshare.context import Ports
 from polyshare.web import FUNCTIONS
 from polyshare.web.function import readiness
-from tests.support.http_world import HttpWorld, Reply, application
+from tests.support.worlds.http_world import HttpWorld, Reply, application
 
 
 @pytest.fixture

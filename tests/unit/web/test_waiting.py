@@ -13,8 +13,8 @@ from polyshare.auth.request_counter import RequestCounter
 from polyshare.operations.governance import tokens
 from polyshare.web import waiting
 from polyshare.web.threads import together
-from tests.support.http_world import HttpWorld
-from tests.support.world import ADMIN, ALICE, CAROL
+from tests.support.worlds.http_world import HttpWorld
+from tests.support.worlds.world import ADMIN, ALICE, CAROL
 
 REF = "acme/late@production"
 

@@ -12,7 +12,7 @@ import pytest
 from polyshare.cli import main
 from polyshare.client.auth.device_flow import ProfileToken
 from polyshare.client.profile import Profile, read_profile, save_profile
-from tests.support.http_server import QuietHandler, listening
+from tests.support.servers.http_server import QuietHandler, listening
 
 
 class Issuer(QuietHandler):

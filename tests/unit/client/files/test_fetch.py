@@ -32,9 +32,9 @@ from polyshare.ledger.record import trust_root_document
 from polyshare.transport.connections import Connections
 from polyshare.verify.document import PARTIAL
 from tests.support.fakes.ledger import FakeLedger
-from tests.support.proven_world import ProvenWorld
-from tests.support.scripted_registry import status
-from tests.support.systems import posix_only
+from tests.support.machines.systems import posix_only
+from tests.support.servers.scripted_registry import status
+from tests.support.worlds.proven_world import ProvenWorld
 
 LARGE = os.urandom(2 * SMALLEST_PART + 9)
 FILES = {"a.csv": b"1,2\n", "deep/er/b.bin": os.urandom(1000), "empty": b"", "large.bin": LARGE}

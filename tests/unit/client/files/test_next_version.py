@@ -13,7 +13,7 @@ from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.domain.inheritance import DERIVED, stated
 from polyshare.errors import Conflict, Invalid
-from tests.support.folders import Meanwhile, read, write
+from tests.support.samples.folders import Meanwhile, read, write
 
 FIELDS = {"licence": "CC-BY-NC-4.0", "description": "teh rows", "rows": 3}
 

@@ -17,9 +17,9 @@ from polyshare.disk.scan import scan
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.transport.connections import Aborted
 from polyshare.waiting import wait_until
-from tests.support.http_server import reply
-from tests.support.scripted_registry import hang_up, problem, status
-from tests.support.systems import posix_only
+from tests.support.machines.systems import posix_only
+from tests.support.servers.http_server import reply
+from tests.support.servers.scripted_registry import hang_up, problem, status
 
 
 class Recorder(Silent):

@@ -19,8 +19,8 @@ from polyshare.errors import Invalid, Mismatch, Unavailable
 from polyshare.transport.connections import Connections
 from polyshare.transport.retry import Expired
 from polyshare.transport.transfer import ATTEMPTS, expected_parts, get_part, put_part
-from tests.support.http_server import reply
-from tests.support.scripted_registry import hang_up, status
+from tests.support.servers.http_server import reply
+from tests.support.servers.scripted_registry import hang_up, status
 
 DATA = bytes(range(256)) * 4096  # 1 MiB
 

@@ -15,8 +15,8 @@ from polyshare.client.files.update import Update
 from polyshare.disk import packs
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict, Mismatch, PolyshareError
-from tests.support.folders import Meanwhile, read, write
-from tests.support.world import ADMIN, BOB
+from tests.support.samples.folders import Meanwhile, read, write
+from tests.support.worlds.world import ADMIN, BOB
 
 pytestmark = pytest.mark.slow
 

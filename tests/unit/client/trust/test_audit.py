@@ -14,7 +14,7 @@ from polyshare import api
 from polyshare.client.paging import entries
 from polyshare.client.trust.audit import Audit, audit
 from polyshare.errors import Mismatch
-from tests.support.world import World
+from tests.support.worlds.world import World
 
 
 class Reader:

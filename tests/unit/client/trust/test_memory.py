@@ -16,7 +16,7 @@ from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.proofs.headers import Header
 from tests.support.fakes.ledger import FakeLedger
 from tests.support.fakes.ledger_state import header_of
-from tests.support.proven_world import ProvenWorld
+from tests.support.worlds.proven_world import ProvenWorld
 
 
 @pytest.fixture

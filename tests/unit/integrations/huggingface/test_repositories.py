@@ -17,9 +17,9 @@ from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict
 from polyshare.integrations.huggingface.operations.commits import commit
 from polyshare.ports import Bucket, Signed
-from tests.support.hub_client import Hub, file, large, line
-from tests.support.packed import SMALL, Packed
-from tests.support.world import ALICE, ANONYMOUS, BOB, CAROL, READER, Files, file_json
+from tests.support.clients.hub_client import Hub, file, large, line
+from tests.support.worlds.packed import SMALL, Packed
+from tests.support.worlds.world import ALICE, ANONYMOUS, BOB, CAROL, READER, Files, file_json
 
 pytestmark = pytest.mark.slow
 

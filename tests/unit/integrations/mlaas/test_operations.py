@@ -1,4 +1,4 @@
-"""The original platform's REST API, called over HTTP as its clients do, with the fakes of tests.support.world."""
+"""The original platform's REST API, called over HTTP as its clients do, on an in-memory registry."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ from polyshare.domain.hashing import SMALLEST_PART, digest_bytes
 from polyshare.integrations.mlaas import bodies
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
-from tests.support.http_world import HttpWorld, Reply, path_of
 from tests.support.paths import ROOT
-from tests.support.world import ALICE, BOB, CAROL, READER
+from tests.support.worlds.http_world import HttpWorld, Reply, path_of
+from tests.support.worlds.world import ALICE, BOB, CAROL, READER
 from tools import openapi
 
 IMAGE = "example.org/trainer@sha256:" + "5e" * 32

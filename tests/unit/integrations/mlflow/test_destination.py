@@ -4,7 +4,7 @@ import pytest
 
 from polyshare.errors import Conflict
 from polyshare.integrations.mlflow.destination import Destination
-from tests.support.folders import read, write
+from tests.support.samples.folders import read, write
 
 
 @pytest.fixture

@@ -10,9 +10,9 @@ from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.operations.recovery.rebuild import rebuild
-from tests.support.http_world import HttpWorld
-from tests.support.parcels import changed, text
-from tests.support.scored_models import (
+from tests.support.samples.parcels import changed, text
+from tests.support.worlds.http_world import HttpWorld
+from tests.support.worlds.scored_models import (
     GOOD_ACCURACY,
     ROWS,
     add_bad_model,
@@ -22,7 +22,7 @@ from tests.support.scored_models import (
     translation,
     with_released_metrics,
 )
-from tests.support.world import ADMIN, ALICE, CAROL, EVERYBODY, IMAGE, rebuilt_on
+from tests.support.worlds.world import ADMIN, ALICE, CAROL, EVERYBODY, IMAGE, rebuilt_on
 
 
 def viewers(world, evaluation):

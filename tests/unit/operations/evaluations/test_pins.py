@@ -9,9 +9,9 @@ from polyshare.operations.evaluations.pins import PINNED
 from polyshare.operations.reading.archive import translation_of
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.rebuild import rebuild
-from tests.support.scored_models import add_bad_model, add_model, add_rows, evaluate
-from tests.support.scored_models import translation as translation_files
-from tests.support.world import ADMIN, ALICE, CAROL, World
+from tests.support.worlds.scored_models import add_bad_model, add_model, add_rows, evaluate
+from tests.support.worlds.scored_models import translation as translation_files
+from tests.support.worlds.world import ADMIN, ALICE, CAROL, World
 
 pytestmark = [pytest.mark.slow, pytest.mark.in_ci("sqlite")]
 

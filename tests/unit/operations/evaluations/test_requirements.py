@@ -6,8 +6,8 @@ from polyshare.api import Score
 from polyshare.client.profile import save_profile
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
 from polyshare.operations.recovery.rebuild import rebuild
-from tests.support.parcels import HEADER, changed, text
-from tests.support.scored_models import (
+from tests.support.samples.parcels import HEADER, changed, text
+from tests.support.worlds.scored_models import (
     ROWS,
     add_bad_model,
     add_model,
@@ -16,8 +16,8 @@ from tests.support.scored_models import (
     translation,
     with_released_metrics,
 )
-from tests.support.vouched_registry import vouched_registry
-from tests.support.world import ADMIN, ALICE, CAROL, World
+from tests.support.worlds.vouched_registry import vouched_registry
+from tests.support.worlds.world import ADMIN, ALICE, CAROL, World
 
 
 def require(world, dataset, caller=ADMIN, **terms):

@@ -19,7 +19,7 @@ from polyshare.ledger.proofs.headers import Header
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.verify.attestations import digest, statement
 from polyshare.verify.proof import ProvenState
-from tests.support.world import ALICE, ANONYMOUS, CAROL, READER, World
+from tests.support.worlds.world import ALICE, ANONYMOUS, CAROL, READER, World
 
 MACHINE = {"architecture": "x86_64", "cpu": "x86-64-v3"}
 

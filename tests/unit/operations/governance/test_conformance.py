@@ -8,7 +8,7 @@ import pytest
 
 from polyshare.errors import Invalid, NotFound
 from polyshare.operations.recovery.rebuild import rebuild
-from tests.support.world import CAROL, World
+from tests.support.worlds.world import CAROL, World
 
 OUTPUT = {"name": "y", "rows": 9} | dict.fromkeys(
     ("rows_outside", "labels_differ", "max_absolute", "max_relative", "max_ulp"), 0

@@ -21,9 +21,9 @@ from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.operations.recovery.rebuild import empty_catalogue, rebuild
 from polyshare.operations.storage.usage import usage
 from polyshare.ports import Bucket, Signed
-from tests.support.catalogue_copies import dump
-from tests.support.manual_job import ManualJob
-from tests.support.world import ADMIN, ALICE, BOB, World
+from tests.support.worlds.catalogue_copies import dump
+from tests.support.worlds.manual_job import ManualJob
+from tests.support.worlds.world import ADMIN, ALICE, BOB, World
 
 MODEL = {"model.bin": b"weights"}
 WORK = {"zebedee-7.csv": b"zebedee rows", "polyshare-examples.csv": b"zebedee examples", "same.bin": b"weights"}

@@ -15,10 +15,10 @@ from polyshare.operations.governance.exposure import exposures
 from polyshare.operations.jobs.cancel import cancel
 from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.sandbox.run import Finished, Wheel
-from tests.support.http_world import HttpWorld
-from tests.support.manual_job import ManualJob
-from tests.support.page_requests import tab
-from tests.support.world import ADMIN, ALICE, World, unavailable
+from tests.support.clients.page_requests import tab
+from tests.support.worlds.http_world import HttpWorld
+from tests.support.worlds.manual_job import ManualJob
+from tests.support.worlds.world import ADMIN, ALICE, World, unavailable
 
 PICKLE = "polyshare-observed/module-0a1b2c3d.pkl"
 DESCRIPTION = "polyshare-observed/models.json"

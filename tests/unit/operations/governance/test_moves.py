@@ -17,7 +17,7 @@ from polyshare.operations.journal.changes import AliasMoved
 from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.verify import LocalFiles, verify_document
-from tests.support.world import World, rebuilt_on
+from tests.support.worlds.world import World, rebuilt_on
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from polyshare.errors import (
     PolyshareError,
     Unauthenticated,
 )
-from tests.support.world import ADMIN, ANONYMOUS, BOB, CAROL, READER, World
+from tests.support.worlds.world import ADMIN, ANONYMOUS, BOB, CAROL, READER, World
 
 READERS = {
     "private": {"alice"},

@@ -14,8 +14,8 @@ from polyshare.operations.governance.erasure import settling_seconds
 from polyshare.operations.reading.fetch_asset import read_file
 from polyshare.operations.reading.status import status
 from polyshare.operations.storage.usage import operator_usage
-from tests.support.scored_models import add_model, add_rows
-from tests.support.world import ADMIN, ALICE, BOB, CAROL, Files, World
+from tests.support.worlds.scored_models import add_model, add_rows
+from tests.support.worlds.world import ADMIN, ALICE, BOB, CAROL, Files, World
 
 SKLEARN = {"framework": "scikit-learn"}
 

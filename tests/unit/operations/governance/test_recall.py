@@ -17,8 +17,8 @@ from polyshare.errors import (
 from polyshare.ledger.record import revocation_digest
 from polyshare.operations.reading.status import status
 from polyshare.ports import Bucket, Signed
-from tests.support.scored_models import add_model, add_rows, evaluate
-from tests.support.world import ALICE, Files, World, unavailable
+from tests.support.worlds.scored_models import add_model, add_rows, evaluate
+from tests.support.worlds.world import ALICE, Files, World, unavailable
 
 
 def test_revocation_is_anchored_and_blocks_use_unless_allowed(world: World) -> None:

@@ -15,7 +15,7 @@ from polyshare.events import JOB_READY
 from polyshare.operations.inbox.drops import look
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
-from tests.support.world import ADMIN, World, rebuilt_on
+from tests.support.worlds.world import ADMIN, World, rebuilt_on
 
 
 def dropped(world: World) -> list[tuple[str, int | None]]:

@@ -7,8 +7,8 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.tables import assets, jobs
 from polyshare.ports import Bucket
-from tests.support.real_ingest import RealIngest
-from tests.support.world import ADMIN, World, rebuilt
+from tests.support.worlds.real_ingest import RealIngest
+from tests.support.worlds.world import ADMIN, World, rebuilt
 
 SECRET = b"name,illness\nada,gout\n"
 PUBLIC = {"d/dataset.json": b'{"visibility": "public"}'}

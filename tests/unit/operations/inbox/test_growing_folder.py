@@ -17,9 +17,9 @@ from polyshare.operations.inbox.fingerprints import key_of
 from polyshare.operations.reading.status import status as status_of
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
-from tests.support.real_ingest import RealIngest
 from tests.support.seed import SEED
-from tests.support.world import ADMIN, ALICE, CAROL, World
+from tests.support.worlds.real_ingest import RealIngest
+from tests.support.worlds.world import ADMIN, ALICE, CAROL, World
 
 pytestmark = pytest.mark.slow
 

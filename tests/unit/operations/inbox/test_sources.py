@@ -13,7 +13,7 @@ from polyshare.catalogue.tables import assets, files, stages
 from polyshare.operations.inbox.sources import name_of, status_key
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
-from tests.support.world import ADMIN, World
+from tests.support.worlds.world import ADMIN, World
 
 VERSIONS = sa.select(assets).where(assets.c.version.is_not(None))
 

@@ -8,7 +8,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.tables import assets, audit
 from polyshare.operations.inbox.sources import SINCE
 from polyshare.ports import Bucket
-from tests.support.world import ADMIN, World, rebuilt
+from tests.support.worlds.world import ADMIN, World, rebuilt
 
 PUBLIC = {"dataset.json": b'{"visibility": "public"}'}
 PLAIN = {"dataset.json": b"{}"}

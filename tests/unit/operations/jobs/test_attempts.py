@@ -17,7 +17,7 @@ from polyshare.errors import (
 from polyshare.operations.jobs.requests import channels_of
 from polyshare.operations.reading.status import status
 from polyshare.ports import Bucket, Signed
-from tests.support.world import ALICE, ANONYMOUS, World, file_json, unavailable
+from tests.support.worlds.world import ALICE, ANONYMOUS, World, file_json, unavailable
 
 
 def test_job_requires_its_token_and_completes_once(world: World) -> None:

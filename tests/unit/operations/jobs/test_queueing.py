@@ -4,7 +4,7 @@ from polyshare.domain.job import RunnerState, RunState
 from polyshare.jobs.argo import queues
 from polyshare.operations.jobs.attempts import ATTEMPTS, QUEUE_SECONDS
 from polyshare.operations.recovery.sweep import sweep
-from tests.support.world import ADMIN, ALICE, CAROL, World
+from tests.support.worlds.world import ADMIN, ALICE, CAROL, World
 
 
 def submit(world, count, caller=ALICE, **options):

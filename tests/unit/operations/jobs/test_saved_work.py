@@ -19,7 +19,7 @@ from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket, Signed
-from tests.support.world import ALICE, ANONYMOUS, BOB, World, file_json
+from tests.support.worlds.world import ALICE, ANONYMOUS, BOB, World, file_json
 
 STEP = {"saved/checkpoints/step": b"seven"}
 

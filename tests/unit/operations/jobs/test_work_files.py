@@ -20,10 +20,10 @@ from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.operations.storage.usage import usage
 from polyshare.ports import Bucket
-from tests.support.http_world import HttpWorld
-from tests.support.manual_job import ManualJob
-from tests.support.page_requests import get, tab
-from tests.support.world import ALICE, BOB, CAROL, EVERYBODY, World, rebuilt
+from tests.support.clients.page_requests import get, tab
+from tests.support.worlds.http_world import HttpWorld
+from tests.support.worlds.manual_job import ManualJob
+from tests.support.worlds.world import ALICE, BOB, CAROL, EVERYBODY, World, rebuilt
 
 ROWS = b"private rows"
 MODEL = {"model.bin": b"weights"}

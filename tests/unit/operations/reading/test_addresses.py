@@ -6,7 +6,7 @@ import pytest
 
 from polyshare.domain.migrated import FORMER_ADDRESS
 from polyshare.errors import Invalid, NotFound
-from tests.support.world import CAROL, World
+from tests.support.worlds.world import CAROL, World
 
 
 def test_address_finds_the_asset_for_its_readers() -> None:

@@ -2,7 +2,7 @@
 
 from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.overview import Summary, View, summaries
-from tests.support.world import ALICE, World
+from tests.support.worlds.world import ALICE, World
 
 
 def test_newest_matching_versions_have_their_summaries(database):

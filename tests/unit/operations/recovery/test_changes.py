@@ -14,10 +14,10 @@ from polyshare.operations import journal
 from polyshare.operations.journal.changes import KINDS, AliasMoved, read_change
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
-from tests.support.catalogue_copies import restorable_state
-from tests.support.manual_job import ManualJob
-from tests.support.scored_models import add_model, add_rows, evaluate
-from tests.support.world import ADMIN, World
+from tests.support.worlds.catalogue_copies import restorable_state
+from tests.support.worlds.manual_job import ManualJob
+from tests.support.worlds.scored_models import add_model, add_rows, evaluate
+from tests.support.worlds.world import ADMIN, World
 
 STORED = [  # as releases wrote them, apart from `schema` and `at`
     {"change": "share", "organisation": "other", "by": "alice", "expires": None},

@@ -18,10 +18,10 @@ from polyshare.operations.recovery.rebuild import empty_catalogue, rebuild
 from polyshare.ports import Bucket
 from polyshare.web import FUNCTIONS
 from polyshare.web.function import database_guard
-from tests.support import postgres_server
-from tests.support.catalogue_copies import dump, restore
-from tests.support.http_world import HttpWorld, application
-from tests.support.world import ADMIN, STORE_ROLE, Files, World, unavailable
+from tests.support.servers import postgres_server
+from tests.support.worlds.catalogue_copies import dump, restore
+from tests.support.worlds.http_world import HttpWorld, application
+from tests.support.worlds.world import ADMIN, STORE_ROLE, Files, World, unavailable
 
 ROWS = {"files": Files({"a.csv": b"1,2\n"}).listed(inline=True), "name": "rows", "visibility": "public"}
 CHANGES = {

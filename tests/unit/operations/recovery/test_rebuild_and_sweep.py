@@ -12,7 +12,7 @@ from polyshare.errors import (
     Conflict,
 )
 from polyshare.operations.recovery.rebuild import rebuild
-from tests.support.world import World
+from tests.support.worlds.world import World
 
 
 def test_rebuild_restores_assets_and_permissions(world: World) -> None:

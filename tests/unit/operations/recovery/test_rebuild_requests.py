@@ -5,7 +5,7 @@ from __future__ import annotations
 from polyshare import api
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.rebuild import rebuild
-from tests.support.world import ALICE, Files, World
+from tests.support.worlds.world import ALICE, Files, World
 
 
 def test_repeated_request_after_a_rebuild_returns_the_same_asset() -> None:

@@ -10,7 +10,7 @@ import sqlalchemy as sa
 from polyshare import events
 from polyshare.catalogue import Catalogue, outbox, tables
 from polyshare.operations.recovery.sweep import sweep
-from tests.support.world import World
+from tests.support.worlds.world import World
 
 
 class _CommittingBus:

@@ -11,7 +11,7 @@ from polyshare.errors import (
     Invalid,
 )
 from polyshare.ledger.record import Record
-from tests.support.world import BOB, World
+from tests.support.worlds.world import BOB, World
 
 
 def test_reused_name_creates_a_version_that_supersedes_the_last(world: World) -> None:

@@ -8,8 +8,8 @@ from polyshare.catalogue.tables import assets, files
 from polyshare.errors import Invalid, NotFound
 from polyshare.operations.jobs.requests import begin
 from polyshare.operations.reading.status import status
-from tests.support.world import ALICE, BOB, CAROL
-from tests.support.world_server import serving
+from tests.support.worlds.world import ALICE, BOB, CAROL
+from tests.support.worlds.world_server import serving
 
 TORCH = {"framework": "pytorch", "model": "model.bin", "source": "train.py", "class": "Net"}
 CODE = {"train.py": b"class Net: pass"}

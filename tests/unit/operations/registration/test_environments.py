@@ -17,9 +17,9 @@ from polyshare.operations.registration.reserve import reserve
 from polyshare.sandbox import sources
 from polyshare.sandbox.definitions import files_digest
 from polyshare.sandbox.environment import resolve
-from tests.support.http_server import listening
 from tests.support.paths import ROOT
-from tests.support.world import ALICE, CAROL, World
+from tests.support.servers.http_server import listening
+from tests.support.worlds.world import ALICE, CAROL, World
 
 EARLIER = "uv:sklearn@sha256:" + "0" * 64
 

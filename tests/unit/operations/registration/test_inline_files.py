@@ -19,7 +19,7 @@ from polyshare.errors import (
     Unavailable,
 )
 from polyshare.ports import Bucket
-from tests.support.world import IMAGE, Files, World, file_json, unavailable
+from tests.support.worlds.world import IMAGE, Files, World, file_json, unavailable
 
 
 def test_inline_files_need_no_upload(world: World) -> None:

@@ -7,7 +7,7 @@ import uuid
 import sqlalchemy as sa
 
 from polyshare.catalogue.tables import assets, writes
-from tests.support.world import World
+from tests.support.worlds.world import World
 
 
 def test_training_on_a_rejected_dataset_fails(database: str) -> None:

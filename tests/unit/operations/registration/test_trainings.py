@@ -12,7 +12,7 @@ from polyshare.domain.job import RunState
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
 from polyshare.operations.jobs.requests import channels_of
 from polyshare.operations.reading.status import status
-from tests.support.world import ADMIN, ALICE, BOB, CAROL, World
+from tests.support.worlds.world import ADMIN, ALICE, BOB, CAROL, World
 
 
 def files_in(world: World, model: str) -> dict[str, int]:

@@ -12,7 +12,7 @@ from polyshare.errors import (
 )
 from polyshare.operations.jobs.cancel import cancel
 from polyshare.operations.reading.status import status
-from tests.support.world import ALICE, BOB, CAROL, World
+from tests.support.worlds.world import ALICE, BOB, CAROL, World
 
 
 def test_translation_is_listed_with_its_model(world: World) -> None:

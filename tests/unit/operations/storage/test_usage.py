@@ -6,7 +6,7 @@ from polyshare.api import NameUsage
 from polyshare.errors import Forbidden
 from polyshare.operations.storage.usage import operator_usage
 from polyshare.ports import Bucket
-from tests.support.world import ADMIN, ALICE, BOB, CAROL, READER, Files, World
+from tests.support.worlds.world import ADMIN, ALICE, BOB, CAROL, READER, Files, World
 
 
 @pytest.fixture

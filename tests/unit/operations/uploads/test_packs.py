@@ -32,8 +32,8 @@ from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.operations.registration import register
 from polyshare.operations.uploads import checks
 from polyshare.ports import Bucket, Signed
-from tests.support.packed import SMALL, Packed
-from tests.support.world import ALICE, Files, World
+from tests.support.worlds.packed import SMALL, Packed
+from tests.support.worlds.world import ALICE, Files, World
 
 
 def read(world: World, asset: str, *paths: str) -> list[bytes]:

@@ -12,10 +12,10 @@ from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import audit, deliveries, webhooks
 from polyshare.domain.assets import Caller, Role
 from polyshare.operations.webhooks.delivery import RETRY_SECONDS
-from tests.support.catalogue_copies import note_as_compared
-from tests.support.http_world import ISSUER, HttpWorld
-from tests.support.receiver import receiving
-from tests.support.world import ADMIN, ALICE, BOB, CAROL, READER
+from tests.support.servers.receiver import receiving
+from tests.support.worlds.catalogue_copies import note_as_compared
+from tests.support.worlds.http_world import ISSUER, HttpWorld
+from tests.support.worlds.world import ADMIN, ALICE, BOB, CAROL, READER
 
 DAY = 86_400
 

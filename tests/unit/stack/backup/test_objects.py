@@ -19,7 +19,7 @@ from polyshare.stack.backup.folder import Backup, Index
 from polyshare.stack.backup.objects import Copier
 from polyshare.stack.backup.restore_inbox import mark_as_ingested, restore_inbox
 from tests.support.fakes.store import MemoryStore
-from tests.support.world import ADMIN, World, rebuilt_on
+from tests.support.worlds.world import ADMIN, World, rebuilt_on
 
 
 class Vanishing(MemoryStore):

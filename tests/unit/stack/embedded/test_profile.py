@@ -19,7 +19,7 @@ from polyshare.stack.embedded.issuer import issue
 from polyshare.stack.embedded.profile import make_profile, save_as_current
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
-from tests.support.http_server import QuietHandler, listening
+from tests.support.servers.http_server import QuietHandler, listening
 
 ISSUER = "http://127.0.0.1:8080/issuer"
 

@@ -11,7 +11,7 @@ import pytest
 
 from polyshare.toolkit.data.report import Unreadable
 from polyshare.toolkit.data.training.dataset import Dataset
-from tests.support.encoded import inputs
+from tests.support.predictions.encoded import inputs
 from tests.support.seed import SEED
 from tests.translation.tables import generator, loggers
 

@@ -7,7 +7,7 @@ import pytest
 from polyshare.toolkit.data.files import formats, sources
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
-from tests.support.parcels import features, parcels, read, text
+from tests.support.samples.parcels import features, parcels, read, text
 
 ROWS = parcels()
 HEAD = "% Pumps, in halls 1, 2\n@RELATION 'my pumps'\n@attribute 'flow, l/min' REAL % a comment\n"

@@ -10,8 +10,8 @@ import pytest
 from polyshare.toolkit.data import bounds
 from polyshare.toolkit.data.training import ranges
 from polyshare.translation.certificate import Feature
-from tests.support.measurements import csv
-from tests.support.parcels import read
+from tests.support.samples.measurements import csv
+from tests.support.samples.parcels import read
 
 DRAWS = {
     "normal": lambda chance, count: chance.normal(25, 5, count),

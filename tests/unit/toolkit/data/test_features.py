@@ -9,8 +9,8 @@ import pytest
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.inputs import Reader
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
-from tests.support.measurements import csv, meter, notes, ordinary
-from tests.support.parcels import read, text, write
+from tests.support.samples.measurements import csv, meter, notes, ordinary
+from tests.support.samples.parcels import read, text, write
 
 
 def as_in_run(folder, trained, data):

@@ -4,8 +4,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.support.measurements import csv, drift, meter, ordinary, patients
-from tests.support.parcels import read
+from tests.support.samples.measurements import csv, drift, meter, ordinary, patients
+from tests.support.samples.parcels import read
 
 pytestmark = pytest.mark.slow
 

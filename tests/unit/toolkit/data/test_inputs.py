@@ -7,7 +7,7 @@ import pytest
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.inputs import Reader
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
-from tests.support.parcels import (
+from tests.support.samples.parcels import (
     HEADER,
     changed,
     features,

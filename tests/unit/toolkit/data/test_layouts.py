@@ -7,7 +7,7 @@ import pytest
 from PIL import Image
 
 from polyshare.toolkit.data.report import Unreadable
-from tests.support.parcels import (
+from tests.support.samples.parcels import (
     HEADER,
     changed,
     features,

@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from tests.support.parcels import parcels, read, text, write, zipped
+from tests.support.samples.parcels import parcels, read, text, write, zipped
 
 MIB = 1024**2
 CAPPED = """

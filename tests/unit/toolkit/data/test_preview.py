@@ -4,9 +4,9 @@ import gzip
 
 import pytest
 
-from tests.support.http_world import HttpWorld
-from tests.support.parcels import HEADER, parcels, parquet, text, xlsx, zipped
-from tests.support.world import ALICE
+from tests.support.samples.parcels import HEADER, parcels, parquet, text, xlsx, zipped
+from tests.support.worlds.http_world import HttpWorld
+from tests.support.worlds.world import ALICE
 
 ROWS = parcels()
 FILES = {

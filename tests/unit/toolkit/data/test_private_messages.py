@@ -5,7 +5,7 @@ import json
 import pytest
 
 from polyshare.toolkit.data.training.dataset import Dataset
-from tests.support.planted import UNOPENED, Planted
+from tests.support.access.planted import UNOPENED, Planted
 
 
 @pytest.mark.parametrize("kind", UNOPENED)

@@ -5,7 +5,7 @@ import csv
 import pytest
 
 from polyshare.toolkit.data.report import Unreadable
-from tests.support.parcels import HEADER, features, parcels, read, text
+from tests.support.samples.parcels import HEADER, features, parcels, read, text
 
 ROWS = parcels()
 NAMES = {

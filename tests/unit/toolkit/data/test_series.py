@@ -4,8 +4,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.support.measurements import csv, drift, ordinary, two_sites
-from tests.support.parcels import read
+from tests.support.samples.measurements import csv, drift, ordinary, two_sites
+from tests.support.samples.parcels import read
 
 
 @pytest.mark.parametrize("parameters", [{}, {"time": "at"}, {"time": "at", "group": "site"}], ids=str)

@@ -5,8 +5,8 @@ import pandas as pd
 import pytest
 
 from polyshare.toolkit.data.report import Unreadable
-from tests.support.measurements import csv, drift, ordinary, patients
-from tests.support.parcels import read
+from tests.support.samples.measurements import csv, drift, ordinary, patients
+from tests.support.samples.parcels import read
 
 
 def folds_of(folder, frame, **parameters):

@@ -10,7 +10,7 @@ import pandas as pd
 import pytest
 
 from polyshare.toolkit.data.report import Unreadable
-from tests.support.parcels import (
+from tests.support.samples.parcels import (
     HEADER,
     changed,
     features,

@@ -11,8 +11,8 @@ from polyshare.toolkit.data import bounds
 from polyshare.toolkit.data.cells import durations
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
 from polyshare.toolkit.data.training.dataset import Dataset
-from tests.support.encoded import inputs
-from tests.support.parcels import read
+from tests.support.predictions.encoded import inputs
+from tests.support.samples.parcels import read
 
 START = 1_735_689_600  # 2025-01-01, in UTC
 NEW_KEYS = ("separator", "marks", "durations", "unix_times", "below_header")

@@ -6,8 +6,8 @@ import pytest
 
 from polyshare.toolkit.data.encoding import columns_of
 from polyshare.toolkit.data.report import Unreadable
-from tests.support.measurements import csv, drift, notes, ordinary, patients
-from tests.support.parcels import read
+from tests.support.samples.measurements import csv, drift, notes, ordinary, patients
+from tests.support.samples.parcels import read
 
 
 def trained(folder, frame, **parameters):

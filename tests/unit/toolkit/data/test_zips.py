@@ -8,7 +8,7 @@ from functools import cache
 import pytest
 
 from polyshare.toolkit.data.files import sources
-from tests.support.memory import last_line_under_cap
+from tests.support.machines.memory import last_line_under_cap
 
 MIB = 1024**2
 MEMBER = "[Content_Types].xml"  # openpyxl reads it first

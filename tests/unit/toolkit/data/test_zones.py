@@ -21,7 +21,7 @@ from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
 from polyshare.toolkit.data.table import Table
 from polyshare.toolkit.data.training import keys
-from tests.support.parcels import read, write
+from tests.support.samples.parcels import read, write
 
 VIENNA, FIXED, SEASONS = {"zone": "Europe/Vienna"}, {"offsets": ["+01:00"]}, {"offsets": ["+01:00", "+02:00"]}
 YEAR = pd.date_range("2024-01-01", periods=200, freq="41h", tz="Europe/Vienna")

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from polyshare.toolkit.inference import Predictor, Refused
-from tests.support.echo_model import echo_model
+from tests.support.samples.echo_model import echo_model
 from tests.support.seed import SEED
 
 WAVES = [

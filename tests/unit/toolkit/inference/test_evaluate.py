@@ -15,8 +15,29 @@ import pytest
 from PIL import Image
 
 from polyshare.toolkit.inference import Predictor
-from tests.support.evaluator import NUMBER, RULES, SCORES, STORED, accuracy, answered, evaluator, options, refusal
-from tests.support.parcels import HEADER, changed, from_german_excel, parcels, parquet, saved, text, write, xlsx, zipped
+from tests.support.predictions.evaluator import (
+    NUMBER,
+    RULES,
+    SCORES,
+    STORED,
+    accuracy,
+    answered,
+    evaluator,
+    options,
+    refusal,
+)
+from tests.support.samples.parcels import (
+    HEADER,
+    changed,
+    from_german_excel,
+    parcels,
+    parquet,
+    saved,
+    text,
+    write,
+    xlsx,
+    zipped,
+)
 
 ROWS = changed(parcels(60, 1), "late", lambda late: "no" if late == "yes" else "yes", only=range(0, 60, 10))
 FOUR_ROWS, TRANSPOSE = ("Identity", (4, 2), (4, 2)), ("Transpose", (None, 2), (2, None))

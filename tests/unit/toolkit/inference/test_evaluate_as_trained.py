@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.support.evaluator import NUMBER, evaluator, refusal
-from tests.support.parcels import xlsx
+from tests.support.predictions.evaluator import NUMBER, evaluator, refusal
+from tests.support.samples.parcels import xlsx
 
 CODED = "x,y\n1,1\n2,-200\n3,3\n4,-200.0\n"
 

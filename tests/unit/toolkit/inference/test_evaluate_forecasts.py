@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 
 from polyshare.toolkit.inference import Predictor
-from tests.support.echo_model import echo_model
-from tests.support.evaluator import NUMBER, evaluator, refusal
-from tests.support.parcels import text
+from tests.support.predictions.evaluator import NUMBER, evaluator, refusal
+from tests.support.samples.echo_model import echo_model
+from tests.support.samples.parcels import text
 
 PAIR = {"X": ("float64", 2)}
 TWO = {"targets": ["heat", "flow"]}

@@ -9,9 +9,9 @@ import pytest
 
 from polyshare.toolkit.inference import Predictor, Refused, TooManyRows
 from polyshare.toolkit.inference.session import Session
-from tests.support.echo_model import echo_model
 from tests.support.predictions import models
 from tests.support.predictions.doors import Doors
+from tests.support.samples.echo_model import echo_model
 
 SENSORS = [{"column": "heat", "missing": 20.0, "bounds": [10, 40]}, {"column": "damp", "bounds": [0, 1]}]
 

@@ -20,9 +20,9 @@ from polyshare.client.mlflow_model import OnnxModel
 from polyshare.errors import Invalid
 from polyshare.hardware.model_folder import read_certificate
 from polyshare.toolkit.inference import Predictor, Refused, Tensor
-from tests.support.echo_model import echo_model
-from tests.support.parcels import HEADER, from_german_excel, parcels, parquet, saved, text, xlsx, zipped
 from tests.support.paths import VECTORS
+from tests.support.samples.echo_model import echo_model
+from tests.support.samples.parcels import HEADER, from_german_excel, parcels, parquet, saved, text, xlsx, zipped
 
 STORED = VECTORS / "translation-format-2"  # by 2ee372d, with that release's answers to ROWS
 ROWS = parcels(5, 1, whole_year=False)

@@ -13,11 +13,11 @@ from polyshare.toolkit.inference import Predictor, examples
 from polyshare.toolkit.inference.evaluation.evaluating import evaluate
 from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest
-from tests.support.echo_model import echo_model
-from tests.support.evaluator import options
-from tests.support.parcels import write
 from tests.support.predictions.doors import Doors
+from tests.support.predictions.evaluator import options
 from tests.support.predictions.models import Readings
+from tests.support.samples.echo_model import echo_model
+from tests.support.samples.parcels import write
 from tests.support.seed import SEED
 
 

@@ -16,9 +16,9 @@ from polyshare.hardware import unsandboxed
 from polyshare.hardware.providers import PROVIDERS, Target
 from polyshare.hardware.run import InputPath
 from polyshare.hardware.workbench import NotRun
-from tests.support.echo_model import echo_model
-from tests.support.parcels import HEADER, changed, parcels, text, write
 from tests.support.paths import VECTORS
+from tests.support.samples.echo_model import echo_model
+from tests.support.samples.parcels import HEADER, changed, parcels, text, write
 
 LATE = VECTORS / "translation-format-2" / "model.onnx"
 IDS = ["007", "=1+1", "-1e5", "", "1.50"]

@@ -8,8 +8,8 @@ import pandas as pd
 from polyshare.toolkit.observer.check.description import Describer
 from polyshare.toolkit.observer.notes import Model, Notes, Place, Received
 from polyshare.toolkit.observer.sample import Sample
-from tests.support.folders import write
-from tests.support.planted import Planted
+from tests.support.access.planted import Planted
+from tests.support.samples.folders import write
 
 
 def test_names_of_dummy_columns_are_withheld(tmp_path, monkeypatch):
