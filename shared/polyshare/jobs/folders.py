@@ -103,5 +103,5 @@ class JobFolders:
         self.supply_files({path: data.decode() for path, data in definitions.library_files(package).items()})
 
     def supply_files(self, texts: sources.Files) -> None:
-        """Write files of a library, such as `polyshare/data/table.py`, to the launcher."""
+        """Write files of a library, such as `polyshare/toolkit/data/table.py`, to the launcher."""
         sources.write({**texts, "polyshare/__init__.py": ""}, self.work / "launcher" / "library")

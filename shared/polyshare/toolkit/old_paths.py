@@ -1,4 +1,4 @@
-"""Keeps the toolkit's paths before release 0.8.0, such as `polyshare.data`. Users' pickles and programs can name them."""
+"""Keeps the toolkit's paths of release 0.7.0, such as `polyshare.data`. Users' pickles and programs can name them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Reads the descriptions that polyshare.toolkit.observer left beside a model. They are as untrusted as any output of a job."""
+"""Reads the descriptions that the observer left beside a model. They are as untrusted as any output of a job."""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ FOREST = b"\x80\x04\x8c\x18sklearn.ensemble._forest"
 
 def start(root, program, *, observer=None, seconds=60, revision=CONTRACT_REVISION):
     write(root, {"code/train.py": SAVE + program, "code/pretrained_model.pt": "0"})
-    write(root / "programs/polyshare/observer", observer or {})
+    write(root / "programs/polyshare/toolkit/observer", observer or {})
     (root / "model").mkdir()
     library = str(root / "programs/polyshare") if observer else None
     Plan("train.py", [], library, seconds, 200 * 1024**2, revision).write(root / "plan")

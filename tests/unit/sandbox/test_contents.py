@@ -68,17 +68,18 @@ def test_trainers_keep_the_top_level_modules_of_the_last_release(name):
     assert released <= files_of(name).keys()
 
 
-def test_top_level_name_is_the_module_itself(tmp_path):
+@pytest.mark.parametrize("package", ["polyshare.toolkit.programs", "polyshare.programs"])
+def test_top_level_name_is_the_module_itself(tmp_path, package):
     environment.copy_files("sklearn", tmp_path)
-    program = "import data; from polyshare.toolkit.programs.trainers.common import data as own; print(data is own, own.__file__)"
-    assert python(tmp_path, "-c", program) == f"True {tmp_path}/polyshare/programs/trainers/common/data.py\n"
+    program = f"import data; from {package}.trainers.common import data as own; print(data is own, own.__file__)"
+    assert python(tmp_path, "-c", program) == f"True {tmp_path}/polyshare/toolkit/programs/trainers/common/data.py\n"
 
 
 def test_program_starts_although_the_job_installed_another_polyshare(tmp_path):
     environment.copy_files("gate", tmp_path / "programs")
     write(
         tmp_path / "packages",
-        {"polyshare/__init__.py": "", "polyshare/programs/__init__.py": "raise SystemExit('other')"},
+        {"polyshare/__init__.py": "", "polyshare/toolkit/__init__.py": "raise SystemExit('other')"},
     )
     said = python(tmp_path, "programs/evaluate.py", "--help", PYTHONPATH=str(tmp_path / "packages"))
     assert said.startswith("usage: evaluate.py")

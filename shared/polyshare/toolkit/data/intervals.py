@@ -1,4 +1,4 @@
-"""95% confidence intervals of the metrics in polyshare.toolkit.data.scores, for rows that are independent of each other.
+"""95% confidence intervals of the metrics in `scores`, for rows that are independent of each other.
 
 All are formulas, so they need no random numbers and only one pass over the rows.
 See docs/scores.md.

@@ -1,4 +1,4 @@
-"""`python -m polyshare.toolkit.observer NOTES`: checks a training's notes, and writes the descriptions beside its model."""
+"""Checks a training's notes, whose folder is the argument, and writes the descriptions beside its model."""
 
 from __future__ import annotations
 
