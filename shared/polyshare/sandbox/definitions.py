@@ -32,8 +32,13 @@ import os
 
 import polyshare
 
-# This folder comes first, because the packages of a job may include another release of polyshare.
-polyshare.__path__ = [os.path.join(os.path.dirname(__file__), "polyshare"), *polyshare.__path__]
+# These folders come first, because the packages of a job may include another release of polyshare.
+library = os.path.join(os.path.dirname(__file__), "polyshare")
+polyshare.__path__ = [library, *polyshare.__path__]
+
+import polyshare.toolkit
+
+polyshare.toolkit.__path__ = [os.path.join(library, "toolkit"), *polyshare.toolkit.__path__]
 
 from polyshare.toolkit.programs.entry import enter
 
