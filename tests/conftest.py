@@ -21,6 +21,12 @@ import pytest
 from polyshare.catalogue.migrate import upgrade
 from polyshare.jobs.steps import Place
 from polyshare.sandbox import definitions
+from tests.support.machines.shared_stack import (  # noqa: F401
+    pytest_collection_modifyitems,
+    pytest_runtest_setup,
+    shared_machine,
+    stack,
+)
 from tests.support.paths import BIN, CACHE, STARTUP
 from tests.support.seed import SEED
 from tests.support.servers import job_platform, postgres_server

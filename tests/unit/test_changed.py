@@ -28,7 +28,8 @@ def test_a_helper_gets_the_tests_around_it():
 def test_each_package_belongs_to_a_subject():
     library = ROOT / "shared/polyshare"
     parts = {*library.glob("*.py"), *(path.parent for path in library.glob("*/__init__.py"))}
-    assert parts - {part for subject in SUBJECTS.values() for part in code_of(subject)} == set()
+    parts |= {part for part in library.glob("toolkit/*") if part.name != "__pycache__"}
+    assert parts - {library / "toolkit"} - {part for subject in SUBJECTS.values() for part in code_of(subject)} == set()
 
 
 def test_each_exhaustive_test_covers_some_code():

@@ -41,7 +41,6 @@ def test_users_own_value_stays():
 def test_no_other_package_imports_onnx_runtime():
     library = ROOT / "shared" / "polyshare"
     imports = re.compile(r"(?m)^\s*(import|from) onnxruntime")
-    packages = {
-        path.relative_to(library).parts[0] for path in library.rglob("*.py") if imports.search(path.read_text())
-    }
-    assert packages == {"inference", "programs"}  # each sandbox of a program turns the telemetry off
+    files = (path.relative_to(library) for path in library.rglob("*.py") if imports.search(path.read_text()))
+    # Each sandbox of a program turns the telemetry off.
+    assert {file.parts[:2] for file in files} == {("toolkit", "inference"), ("toolkit", "programs")}
