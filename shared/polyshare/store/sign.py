@@ -34,7 +34,7 @@ class UrlSigner:
         self._signing_key = lru_cache(maxsize=2)(lambda secret, day: _signing_key(secret, day, region))
 
     def __repr__(self) -> str:
-        return f"Signer({self._endpoint!r}, {self._region!r})"
+        return f"UrlSigner({self._endpoint!r}, {self._region!r})"
 
     def url(
         self,

@@ -3,7 +3,7 @@ locals {
   user   = 65532
   count  = length(var.nodes)
 
-  # The default holds five years of empty blocks (tests/infra/qbft/test_growth.py). Without kubectl, it must stay as in
+  # The default holds about six years of empty blocks (tests/infra/qbft/test_growth.py). Without kubectl, it must stay as in
   # earlier releases, because an existing claim template can't change.
   default_size = var.kubeconfig == null ? "50Gi" : "150Gi"
   size         = coalesce(var.storage.size, local.default_size)

@@ -26,7 +26,7 @@ locals {
       metadata   = { name = "store", namespace = var.namespace, labels = local.labels }
       spec       = { selector = { app = "store" }, ports = [{ name = "s3", port = 8333 }, { name = "sync", port = local.sync_port }] }
     }
-    # Closed to all pods: the other ports need no S3 key.
+    # Pods reach only the ports of S3 and of the keys' synchronisation, because the other ports need no S3 key.
     "policy/server" = {
       apiVersion = "networking.k8s.io/v1"
       kind       = "NetworkPolicy"
