@@ -10,6 +10,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import aliases, writes
+from polyshare.catalogue.writes import WriteState
 
 Move = sa.Row[Any]
 
@@ -25,7 +26,7 @@ _NEWEST = (
     .order_by(aliases.c.at.desc())
     .limit(1)
 )
-_END_OF_CHAIN = _NEWEST.where(writes.c.state != "rejected")
+_END_OF_CHAIN = _NEWEST.where(writes.c.state != WriteState.REJECTED)
 
 
 def current_aliases(connection: sa.Connection, ids: Collection[str]) -> Sequence[Move]:

@@ -257,7 +257,7 @@ writes = sa.Table(
     sa.Column("number", sa.SmallInteger, nullable=False, server_default="0"),  # of attestations: 0, 1, …
     sa.Column("entry", _Json, nullable=False),  # the fields of a ports.Entry, bytes as hex
     sa.Column("after", _Json, nullable=False),  # ids of the assets or moves that must be anchored before
-    sa.Column("state", _word(8), nullable=False),  # pending | sent | done | rejected
+    sa.Column("state", _word(8), nullable=False),  # see writes.WriteState
     sa.Column("transaction", sa.LargeBinary(32)),
     sa.Column("reason", sa.Text),
     sa.Column("created", sa.Double, nullable=False),

@@ -20,6 +20,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.jobs import UNFINISHED
 from polyshare.catalogue.stages import newest_stages
 from polyshare.catalogue.tables import deliveries, jobs, outbox, webhooks, writes
+from polyshare.catalogue.writes import UNWRITTEN
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, State
 from polyshare.errors import Unavailable
@@ -35,7 +36,6 @@ _ANSWER_SECONDS = 5.0  # after which a part counts as down; by default, a scrape
 _SWEEP_NOTE_SECONDS = 30.0  # between two notes, so that an idle registry rarely writes
 _RECENT_SECONDS = 3600.0
 _RECENT_STAGES = 20_000  # the newest ones, which are searched for failures: their times have no index
-_UNWRITTEN = ("pending", "sent")
 _REFUSALS = {
     Tally.HTTP_TOO_LARGE: {"source": "http", "reason": "too_large"},
     Tally.INBOX_TOO_LARGE: {"source": "inbox", "reason": "too_large"},
@@ -103,9 +103,9 @@ def _queues(connection: sa.Connection, now: float) -> Iterator[Sample]:
     depth, oldest_event = connection.execute(sa.select(sa.func.count(), sa.func.min(outbox.c.at))).one()
     yield Sample("polyshare.outbox.depth", depth)
     yield Sample("polyshare.outbox.age", now - (oldest_event or now))
-    oldest_write = connection.scalar(sa.select(sa.func.min(writes.c.created)).where(writes.c.state.in_(_UNWRITTEN)))
+    oldest_write = connection.scalar(sa.select(sa.func.min(writes.c.created)).where(writes.c.state.in_(UNWRITTEN)))
     yield Sample("polyshare.writes.age", now - (oldest_write or now))
-    for name, table, states in (("polyshare.writes", writes, _UNWRITTEN), ("polyshare.jobs", jobs, UNFINISHED)):
+    for name, table, states in (("polyshare.writes", writes, UNWRITTEN), ("polyshare.jobs", jobs, UNFINISHED)):
         counted = sa.select(table.c.state, sa.func.count()).where(table.c.state.in_(states)).group_by(table.c.state)
         found = {row[0]: row[1] for row in connection.execute(counted)}
         for state in states:

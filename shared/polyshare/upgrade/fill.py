@@ -14,6 +14,7 @@ import sqlalchemy as sa
 
 from polyshare.bootstrap import build
 from polyshare.catalogue import migrate, tables
+from polyshare.catalogue.writes import WriteState
 from polyshare.context import Ports
 from polyshare.domain.assets import reference_of
 from polyshare.domain.migrated import RELEASE
@@ -103,9 +104,10 @@ def _counts(ports: Ports) -> dict[str, int]:
     counted = {
         "assets": tables.assets.c.record.is_not(None),
         "queued_jobs": tables.jobs.c.state == "waiting",
-        "pending_writes": writes.state != "done",
+        "pending_writes": writes.state != WriteState.DONE,
     }
+    rejected = sa.select(tables.writes).where(writes.state == WriteState.REJECTED).limit(1)
     with ports.catalogue.reading() as connection:
-        if row := connection.execute(sa.select(tables.writes).where(writes.state == "rejected").limit(1)).first():
+        if row := connection.execute(rejected).first():
             raise Conflict(f"the ledger rejected {row.asset} ({row.reason}): upgrade into unused contracts")
         return {name: connection.scalar(sa.select(sa.func.count()).where(rows)) or 0 for name, rows in counted.items()}

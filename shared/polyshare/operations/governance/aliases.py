@@ -12,6 +12,7 @@ from polyshare.api import Aliases, AliasMove, Require, SetAlias, SignedMove, Unr
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.moves import CURRENT_MOVES, Move, newest_move
 from polyshare.catalogue.tables import aliases, assets
+from polyshare.catalogue.writes import WriteState
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Reference, Role, check_alias
 from polyshare.errors import Conflict, Invalid, NotFound
@@ -198,6 +199,6 @@ def _move(
 
 def _suffices(last: Move, signed: SignedMove | None) -> bool:
     """Whether a request for the same version needs no move of its own. A new signature needs one."""
-    if last.state == "rejected":
+    if last.state == WriteState.REJECTED:
         return False
     return signed is None or (last.sealed or {}).get("signature") == signed.signature

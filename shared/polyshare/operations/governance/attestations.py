@@ -17,7 +17,7 @@ from polyshare.catalogue import outbox
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.attestations import attestations_of
 from polyshare.catalogue.locks import lock_asset
-from polyshare.catalogue.tables import writes
+from polyshare.catalogue.writes import queue_write
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Role
 from polyshare.errors import Conflict, Erased, Invalid
@@ -114,14 +114,5 @@ def _essence(made: Attestation) -> tuple[object, ...]:
 def _queue(connection: sa.Connection, ports: Ports, asset: str, number: int, made: Attestation) -> None:
     from polyshare.verify.attestations import digest
 
-    connection.execute(
-        writes.insert().values(
-            asset=asset,
-            action="attest",
-            number=number,
-            entry={"id": asset.replace("-", ""), "digest": digest(made).hex()},
-            after=[asset],
-            state="pending",
-            created=ports.clock.now(),
-        )
-    )
+    entry = {"id": asset.replace("-", ""), "digest": digest(made).hex()}
+    queue_write(connection, asset, "attest", entry, after=[asset], now=ports.clock.now(), number=number)

@@ -15,7 +15,8 @@ from polyshare.catalogue import outbox
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.moves import Move, end_of_chain
-from polyshare.catalogue.tables import MOVE_ENTRY, aliases, assets, writes
+from polyshare.catalogue.tables import MOVE_ENTRY, aliases, assets
+from polyshare.catalogue.writes import queue_write
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import alias_reference
@@ -77,7 +78,7 @@ def seal(
         "address": "0x" + move_address(move, trust_root(ports.settings.trust_root)).hex(),
         "sealed": msgspec.to_builtins(move),
     }
-    _queue(connection, ports, move, last, "pending")
+    _queue(connection, ports, move, last, is_anchored=False)
     outbox.append(connection, events.ASSET_REGISTERED, subject=asset.id, ports=ports)
     return columns
 
@@ -107,8 +108,8 @@ def restore_chains(ports: Ports) -> int:
         chain = _chain(moves, anchored)
         with ports.catalogue.transaction() as connection:
             for previous, move in zip([None, *chain], chain, strict=False):
-                state = "done" if move.id in anchored else "pending"
-                _queue(connection, ports, decoding.convert(move.sealed, SealedMove), previous, state)
+                sealed = decoding.convert(move.sealed, SealedMove)
+                _queue(connection, ports, sealed, previous, is_anchored=move.id in anchored)
                 queued += move.id not in anchored
             for row in {move.row for move in moves} - {move.row for move in chain}:
                 connection.execute(
@@ -144,16 +145,12 @@ def _check_signature(move: SealedMove, signed: SignedMove) -> None:
         raise Invalid(f"the signature is not that of this move of {move.reference}") from error
 
 
-def _queue(connection: sa.Connection, ports: Ports, move: SealedMove, previous: Move | None, state: str) -> None:
+def _queue(
+    connection: sa.Connection, ports: Ports, move: SealedMove, previous: Move | None, *, is_anchored: bool
+) -> None:
     """The previous move must be on the ledger first: otherwise its contract never learns of its successor."""
     record = move_record(move)
-    connection.execute(
-        writes.insert().values(
-            asset=str(uuid.UUID(bytes=record.id)),
-            action="register",
-            entry={"id": record.id.hex(), "kind": KIND, "record": record.encode().hex(), MOVE_ENTRY: True},
-            after=[previous.id] if previous else [],
-            state=state,
-            created=ports.clock.now(),
-        )
-    )
+    move_id = str(uuid.UUID(bytes=record.id))
+    entry = {"id": record.id.hex(), "kind": KIND, "record": record.encode().hex(), MOVE_ENTRY: True}
+    after = [previous.id] if previous else []
+    queue_write(connection, move_id, "register", entry, after=after, now=ports.clock.now(), is_anchored=is_anchored)

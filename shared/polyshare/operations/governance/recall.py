@@ -11,7 +11,8 @@ from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import job_of
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.stages import REVOKED, add_stage
-from polyshare.catalogue.tables import assets, writes
+from polyshare.catalogue.tables import assets
+from polyshare.catalogue.writes import queue_write
 from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Reference
 from polyshare.domain.migrated import is_address
@@ -97,16 +98,8 @@ def _revoke(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asse
 
 def queue_revocation(connection: sa.Connection, ports: Ports, asset: str, reason: str, at: int) -> None:
     """Queue a revocation for the ledger, after the asset itself."""
-    connection.execute(
-        writes.insert().values(
-            asset=asset,
-            action="revoke",
-            entry={"id": asset.replace("-", ""), "digest": revocation_digest(reason, at).hex()},
-            after=[asset],
-            state="pending",
-            created=ports.clock.now(),
-        )
-    )
+    entry = {"id": asset.replace("-", ""), "digest": revocation_digest(reason, at).hex()}
+    queue_write(connection, asset, "revoke", entry, after=[asset], now=ports.clock.now())
 
 
 def erase(ports: Ports, caller: Caller, reference: str, body: Erase) -> Governed:

@@ -21,7 +21,8 @@ from polyshare.catalogue.files import WORK
 from polyshare.catalogue.jobs import STARTED, JobRow, JobState, find_job, get_job, move_job
 from polyshare.catalogue.locks import lock_job
 from polyshare.catalogue.stages import add_stage
-from polyshare.catalogue.tables import files, jobs, writes
+from polyshare.catalogue.tables import files, jobs
+from polyshare.catalogue.writes import queue_write
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETED_STATE, Action, State
 from polyshare.domain.job_request import inputs_of
@@ -166,22 +167,14 @@ def finish(ports: Ports, job: str) -> None:
 def queue_result(connection: sa.Connection, ports: Ports, asset: Asset) -> None:
     """Queue an asset's result for the ledger, after the asset itself."""
     result = ledger_result(asset)
-    connection.execute(
-        writes.insert().values(
-            asset=asset.id,
-            action="result",
-            entry={
-                "id": result.id.hex(),
-                "outcome": result.outcome,
-                "commitment": result.commitment.hex(),
-                "metadata_root": result.metadata_root.hex(),
-                "provenance": result.provenance.hex(),
-            },
-            after=[asset.id],
-            state="pending",
-            created=ports.clock.now(),
-        )
-    )
+    entry = {
+        "id": result.id.hex(),
+        "outcome": result.outcome,
+        "commitment": result.commitment.hex(),
+        "metadata_root": result.metadata_root.hex(),
+        "provenance": result.provenance.hex(),
+    }
+    queue_write(connection, asset.id, "result", entry, after=[asset.id], now=ports.clock.now())
 
 
 def ledger_result(asset: Asset) -> Result:

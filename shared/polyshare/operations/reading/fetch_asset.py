@@ -25,6 +25,7 @@ from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.attestations import attestations_of
 from polyshare.catalogue.files import MAIN, WORK, file_rows
 from polyshare.catalogue.moves import Move, newest_move
+from polyshare.catalogue.writes import WriteState
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Visibility, alias_in
@@ -114,7 +115,7 @@ def _alias_document(move: Move) -> AliasDocument | None:
     """None until a move of an earlier release has its record."""
     if move.sealed is None:
         return None
-    return AliasDocument(move=decoding.convert(move.sealed, SealedMove), anchored=move.state == "done")
+    return AliasDocument(move=decoding.convert(move.sealed, SealedMove), anchored=move.state == WriteState.DONE)
 
 
 def work_files(ports: Ports, caller: Caller, reference: str) -> list[FileDocument]:

@@ -16,6 +16,7 @@ from polyshare.catalogue.jobs import STARTED, JobState
 from polyshare.catalogue.stages import ERASURE_COMPLETE, has_stage, last_stage, stages_of
 from polyshare.catalogue.statements import one_of
 from polyshare.catalogue.tables import assets, files, jobs, parents, writes
+from polyshare.catalogue.writes import WriteState
 from polyshare.context import Ports
 from polyshare.domain.assets import INBOX_OWNER, Action, Caller, Kind, Role, State
 from polyshare.domain.log_tail import is_waiting_line, reason_to_wait
@@ -75,7 +76,7 @@ _FACTS = (
         jobs.c.log_tail,
         _REVOKED_SOURCE.correlate(None).scalar_subquery().label("revoked_source"),
         _FAILURE.correlate(None).scalar_subquery().label("translation_failure"),
-        sa.exists().where(writes.c.asset == _MINE, writes.c.state == "rejected").label("is_rejected"),
+        sa.exists().where(writes.c.asset == _MINE, writes.c.state == WriteState.REJECTED).label("is_rejected"),
         sa.exists().where(files.c.asset == _MINE, files.c.part == "report").label("has_report"),
     )
     .outerjoin_from(assets, jobs, jobs.c.asset == assets.c.id)

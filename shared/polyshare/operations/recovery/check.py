@@ -16,6 +16,7 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.tables import aliases, assets, files, writes
+from polyshare.catalogue.writes import WriteState
 from polyshare.context import Ports
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Role, State, reference_of
@@ -228,7 +229,7 @@ def _missing_records(ports: Ports) -> Iterator[Damage]:
         last = page[-1]
     for move, number in _numbered_moves(ports):
         known += 0 < number <= count
-        if move.state == "done" and not number:
+        if move.state == WriteState.DONE and not number:
             yield Damage(move.sealed["reference"], f"the ledger lacks its move {move.sealed['number']}")
     if known < count:
         yield Damage("the ledger", f"{count - known} of its {count} records belong to no known asset")

@@ -24,6 +24,7 @@ from polyshare.catalogue.tables import (
     uploads,
     writes,
 )
+from polyshare.catalogue.writes import UNWRITTEN, WriteState
 from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.domain.job import RunnerState, RunState
@@ -127,7 +128,7 @@ def _finish_jobs(ports: Ports) -> None:
 
 def _start_waiting(ports: Ports) -> None:
     """Start the jobs whose inputs are anchored, and fail those whose inputs never will be."""
-    rejected = writes.c.state == "rejected", writes.c.action.in_(("register", "result"))
+    rejected = writes.c.state == WriteState.REJECTED, writes.c.action.in_(("register", "result"))
     of_input = parents.c.asset == jobs.c.asset, writes.c.asset == parents.c.parent
     registered = assets.c.id == jobs.c.asset, assets.c.state == State.QUEUED
     is_orphan = sa.exists().where(*of_input, *rejected, *registered).label("is_orphan")
@@ -218,7 +219,7 @@ def _anchor_pending(ports: Ports) -> None:
     with ports.catalogue.transaction() as connection:
         old = connection.execute(
             sa.select(writes.c.asset)
-            .where(writes.c.state.in_(("pending", "sent")), writes.c.created < now - _LOST_SECONDS)
+            .where(writes.c.state.in_(UNWRITTEN), writes.c.created < now - _LOST_SECONDS)
             .limit(1)
         ).first()
         # .first() closes the result: on SQLite an open one would keep this connection's old snapshot alive.

@@ -21,6 +21,7 @@ from polyshare.catalogue.lease import Lease, Superseded, acquire, is_held
 from polyshare.catalogue.stages import REVOKED_ON_LEDGER, add_stage, add_stage_to_all
 from polyshare.catalogue.statements import in_list, one_of
 from polyshare.catalogue.tables import MOVE_ENTRY, assets, transactions, writes
+from polyshare.catalogue.writes import WriteState, make_pending, mark_done, mark_rejected, mark_sent
 from polyshare.context import Ports
 from polyshare.errors import TooLarge, Unavailable
 from polyshare.ledger.chain.gas import MOST_BYTES, MOST_GAS, TRANSACTION, gas_of, size_of
@@ -49,8 +50,8 @@ _SIGNED = sa.select(transactions).where(transactions.c.state == "signed").order_
 _IS_SIGNED = sa.select(transactions.c.hash).where(transactions.c.state == "signed").limit(1)
 _ANCHORED_AMONG = sa.select(assets.c.id).where(in_list(assets.c.id, "ids"), assets.c.anchored.is_not(None))
 _WRITTEN_AMONG = sa.select(writes.c.asset).where(in_list(writes.c.asset, "ids"))
-_DONE_AMONG = _WRITTEN_AMONG.where(writes.c.state == "done")
-_REJECTED_AMONG = _WRITTEN_AMONG.where(writes.c.action == "register", writes.c.state == "rejected")
+_DONE_AMONG = _WRITTEN_AMONG.where(writes.c.state == WriteState.DONE)
+_REJECTED_AMONG = _WRITTEN_AMONG.where(writes.c.action == "register", writes.c.state == WriteState.REJECTED)
 _SPENT = (
     sa.select(transactions)
     .where(one_of(transactions.c.state, ("mined", "failed", "lost")), transactions.c.nonce >= sa.bindparam("nonce"))
@@ -59,27 +60,21 @@ _SPENT = (
 )
 _READY = (
     sa.select(writes)
-    .where(writes.c.state == "pending", writes.c.transaction.is_(None), writes.c.row > sa.bindparam("after"))
+    .where(writes.c.state == WriteState.PENDING, writes.c.transaction.is_(None), writes.c.row > sa.bindparam("after"))
     .order_by(writes.c.row)
     .limit(sa.bindparam("most"))
 )
 _FAILED = (
     sa.select(writes.c.transaction)
-    .where(writes.c.state == "pending", writes.c.transaction.is_not(None))
+    .where(writes.c.state == WriteState.PENDING, writes.c.transaction.is_not(None))
     .order_by(writes.c.row)
     .limit(1)
 )
 _WRITES_OF = (
     sa.select(writes)
-    .where(writes.c.transaction == sa.bindparam("hash"), writes.c.state == "sent")
+    .where(writes.c.transaction == sa.bindparam("hash"), writes.c.state == WriteState.SENT)
     .order_by(writes.c.row)
 )
-_MARK_SENT = (
-    writes.update()
-    .where(writes.c.row == sa.bindparam("which"), writes.c.state == "pending")
-    .values(state="sent", transaction=sa.bindparam("hash"))
-)
-_MARK_DONE = writes.update().where(writes.c.row == sa.bindparam("which")).values(state="done")
 
 
 def anchor(ports: Ports) -> int:
@@ -178,8 +173,7 @@ class _Signer:
         with self._lease.transaction(flushed=False) as connection:
             batch = _writes_of(connection, transaction.hash)
             accepted = [write for write in batch if bytes.fromhex(write.entry["id"]) not in receipt.rejected]
-            if accepted:
-                connection.execute(_MARK_DONE, [{"which": write.row} for write in accepted])
+            mark_done(connection, [write.row for write in accepted])
             for action, (column, stage, event) in _DONE.items():
                 done = [write for write in accepted if write.action == action and MOVE_ENTRY not in write.entry]
                 if not done:
@@ -236,7 +230,7 @@ class _Signer:
         with self._lease.transaction() as connection:
             connection.execute(transactions.delete().where(transactions.c.hash.in_([one.hash for one in unsent])))
             for transaction in later:
-                _make_pending(connection, transaction, split=False)
+                make_pending(connection, transaction.hash, split=False)
             return self._split(connection, refused, f"the ledger's node refuses this entry: {refusal}")
 
     def _split(self, connection: sa.Connection, transaction: sa.Row[Any], reason: str) -> int:
@@ -245,16 +239,16 @@ class _Signer:
         if len(batch) == 1:
             self._reject(connection, batch[0], reason)
             return 1
-        _make_pending(connection, transaction, split=True)
+        make_pending(connection, transaction.hash, split=True)
         return 0
 
     def _requeue(self, lost: sa.Row[Any]) -> None:
         with self._lease.transaction() as connection:
-            _make_pending(connection, lost, split=False)
+            make_pending(connection, lost.hash, split=False)
             _mark(connection, lost, "lost")
 
     def _reject(self, connection: sa.Connection, write: Write, reason: str) -> None:
-        connection.execute(writes.update().where(writes.c.row == write.row).values(state="rejected", reason=reason))
+        mark_rejected(connection, write.row, reason)
         add_stage(connection, write.asset, "rejected by the ledger", self._ports.clock.now(), reason)
 
     def _next_batches(self) -> list[list[Write]]:
@@ -303,14 +297,8 @@ class _Signer:
                     for transaction in signed
                 ],
             )
-            connection.execute(
-                _MARK_SENT,
-                [
-                    {"which": write.row, "hash": transaction.hash}
-                    for transaction, batch in zip(signed, batches, strict=True)
-                    for write in batch
-                ],
-            )
+            pairs = zip(signed, batches, strict=True)
+            mark_sent(connection, {write.row: transaction.hash for transaction, batch in pairs for write in batch})
 
     def _next_nonce(self) -> int:
         """The next nonce, so that none is signed twice. Called when no transaction is in flight.
@@ -397,7 +385,7 @@ def _halves_of_failed(connection: sa.Connection) -> list[list[Write]]:
     failed = connection.scalar(_FAILED)
     if failed is None:
         return []
-    same = writes.c.state == "pending", writes.c.transaction == failed
+    same = writes.c.state == WriteState.PENDING, writes.c.transaction == failed
     rows = list(connection.execute(sa.select(writes).where(*same).order_by(writes.c.row)))
     half = (len(rows) + 1) // 2
     return [part for part in (rows[:half], rows[half:]) if part]
@@ -405,12 +393,6 @@ def _halves_of_failed(connection: sa.Connection) -> list[list[Write]]:
 
 def _writes_of(connection: sa.Connection, transaction: bytes) -> list[Write]:
     return list(connection.execute(_WRITES_OF, {"hash": transaction}))
-
-
-def _make_pending(connection: sa.Connection, transaction: sa.Row[Any], *, split: bool) -> None:
-    """Writes that keep the hash of their transaction are split in two: see `_halves_of_failed`."""
-    sent = writes.update().where(writes.c.transaction == transaction.hash, writes.c.state == "sent")
-    connection.execute(sent.values(state="pending", transaction=transaction.hash if split else None))
 
 
 def _mark(connection: sa.Connection, transaction: sa.Row[Any], state: str) -> None:

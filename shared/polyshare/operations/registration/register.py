@@ -26,7 +26,8 @@ from polyshare.catalogue.files import insert_files
 from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.position import advance
 from polyshare.catalogue.stages import add_stage
-from polyshare.catalogue.tables import assets, jobs, uploads, writes
+from polyshare.catalogue.tables import assets, jobs, uploads
+from polyshare.catalogue.writes import queue_write
 from polyshare.context import Ports
 from polyshare.domain import signature
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, State
@@ -219,17 +220,10 @@ def acknowledge(ports: Ports, row: Asset) -> Asset:
 def queue_registration(connection: sa.Connection, ports: Ports, row: Asset) -> None:
     """Queue an asset's record for the ledger, after the assets it links to."""
     after = [link.parent for link in links_of(connection, row)]
-    connection.execute(
-        writes.insert(),
-        {
-            "asset": row.id,
-            "action": "register",
-            "entry": {"id": row.id.replace("-", ""), "kind": row.kind.definition, "record": row.on_ledger[0].hex()},
-            "after": after + ([row.supersedes] if row.supersedes else []),
-            "state": "pending",
-            "created": ports.clock.now(),
-        },
-    )
+    if row.supersedes:
+        after.append(row.supersedes)
+    entry = {"id": row.id.replace("-", ""), "kind": row.kind.definition, "record": row.on_ledger[0].hex()}
+    queue_write(connection, row.id, "register", entry, after=after, now=ports.clock.now())
 
 
 def registered(row: Asset) -> Registered:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import sqlalchemy as sa
-from sqlalchemy.dialects.sqlite import insert
+from sqlalchemy.dialects.sqlite import insert  # noqa: TID251  # only for inbox_drops
 
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import inbox_drops
