@@ -26,7 +26,8 @@ from polyshare.catalogue.stages import (
     remove_stage,
 )
 from polyshare.catalogue.statements import in_list
-from polyshare.catalogue.tables import assets, files, multiparts, uploads
+from polyshare.catalogue.tables import assets, files, multiparts
+from polyshare.catalogue.uploads import delete_upload
 from polyshare.context import Ports
 from polyshare.errors import Conflict
 from polyshare.operations import journal
@@ -222,7 +223,7 @@ def _delete_rows(connection: sa.Connection, asset: str, its_uploads: Sequence[st
     is_in_use = _KEYS_IN_USE.where(files.c.key == multiparts.c.key).exists()
     connection.execute(multiparts.delete().where(multiparts.c.key.in_(_keys_of(asset)), ~is_in_use))
     connection.execute(files.delete().where(files.c.asset == asset))
-    connection.execute(uploads.delete().where(uploads.c.id == asset))  # it lists the files too
+    delete_upload(connection, asset)  # it lists the files too
     inbox.forget_refusals(connection, asset)
 
 

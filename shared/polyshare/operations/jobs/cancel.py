@@ -9,7 +9,8 @@ from polyshare.catalogue import outbox
 from polyshare.catalogue.assets import fail_asset
 from polyshare.catalogue.jobs import JobState, get_job, job_of, move_job
 from polyshare.catalogue.locks import lock_asset, lock_job
-from polyshare.catalogue.tables import jobs, uploads
+from polyshare.catalogue.tables import jobs
+from polyshare.catalogue.uploads import abandon_upload
 from polyshare.context import Ports
 from polyshare.domain.assets import CANCELLED_BY, Action, Caller, State
 from polyshare.errors import Conflict
@@ -71,7 +72,7 @@ def abandon(ports: Ports, upload: str, reason: str) -> bool:
         if asset is None or asset.state not in (State.UPLOADING, State.FAILED):
             return False
         if asset.state == State.UPLOADING:
-            connection.execute(uploads.update().where(uploads.c.id == upload).values(expires=settled))
+            abandon_upload(connection, upload, settled)
             job = job_of(connection, upload)
             if job is not None:
                 move_job(connection, job.id, JobState.FAILED)

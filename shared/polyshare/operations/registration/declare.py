@@ -19,6 +19,7 @@ from polyshare.catalogue.jobs import add_job
 from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.stages import add_stage
 from polyshare.catalogue.tables import assets, idempotency, parents
+from polyshare.catalogue.uploads import open_upload
 from polyshare.context import Ports
 from polyshare.domain.assets import Access, Action, Caller, Kind, State, Visibility, check_name
 from polyshare.domain.hashing import hash_bytes
@@ -33,7 +34,6 @@ from polyshare.operations.registration.register import progress
 from polyshare.operations.registration.reserve import redeem
 from polyshare.operations.storage.room import check_declared, check_disk
 from polyshare.operations.tallies import counting_refusal
-from polyshare.operations.uploads.lifecycle import open_upload
 from polyshare.operations.uploads.reuse import reusable
 
 _MOST_FIELDS = 240  # of a request; the registry adds up to 10, and seals at most 256
@@ -174,7 +174,8 @@ def _begin(
     check_disk(connection, ports, sum(entry.size for entry in absent))
     add_stage(connection, asset, State.UPLOADING, now)
     connection.execute(assets.insert(), values)
-    open_upload(connection, ports, asset, organisation, manifest, reused)
+    expires = ports.clock.now() + ports.settings.upload_seconds
+    open_upload(connection, asset, organisation, manifest.to_json(), reused, expires)
     check_declared(connection, ports, organisation, asset, trains=declaration.job is Action.TRAIN)
     return [entry.path for entry in absent]
 

@@ -27,6 +27,7 @@ from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.position import advance
 from polyshare.catalogue.stages import add_stage
 from polyshare.catalogue.tables import assets, jobs, uploads
+from polyshare.catalogue.uploads import close_upload
 from polyshare.catalogue.writes import queue_write
 from polyshare.context import Ports
 from polyshare.domain import signature
@@ -46,7 +47,7 @@ from polyshare.operations.registration.names import check_still_admitted
 from polyshare.operations.registration.reserve import is_reserved
 from polyshare.operations.uploads.blobs import Stored
 from polyshare.operations.uploads.checks import check_contents
-from polyshare.operations.uploads.lifecycle import StillChecking, close, collect, missing, put_inline, sign_first
+from polyshare.operations.uploads.lifecycle import StillChecking, collect, missing, put_inline, sign_first
 from polyshare.operations.uploads.repair import repair_with
 from polyshare.operations.uploads.reuse import drop_damaged, drop_erased, erased_blobs
 from polyshare.telemetry.tracing import traceparent
@@ -178,7 +179,7 @@ def freeze(
         move_asset(connection, asset, State.REGISTERING, fields=row.fields, **frozen)
         insert_files(connection, asset, [item.row(_part_of(row)) for item in stored])
         search.index(connection, asset, row.fields)
-        close(connection, asset)
+        close_upload(connection, asset)
         advance(connection)  # here, because the commit of `acknowledge` is not flushed
         also(connection)
         return get_asset(connection, asset)

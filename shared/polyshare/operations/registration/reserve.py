@@ -15,7 +15,8 @@ import sqlalchemy as sa
 from polyshare.catalogue.assets import Asset, fail_asset, find_asset, find_assets
 from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.stages import add_stage, remove_all_stages
-from polyshare.catalogue.tables import assets, uploads
+from polyshare.catalogue.tables import assets
+from polyshare.catalogue.uploads import close_upload, delete_upload, open_upload
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, State, Visibility, check_name
@@ -65,9 +66,7 @@ def reserve(
                 request={"schema": SCHEMA, "details": dict(details)},
             )
         )
-        connection.execute(
-            uploads.insert().values(id=asset, organisation=organisation, files=[], reused={}, expires=now + seconds)
-        )
+        open_upload(connection, asset, organisation, files=[], reused={}, expires=now + seconds)
         add_stage(connection, asset, "reserved", now)
     return asset
 
@@ -117,7 +116,7 @@ def redeem(connection: sa.Connection, asset: str) -> str:
     if row is None or not is_reserved(row):
         raise Conflict(f"{asset} is no longer reserved: see its status")
     remove_all_stages(connection, asset)
-    connection.execute(uploads.delete().where(uploads.c.id == asset))
+    delete_upload(connection, asset)
     connection.execute(assets.delete().where(assets.c.id == asset))
     return asset
 
@@ -129,4 +128,4 @@ def fail(connection: sa.Connection, ports: Ports, asset: str, reason: str) -> No
     if row is None or not is_reserved(row):
         return
     fail_asset(connection, asset, reason, ports.clock.now())
-    connection.execute(uploads.update().where(uploads.c.id == asset).values(closed=True))
+    close_upload(connection, asset)

@@ -1,4 +1,4 @@
-"""An upload from its declaration to its end."""
+"""The files of an upload, from its declaration to its end."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ import sqlalchemy as sa
 
 from polyshare.api import Part, SignedUrl
 from polyshare.catalogue.tables import assets, files, multiparts, uploads
+from polyshare.catalogue.uploads import delete_upload_if_expired, extend_upload
 from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.domain.manifest import Entry, Manifest, is_pack
@@ -22,30 +23,10 @@ from polyshare.operations.uploads.parts import Wanted, complete_multipart, forge
 from polyshare.ports import Bucket, Intake
 
 _FIRST, _FIRST_BYTES = 100, 256 * 1024 * 1024  # limits for the files whose URLs are in the first answer
-_CLOSE = uploads.update().where(uploads.c.id == sa.bindparam("upload")).values(closed=True)
 
 
 class StillChecking(Unavailable):
     """The uploaded files take longer to check than one request can wait. A repeated request continues."""
-
-
-def open_upload(
-    connection: sa.Connection,
-    ports: Ports,
-    upload: str,
-    organisation: str,
-    manifest: Manifest,
-    reused: Mapping[str, str],
-) -> None:
-    """Store the manifest of an upload."""
-    values = {
-        "id": upload,
-        "organisation": organisation,
-        "files": manifest.to_json(),
-        "reused": reused,
-        "expires": ports.clock.now() + ports.settings.upload_seconds,
-    }
-    connection.execute(uploads.insert(), values)
 
 
 def put_inline(
@@ -132,9 +113,8 @@ def _keep_open(ports: Ports, upload: sa.Row[Any]) -> None:
     """An upload expires only if its client has stopped: large ones take days."""
     later = ports.clock.now() + ports.settings.upload_seconds
     if upload.expires < later - ports.settings.upload_seconds / 2:
-        same = uploads.c.id == upload.id, uploads.c.expires == upload.expires
         with ports.catalogue.transaction() as connection:
-            connection.execute(uploads.update().where(*same).values(expires=later))
+            extend_upload(connection, upload.id, later, only_from=upload.expires)
 
 
 def collect(
@@ -201,11 +181,6 @@ def _complete(ports: Ports, multipart: sa.Row[Any] | None, entry: Entry) -> bool
     return bool(multipart.completed) or complete_multipart(ports, multipart, entry)
 
 
-def close(connection: sa.Connection, upload: str) -> None:
-    """Close an upload to further files."""
-    connection.execute(_CLOSE, {"upload": upload})
-
-
 def drop(ports: Ports, organisation: str, upload: str) -> None:
     """Delete an upload, except blobs that an asset uses."""
     store = ports.store()
@@ -221,7 +196,7 @@ def drop(ports: Ports, organisation: str, upload: str) -> None:
     store.delete(Bucket.BLOBS, [key for key in listed if key.removesuffix(".parts") not in used])
     with ports.catalogue.transaction() as connection:
         forget_parts(connection, upload)
-        connection.execute(uploads.delete().where(uploads.c.id == upload, uploads.c.expires < ports.clock.now()))
+        delete_upload_if_expired(connection, upload, ports.clock.now())
 
 
 def _open(connection: sa.Connection, upload: str) -> sa.Row[Any]:

@@ -10,7 +10,8 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.files import WORK
 from polyshare.catalogue.locks import lock_asset
-from polyshare.catalogue.tables import assets, files, uploads
+from polyshare.catalogue.tables import assets, files
+from polyshare.catalogue.uploads import reuse_only
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, State
 from polyshare.domain.hashing import Digest
@@ -80,7 +81,7 @@ def drop_erased(ports: Ports, upload: sa.Row[Any]) -> bool:
         erased = erased_blobs(connection, upload.id, upload.reused)
         if erased:
             kept = {path: key for path, key in upload.reused.items() if key not in erased}
-            connection.execute(uploads.update().where(uploads.c.id == upload.id).values(reused=kept))
+            reuse_only(connection, upload.id, kept)
     return bool(erased)
 
 
@@ -100,7 +101,7 @@ def drop_damaged(ports: Ports, upload: sa.Row[Any]) -> bool:
     mark(ports, damaged)
     intact = {path: key for path, key in upload.reused.items() if key not in damaged}
     with ports.catalogue.transaction() as connection:
-        connection.execute(uploads.update().where(uploads.c.id == upload.id).values(reused=intact))
+        reuse_only(connection, upload.id, intact)
     return True
 
 
