@@ -1,10 +1,4 @@
-"""Rows of assets, and the only function that changes their state.
-
-`_BEFORE` lists the allowed transitions:
-
-    uploading → registering → registered                       datasets and imported models
-                            → queued → running → publishing → trained | translated | evaluated | failed
-"""
+"""Rows of assets, as typed values. `asset_transitions` changes them."""
 
 from __future__ import annotations
 
@@ -14,7 +8,6 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
-from polyshare.catalogue.stages import add_stage
 from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets
 from polyshare.domain import decoding
@@ -28,19 +21,6 @@ from polyshare.domain.job_request import (
     read_request,
 )
 from polyshare.domain.metadata import Scalar
-
-_BEFORE: Mapping[State, tuple[State, ...]] = {
-    State.UPLOADING: (),
-    State.REGISTERING: (State.UPLOADING,),
-    State.REGISTERED: (State.REGISTERING,),
-    State.QUEUED: (State.REGISTERING, State.QUEUED, State.RUNNING, State.PUBLISHING),  # again after a lost attempt
-    State.RUNNING: (State.QUEUED, State.RUNNING, State.PUBLISHING),
-    State.PUBLISHING: (State.QUEUED, State.RUNNING, State.PUBLISHING),
-    State.TRAINED: (State.PUBLISHING,),
-    State.TRANSLATED: (State.PUBLISHING,),
-    State.EVALUATED: (State.PUBLISHING,),
-    State.FAILED: (State.UPLOADING, State.PUBLISHING),  # an expired upload; a failed job
-}
 
 ERASED_COLUMNS: Mapping[str, Any] = {
     "fields": {},
@@ -209,20 +189,5 @@ def find_assets(connection: sa.Connection, query: sa.Select[Any], values: Mappin
     return [read_asset(row) for row in connection.execute(query, values)]
 
 
-def move_asset(
-    connection: sa.Connection, asset: str, to: State, *, only_from: State | None = None, **values: Any
-) -> bool:
-    """Change an asset's state and these columns. Returns False, without a change, if `_BEFORE` does not allow it."""
-    before = [state for state in _BEFORE[to] if only_from in (None, state)]
-    return bool(connection.execute(_MOVE, {"asset": asset, "before": before, "state": to, **values}).rowcount)
-
-
-def fail_asset(connection: sa.Connection, asset: str, reason: str, now: float) -> None:
-    """End an asset that has no job result."""
-    move_asset(connection, asset, State.FAILED, reason=reason)
-    add_stage(connection, asset, State.FAILED, now, reason)
-
-
 _BY_ID = sa.select(assets).where(assets.c.id == sa.bindparam("asset"))
 _BY_IDS = sa.select(assets).where(in_list(assets.c.id, "ids")).order_by(assets.c.id)
-_MOVE = assets.update().where(assets.c.id == sa.bindparam("asset"), in_list(assets.c.state, "before"))

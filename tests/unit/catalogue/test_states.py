@@ -7,7 +7,8 @@ import pytest
 import sqlalchemy as sa
 
 from polyshare.catalogue import tables
-from polyshare.catalogue.assets import Asset, get_asset, move_asset
+from polyshare.catalogue.asset_transitions import move_asset
+from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import JobRow, JobState, get_job, move_job
 from polyshare.domain.assets import State
 from tests.support.worlds.world import World

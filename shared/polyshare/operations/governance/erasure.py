@@ -13,6 +13,7 @@ from typing import Any
 
 import sqlalchemy as sa
 
+from polyshare.catalogue.asset_transitions import schedule_erasure
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import job_of
 from polyshare.catalogue.locks import lock_asset
@@ -86,14 +87,14 @@ def finish_erasing(ports: Ports, asset: str) -> None:
     recoverable_until = _recoverable_until(ports, remains, [holder.id for holder in holders])
     if retained or recoverable_until:
         with ports.catalogue.transaction() as connection:
-            _erase_again(connection, asset, now + _RETAINED_SECONDS)
+            schedule_erasure(connection, asset, now + _RETAINED_SECONDS)
         raise _retention_problem(asset, retained, recoverable_until)
     with ports.catalogue.transaction() as connection:
         lock_asset(connection, asset)
         _delete_rows(connection, asset, remains.uploads)
         if awaits_job:
             remove_stage(connection, asset, ERASURE_COMPLETE)  # an earlier release did not wait
-            _erase_again(connection, asset, now + _RETRY_SECONDS)
+            schedule_erasure(connection, asset, now + _RETRY_SECONDS)
             return
         if connection.scalar(sa.select(assets.c.id).where(assets.c.id == asset, AWAITS_WORK)):
             _remove_completion(connection, asset)  # a job's end, or the erasure of another input, deletes files too
@@ -101,13 +102,13 @@ def finish_erasing(ports: Ports, asset: str) -> None:
         is_embedded = bool(ports.settings.data)
         needs_no_purge = has_stage(asset, PURGED) | has_stage(asset, PRUNED)
         if now < settled:
-            _erase_again(connection, asset, settled)
+            schedule_erasure(connection, asset, settled)
         elif remains.is_ingested_again or (is_embedded and not connection.scalar(sa.select(needs_no_purge))):
-            _erase_again(connection, asset, now + _RETRY_SECONDS)
+            schedule_erasure(connection, asset, now + _RETRY_SECONDS)
         else:
             if not is_embedded:  # there, the purge completes the erasure
                 add_stage_once(connection, asset, ERASURE_COMPLETE, now)
-            _erase_again(connection, asset, None)
+            schedule_erasure(connection, asset, None)
 
 
 def require_purge(connection: sa.Connection, asset: str, now: float) -> None:
@@ -115,7 +116,7 @@ def require_purge(connection: sa.Connection, asset: str, now: float) -> None:
     forms = sa.select(assets.c.id).where((assets.c.id == asset) | translates([asset]))
     for pruned in connection.scalars(forms.where(has_stage(assets.c.id, PRUNED))).all():
         remove_stage(connection, pruned, PRUNED)
-        _erase_again(connection, pruned, now)
+        schedule_erasure(connection, pruned, now)
 
 
 def settling_seconds(ports: Ports) -> float:
@@ -229,11 +230,6 @@ def _delete_rows(connection: sa.Connection, asset: str, its_uploads: Sequence[st
 
 def _keys_of(asset: str) -> sa.Select[Any]:
     return sa.select(files.c.key).where(files.c.asset == asset)
-
-
-def _erase_again(connection: sa.Connection, asset: str, at: float | None) -> None:
-    """Set the time at which `sweep` repeats the erasure. None means never."""
-    connection.execute(assets.update().where(assets.c.id == asset).values(erase_again=at))
 
 
 def _reopen(ports: Ports, asset: str) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlalchemy as sa
 
+from polyshare.catalogue.asset_transitions import inherit_visibility
 from polyshare.catalogue.assets import Asset, find_assets
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import assets, grants
@@ -44,9 +45,8 @@ def pass_on(connection: sa.Connection, ports: Ports, model: Asset, *, older: boo
 
 def restore_visibilities(connection: sa.Connection) -> None:
     """Repeat `pass_on` after a rebuild: the journal has only the models' changes."""
-    for one in Visibility:
-        following = assets.c.access == Access.MODEL, its_model(models.c.visibility == one)
-        connection.execute(assets.update().where(*following, assets.c.visibility != one).values(visibility=one))
+    for visibility in Visibility:
+        inherit_visibility(connection, visibility, its_model(models.c.visibility == visibility))
 
 
 def wider_translations(connection: sa.Connection, model: Asset, now: float) -> dict[str, str]:

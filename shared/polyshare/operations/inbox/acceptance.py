@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import sqlalchemy as sa
 
-from polyshare.catalogue.assets import Asset, get_asset, move_asset
+from polyshare.catalogue.asset_transitions import delete_unregistered, move_asset, schedule_erasure
+from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import IngestFiles
 from polyshare.catalogue.stages import remove_all_stages
-from polyshare.catalogue.tables import assets, inbox_drops, jobs
+from polyshare.catalogue.tables import inbox_drops, jobs
 from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.operations.inbox import receipts
@@ -54,7 +55,7 @@ def merge_repetition(connection: sa.Connection, ports: Ports, dataset: Asset, ve
     move_asset(connection, dataset.id, State.FAILED, reason=f"this upload repeats {version}")
     connection.execute(inbox_drops.update().where(inbox_drops.c.asset == dataset.id).values(asset=version))
     if get_asset(connection, version).erased is not None:  # its erasure must delete this upload in the inbox too
-        connection.execute(assets.update().where(assets.c.id == version).values(erase_again=ports.clock.now()))
+        schedule_erasure(connection, version, ports.clock.now())
     elif fingerprints := Fingerprints.load(ports, dataset.organisation, dataset.id):
         fingerprints.save(ports, dataset.organisation, version)
 
@@ -65,7 +66,7 @@ def delete_if_merged(connection: sa.Connection, dataset: Asset) -> None:
     if dataset.state == State.FAILED and not has_drop:
         remove_all_stages(connection, dataset.id)
         connection.execute(jobs.delete().where(jobs.c.asset == dataset.id))
-        connection.execute(assets.delete().where(assets.c.id == dataset.id))
+        delete_unregistered(connection, dataset.id)
 
 
 def _has_same_marker(dataset: Asset, receipt: Receipt, version: Asset, its_receipt: Receipt) -> bool:

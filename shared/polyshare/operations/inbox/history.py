@@ -7,6 +7,7 @@ from typing import Any
 
 import sqlalchemy as sa
 
+from polyshare.catalogue.asset_transitions import forget_reasons
 from polyshare.catalogue.assets import get_asset
 from polyshare.catalogue.stages import forget_details
 from polyshare.catalogue.tables import assets, inbox_drops
@@ -89,7 +90,7 @@ def forget_refusals(connection: sa.Connection, asset: str) -> None:
     failed = connection.scalars(of_source.where(assets.c.state == State.FAILED, assets.c.created <= erased)).all()
     refused = inbox_drops.c.prefix == folder, inbox_drops.c.asset.in_(("", asset, *failed))
     connection.execute(inbox_drops.update().where(*refused).values(problem=""))
-    connection.execute(assets.update().where(assets.c.id.in_(failed)).values(reason=None))
+    forget_reasons(connection, failed)
     forget_details(connection, failed)
 
 

@@ -10,10 +10,11 @@ import sqlalchemy as sa
 
 from polyshare import events
 from polyshare.catalogue import outbox
+from polyshare.catalogue.asset_transitions import NewAsset, add_asset
 from polyshare.catalogue.jobs import IngestFiles, add_job
 from polyshare.catalogue.locks import lock
 from polyshare.catalogue.stages import add_stage
-from polyshare.catalogue.tables import assets, inbox_drops
+from polyshare.catalogue.tables import inbox_drops
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Kind, State, Visibility
 from polyshare.domain.hashing import digest_bytes
@@ -133,16 +134,14 @@ def _add_dataset(connection: sa.Connection, asset: str, arrival: Arrival, drop: 
         owner, name, fields = inbox_caller(arrival.organisation).subject, arrival.name, drop.metadata
     else:
         owner, name, fields = arrival.reserved.owner, None, {**drop.metadata, **arrival.reserved.fields}
-    connection.execute(
-        assets.insert().values(
-            id=asset,
-            kind=Kind.DATASET,
-            organisation=arrival.organisation,
-            owner=owner,
-            name=name,
-            visibility=drop.visibility or Visibility.ORGANISATION,
-            state=State.UPLOADING,
-            created=arrival.now,
-            fields=fields,
-        )
+    dataset = NewAsset(
+        id=asset,
+        kind=Kind.DATASET,
+        organisation=arrival.organisation,
+        owner=owner,
+        name=name,
+        visibility=drop.visibility or Visibility.ORGANISATION,
+        created=arrival.now,
+        fields=fields,
     )
+    add_asset(connection, dataset)

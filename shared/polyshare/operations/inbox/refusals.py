@@ -7,12 +7,12 @@ from contextlib import suppress
 
 import sqlalchemy as sa
 
-from polyshare.catalogue.assets import fail_asset
+from polyshare.catalogue.asset_transitions import NewAsset, add_asset, clear_refused, fail_asset
 from polyshare.catalogue.locks import lock
 from polyshare.catalogue.stages import add_stage_once
-from polyshare.catalogue.tables import assets, inbox_drops
+from polyshare.catalogue.tables import inbox_drops
 from polyshare.context import Ports
-from polyshare.domain.assets import Kind, State, Visibility, check_name
+from polyshare.domain.assets import Kind, Visibility, check_name
 from polyshare.errors import Invalid, Mismatch, PolyshareError, TooLarge
 from polyshare.operations.inbox.admission import Arrival
 from polyshare.operations.inbox.earlier import inbox_caller
@@ -55,27 +55,23 @@ def log_refusal(ports: Ports, source: str, error: PolyshareError) -> None:
 
 def mark_refused(connection: sa.Connection, asset: str, now: float) -> None:
     """Mark a dataset as refused after its ingest. It loses its metadata, which may be those of an erased version."""
-    connection.execute(
-        assets.update().where(assets.c.id == asset).values(fields={}, visibility=Visibility.ORGANISATION)
-    )
+    clear_refused(connection, asset)
     add_stage_once(connection, asset, REFUSED, now)
 
 
 def _add_failed_dataset(connection: sa.Connection, ports: Ports, arrival: Arrival, reason: str) -> str:
     asset = ports.new_id()
-    connection.execute(
-        assets.insert().values(
-            id=asset,
-            kind=Kind.DATASET,
-            organisation=arrival.organisation,
-            owner=inbox_caller(arrival.organisation).subject,
-            name=arrival.name if _is_name(arrival.name) else None,
-            visibility=Visibility.ORGANISATION,
-            state=State.UPLOADING,
-            created=arrival.now,
-            fields={},
-        )
+    dataset = NewAsset(
+        id=asset,
+        kind=Kind.DATASET,
+        organisation=arrival.organisation,
+        owner=inbox_caller(arrival.organisation).subject,
+        name=arrival.name if _is_name(arrival.name) else None,
+        visibility=Visibility.ORGANISATION,
+        created=arrival.now,
+        fields={},
     )
+    add_asset(connection, dataset)
     fail_asset(connection, asset, reason, arrival.now)
     announce(connection, ports, "failed", [asset])
     return asset

@@ -8,6 +8,7 @@ from typing import Any
 
 import sqlalchemy as sa
 
+from polyshare.catalogue.asset_transitions import limit_visibility
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.stages import add_stage, remove_stage
 from polyshare.catalogue.tables import assets, inbox_drops
@@ -58,7 +59,7 @@ def limit_of(
 
 def restrict(connection: sa.Connection, asset: str, limit: Limit, now: float) -> None:
     """Apply a limit to a version that is not registered yet, and note the reason for its status."""
-    connection.execute(assets.update().where(assets.c.id == asset).values(visibility=limit.visibility))
+    limit_visibility(connection, asset, limit.visibility)
     notice = f"its visibility is {limit.visibility}, because {limit.reason}: change it with polyshare visibility"
     remove_stage(connection, asset, RESTRICTED)
     add_stage(connection, asset, RESTRICTED, now, notice)

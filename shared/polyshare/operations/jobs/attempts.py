@@ -8,7 +8,8 @@ from hashlib import sha256
 
 import sqlalchemy as sa
 
-from polyshare.catalogue.assets import Asset, get_asset, move_asset
+from polyshare.catalogue.asset_transitions import move_asset
+from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.files import WORK
 from polyshare.catalogue.jobs import UNFINISHED, JobRow, JobState, get_job, move_job
 from polyshare.catalogue.locks import lock_job

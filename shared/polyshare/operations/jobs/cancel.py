@@ -6,7 +6,7 @@ import sqlalchemy as sa
 
 from polyshare import events
 from polyshare.catalogue import outbox
-from polyshare.catalogue.assets import fail_asset
+from polyshare.catalogue.asset_transitions import fail_asset
 from polyshare.catalogue.jobs import JobState, get_job, job_of, move_job
 from polyshare.catalogue.locks import lock_asset, lock_job
 from polyshare.catalogue.tables import jobs

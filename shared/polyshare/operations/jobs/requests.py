@@ -25,7 +25,8 @@ from polyshare.api import (
     StoredLog,
 )
 from polyshare.catalogue import logs
-from polyshare.catalogue.assets import Asset, get_asset, move_asset, read_asset
+from polyshare.catalogue.asset_transitions import move_asset
+from polyshare.catalogue.assets import Asset, get_asset, read_asset
 from polyshare.catalogue.files import WORK, file_rows
 from polyshare.catalogue.jobs import STARTED, IngestFiles, JobRow, JobState, find_job, move_job
 from polyshare.catalogue.locks import lock_asset, lock_job

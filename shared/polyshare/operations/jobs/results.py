@@ -16,7 +16,8 @@ from polyshare import events
 from polyshare.api import CompleteJob, File, KeepCheckpoints
 from polyshare.api.complete_job import WORK_UPLOAD_PREFIX
 from polyshare.catalogue import outbox
-from polyshare.catalogue.assets import Asset, JobResult, fail_asset, get_asset, move_asset
+from polyshare.catalogue.asset_transitions import fail_asset, move_asset
+from polyshare.catalogue.assets import Asset, JobResult, get_asset
 from polyshare.catalogue.files import WORK
 from polyshare.catalogue.jobs import STARTED, JobRow, JobState, find_job, get_job, move_job
 from polyshare.catalogue.locks import lock_job

@@ -14,21 +14,13 @@ from msgspec import UNSET, UnsetType
 from msgspec.structs import asdict
 
 from polyshare.catalogue import logs, search
-from polyshare.catalogue.assets import ERASED_COLUMNS, Asset
+from polyshare.catalogue.asset_transitions import change_visibility, erase_asset, revoke_asset, store_result
+from polyshare.catalogue.assets import Asset, JobResult
 from polyshare.catalogue.files import PRUNABLE_WORK, WORK, FileRow, insert_files
 from polyshare.catalogue.stages import add_stage, forget_details
-from polyshare.catalogue.tables import (
-    aliases,
-    assets,
-    attestations,
-    evaluation_grants,
-    files,
-    grants,
-    jobs,
-    requirements,
-)
+from polyshare.catalogue.tables import aliases, attestations, evaluation_grants, files, grants, jobs, requirements
 from polyshare.domain import decoding
-from polyshare.domain.assets import Access, Kind, Visibility
+from polyshare.domain.assets import Access, Visibility
 from polyshare.domain.channels import EXAMPLES
 from polyshare.domain.saved import WORK_PRUNED
 from polyshare.domain.training_log import LOG_FILE
@@ -84,11 +76,8 @@ class VisibilitySet(Change, frozen=True, kw_only=True, tag="visibility"):
     access: Access | UnsetType | None = UNSET  # of a translation
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
-        _update(connection, asset, visibility=self.visibility)
-        if asset.kind == Kind.TRANSLATION:
-            _update(connection, asset, access=Access.OWN if self.access is UNSET else self.access)
-        else:
-            _update(connection, asset, is_visibility_set=True)
+        access = Access.OWN if self.access is UNSET else self.access
+        change_visibility(connection, asset, self.visibility, access)
 
 
 class AliasMoved(Change, frozen=True, kw_only=True, tag="alias"):
@@ -162,17 +151,15 @@ class JobEnded(Change, frozen=True, kw_only=True, omit_defaults=True, tag="resul
     work: list[FileRow] = []  # not in `files`, so that a rebuild by release 0.6.0 leaves them out
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
-        _update(
-            connection,
-            asset,
+        result = JobResult(
             outcome=self.outcome,
-            reason=self.reason,
-            result_salt=bytes.fromhex(self.salt),
-            result_root=bytes.fromhex(self.content_root),
-            result_metadata=self.metadata,
+            salt=bytes.fromhex(self.salt),
+            root=bytes.fromhex(self.content_root),
+            metadata=self.metadata,
             run=self.run,
             provenance=bytes.fromhex(self.provenance),
         )
+        store_result(connection, asset.id, result, self.reason)
         search.index(connection, asset.id, own_fields(self.metadata))
         insert_files(connection, asset.id, [*self.files, *self.work])
         if any(file["part"] == "report" and file["path"] == LOG_FILE for file in self.files):
@@ -210,7 +197,7 @@ class Revoked(Change, frozen=True, kw_only=True, tag="revoke"):
     time: int  # which the digest on the ledger covers
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
-        _update(connection, asset, revoked=self.time, revocation_reason=self.reason)
+        revoke_asset(connection, asset.id, self.reason, self.time)
 
 
 class ErasureBegun(Change, frozen=True, kw_only=True, tag="erase"):
@@ -219,9 +206,7 @@ class ErasureBegun(Change, frozen=True, kw_only=True, tag="erase"):
     time: float
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
-        request = {"erased": True} if asset.kind.is_made_by_job else None  # shows that there was one
-        columns = {**ERASED_COLUMNS, "fields": lasting_fields(asset)}
-        _update(connection, asset, erased=self.time, erase_again=self.time, request=request, **columns)
+        erase_asset(connection, asset, lasting_fields(asset), self.time)
         connection.execute(jobs.update().where(jobs.c.asset == asset.id).values(log_tail=""))
         logs.delete(connection, asset.id)
         for table in (grants, evaluation_grants, attestations):
@@ -266,10 +251,6 @@ def read_change(document: Mapping[str, Any]) -> Change:
     if tag not in _BY_TAG:
         return UnknownChange(at=0.0, name=tag)
     return decoding.convert(document, _BY_TAG[tag])
-
-
-def _update(connection: sa.Connection, asset: Asset, **columns: object) -> None:
-    connection.execute(assets.update().where(assets.c.id == asset.id).values(**columns))
 
 
 def _delete_grant(connection: sa.Connection, asset: Asset, organisation: str) -> None:

@@ -13,10 +13,10 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
+from polyshare.catalogue.asset_transitions import claim_change_number, mark_journalled
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.files import FileRow
 from polyshare.catalogue.position import advance
-from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.errors import Mismatch, NotFound
@@ -58,13 +58,11 @@ def append(connection: sa.Connection, ports: Ports, asset: str, change: Change) 
 
     Numbers of changes that were written but not committed are skipped.
     """
-    mine = assets.c.id == asset
-    connection.execute(assets.update().where(mine).values(journalled=assets.c.journalled + 1))  # locks the row
-    number = (connection.scalar(sa.select(assets.c.journalled).where(mine)) or 1) - 1
+    number = claim_change_number(connection, asset)
     prefix = f"{asset}/change-"
     for item in ports.store().list(Bucket.JOURNAL, prefix, after=f"{prefix}{number:06}"):
         number = max(number, int(item.key.removeprefix(prefix)[:6]) + 1)
-    connection.execute(assets.update().where(mine).values(journalled=number + 1))
+    mark_journalled(connection, asset, number)
     advance(connection)
     key = _change_key(ports, asset, number)
     ports.store().put(Bucket.JOURNAL, key, _encode(msgspec.to_builtins(change)), if_absent=True)

@@ -15,6 +15,7 @@ import sqlalchemy as sa
 
 from polyshare import events
 from polyshare.catalogue import outbox, position, search
+from polyshare.catalogue.asset_transitions import restore_asset
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.files import insert_files
 from polyshare.catalogue.jobs import JobState, add_job
@@ -149,7 +150,7 @@ def _restore(
     if _is_version_taken(connection, registration):
         _log.warning("%s repeats %s, so it is private now, and has no version", asset, _reference(registration))
         values |= {"version": None, "visibility": Visibility.PRIVATE}
-    connection.execute(assets.insert().values(**values))
+    restore_asset(connection, values)
     if not registration.get("erased"):
         _index(connection, registration)
     for number, link in enumerate(registration["parents"]):

@@ -17,6 +17,7 @@ import sqlalchemy as sa
 
 from polyshare import events
 from polyshare.catalogue import outbox
+from polyshare.catalogue.asset_transitions import AnchorColumn, mark_anchored
 from polyshare.catalogue.lease import Lease, Superseded, acquire, is_held
 from polyshare.catalogue.stages import REVOKED_ON_LEDGER, add_stage, add_stage_to_all
 from polyshare.catalogue.statements import in_list, one_of
@@ -39,7 +40,7 @@ _log = logging.getLogger("polyshare")
 Write = sa.Row[Any]
 
 # action → (column of `assets`, stage, event). Attestations have none.
-_DONE: Mapping[str, tuple[str, str, str]] = {
+_DONE: Mapping[str, tuple[AnchorColumn, str, str]] = {
     "register": ("anchored", "anchored", events.ASSET_ANCHORED),
     "result": ("result_anchored", "result anchored", events.RESULT_ANCHORED),
     "revoke": ("revocation_anchored", REVOKED_ON_LEDGER, events.REVOCATION_ANCHORED),
@@ -178,11 +179,8 @@ class _Signer:
                 done = [write for write in accepted if write.action == action and MOVE_ENTRY not in write.entry]
                 if not done:
                     continue
-                connection.execute(
-                    assets.update().where(assets.c.id == sa.bindparam("a")).values({column: receipt.time}),
-                    [{"a": write.asset} for write in done],
-                )
                 ids = [write.asset for write in done]  # one event for all: less work for its subscribers
+                mark_anchored(connection, ids, column, receipt.time)
                 add_stage_to_all(connection, ids, stage, self._ports.clock.now())
                 outbox.append(
                     connection,

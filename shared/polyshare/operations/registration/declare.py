@@ -14,11 +14,12 @@ import msgspec
 import sqlalchemy as sa
 
 from polyshare.api import MAX_INLINE_BYTES, MAX_INLINE_FILES, File, Registered, Registration, Uploading
+from polyshare.catalogue.asset_transitions import NewAsset, add_asset
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.jobs import add_job
 from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.stages import add_stage
-from polyshare.catalogue.tables import assets, idempotency, parents
+from polyshare.catalogue.tables import idempotency, parents
 from polyshare.catalogue.uploads import open_upload
 from polyshare.context import Ports
 from polyshare.domain.assets import Access, Action, Caller, Kind, State, Visibility, check_name
@@ -110,14 +111,13 @@ def declare(ports: Ports, caller: Caller, declaration: Declaration, key: str | N
     now = ports.clock.now()
     subject, key = ("", declaration.once) if declaration.once else (caller.subject, key)
     asset = declaration.reserved or ports.new_id()
-    values = {
+    values: NewAsset = {
         "id": asset,
         "kind": declaration.kind,
         "organisation": organisation,
         "owner": caller.subject,
         "name": name,
         "visibility": registration.visibility or Visibility.ORGANISATION,
-        "state": State.UPLOADING,
         "created": now,
         "fields": {**registration.metadata, **declaration.fields},
         "request": declaration.request,
@@ -146,7 +146,7 @@ def check_declaration(ports: Ports, caller: Caller, declaration: Declaration) ->
 
 
 def _begin(
-    connection: sa.Connection, ports: Ports, caller: Caller, declaration: Declaration, values: dict[str, Any]
+    connection: sa.Connection, ports: Ports, caller: Caller, declaration: Declaration, values: NewAsset
 ) -> list[str]:
     """Store a declaration; returns the paths to upload."""
     asset, organisation, now = values["id"], values["organisation"], values["created"]
@@ -173,7 +173,7 @@ def _begin(
     absent = [entry for entry in manifest.entries if entry.path not in reused]
     check_disk(connection, ports, sum(entry.size for entry in absent))
     add_stage(connection, asset, State.UPLOADING, now)
-    connection.execute(assets.insert(), values)
+    add_asset(connection, values)
     expires = ports.clock.now() + ports.settings.upload_seconds
     open_upload(connection, asset, organisation, manifest.to_json(), reused, expires)
     check_declared(connection, ports, organisation, asset, trains=declaration.job is Action.TRAIN)

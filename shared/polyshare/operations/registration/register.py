@@ -21,7 +21,8 @@ import sqlalchemy as sa
 from polyshare import events
 from polyshare.api import Registered, Uploading
 from polyshare.catalogue import outbox, search
-from polyshare.catalogue.assets import Asset, find_asset, get_asset, move_asset
+from polyshare.catalogue.asset_transitions import FrozenColumns, freeze_asset, move_asset
+from polyshare.catalogue.assets import Asset, find_asset, get_asset
 from polyshare.catalogue.files import insert_files
 from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.position import advance
@@ -176,7 +177,7 @@ def freeze(
         if row.request is not None:  # a request names the packs of its source, which a verifier finds in the document
             contents = replace(contents, root=Manifest.of(item.entry for item in stored).content_root)
         frozen = _frozen(connection, ports, row, contents)
-        move_asset(connection, asset, State.REGISTERING, fields=row.fields, **frozen)
+        freeze_asset(connection, row, frozen)
         insert_files(connection, asset, [item.row(_part_of(row)) for item in stored])
         search.index(connection, asset, row.fields)
         close_upload(connection, asset)
@@ -253,7 +254,7 @@ def _part_of(row: Asset) -> str:
     return "source" if row.request is not None else "content"
 
 
-def _frozen(connection: sa.Connection, ports: Ports, row: Asset, contents: Contents) -> dict[str, Any]:
+def _frozen(connection: sa.Connection, ports: Ports, row: Asset, contents: Contents) -> FrozenColumns:
     """Build an asset's record. Returns it with the other columns that never change afterwards."""
     fields = {**row.fields, "kind": row.kind.label, "organisation": row.organisation, "registrant": row.owner}
     before, version = None, None

@@ -12,7 +12,8 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from polyshare.catalogue.assets import Asset, fail_asset, find_asset, find_assets
+from polyshare.catalogue.asset_transitions import NewAsset, add_asset, delete_unregistered, fail_asset
+from polyshare.catalogue.assets import Asset, find_asset, find_assets
 from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.stages import add_stage, remove_all_stages
 from polyshare.catalogue.tables import assets
@@ -52,20 +53,18 @@ def reserve(
         if name is not None:
             lock(connection, f"name {organisation}/{check_name(name)}")
             visibility = admit_version(connection, caller, organisation, name, kind, visibility, now)
-        connection.execute(
-            assets.insert().values(
-                id=asset,
-                kind=kind,
-                organisation=organisation,
-                owner=caller.subject,
-                name=name,
-                visibility=visibility or Visibility.ORGANISATION,
-                state=State.UPLOADING,
-                created=now,
-                fields=dict(fields),
-                request={"schema": SCHEMA, "details": dict(details)},
-            )
+        reservation = NewAsset(
+            id=asset,
+            kind=kind,
+            organisation=organisation,
+            owner=caller.subject,
+            name=name,
+            visibility=visibility or Visibility.ORGANISATION,
+            created=now,
+            fields=dict(fields),
+            request={"schema": SCHEMA, "details": dict(details)},
         )
+        add_asset(connection, reservation)
         open_upload(connection, asset, organisation, files=[], reused={}, expires=now + seconds)
         add_stage(connection, asset, "reserved", now)
     return asset
@@ -117,7 +116,7 @@ def redeem(connection: sa.Connection, asset: str) -> str:
         raise Conflict(f"{asset} is no longer reserved: see its status")
     remove_all_stages(connection, asset)
     delete_upload(connection, asset)
-    connection.execute(assets.delete().where(assets.c.id == asset))
+    delete_unregistered(connection, asset)
     return asset
 
 
