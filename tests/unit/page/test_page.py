@@ -225,3 +225,15 @@ def test_verifier_runs_in_the_browser_and_sends_nothing(http: HttpWorld) -> None
     assert "Verify a dataset or a model" in reply.body.decode()
     assert "default-src 'none'" in reply.headers["content-security-policy"]
     assert "sandbox" not in reply.headers["content-security-policy"]
+
+
+@pytest.mark.exhaustive
+def test_translation_is_offered_after_a_thousand_fine_tunings(http: HttpWorld) -> None:
+    world = http.world
+    dataset = world.dataset()
+    base = world.imported(metadata={"framework": "onnx"})
+    for _ in range(1000):
+        world.govern("cancel", world.model(dataset.id, inputs={"base": base.id}, translate=False).id, {})
+    translation = world.post("translate", "/", {"model": base.id})
+    world.settle()
+    assert f"/assets/{translation.id}/try" in get(http, f"/assets/{base.id}").body.decode()

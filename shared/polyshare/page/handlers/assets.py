@@ -130,9 +130,7 @@ def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> 
     versions = api.Listing([], None)
     if status.name:
         versions = listing(call.ports, call.caller, organisation=status.organisation, name=status.name)
-    translation = next(
-        (one for one in made_from_it if one.id == status.translation and one.state == "translated"), None
-    )
+    translation = _finished_translation(call, status)
     sealed = Metadata.from_json((document.result or document).metadata).values() if content_of(document) else {}
     return {
         "document": document,
@@ -154,6 +152,13 @@ def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> 
         "translation": translation,
         "runnable": status if trial.model_of(document) else translation,
     }
+
+
+def _finished_translation(call: Call, status: api.Status) -> api.Status | None:
+    if status.translation is None:
+        return None
+    translation = status_of(call.ports, call.caller, status.translation)
+    return translation if translation.state == "translated" else None
 
 
 def _card(call: Call, status: api.Status, document: api.AssetDocument) -> dict[str, Any]:
