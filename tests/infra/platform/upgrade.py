@@ -3,22 +3,18 @@
 `make test-platform` does not collect this file, because its own deployment has the same namespaces.
 """
 
-import re
-import shlex
 import shutil
 import time
 import tomllib
 
 import pytest
 
-from tests.infra.platform.deployment import NAMESPACE, NEWEST_KNATIVE, in_database, installed_knative
+from tests.infra.platform.deployment import NAMESPACE, NEWEST_KNATIVE, installed_knative
 from tests.support.cluster.world import get, kubectl, wait
-from tests.support.documentation.manual import PAGES
 from tests.support.machines import releases
 from tests.support.paths import ROOT
 
 KEPT = ("address", "record", "metadata", "content", "request", "result", "lineage")
-BEFORE_ROLLBACK, *AFTER_NEXT_UPGRADE = re.findall(r"(?s)```sql\n(.*?)```", PAGES["upgrade.md"])
 LEAVES_WORK = """
 from pathlib import Path
 Path("/opt/ml/model/weights").write_text("1")
@@ -83,7 +79,7 @@ def test_the_modules_of_the_release_refuse_before_any_change(deployment, checkou
         deployment.use(ROOT)
 
 
-def test_a_rollback_is_refused_at_once_and_its_way_back_works(deployment, checkout, user, progress, figures):
+def test_a_rollback_is_refused_at_once_and_its_way_back_works(deployment, checkout, user, progress, figures, tmp_path):
     newer = catalogue_image()
     deployment.use(ROOT, images_of=checkout)
     started = time.monotonic()
@@ -92,27 +88,21 @@ def test_a_rollback_is_refused_at_once_and_its_way_back_works(deployment, checko
     figures.add("a rollback is refused after, s", f"{time.monotonic() - started:.0f}")
     assert catalogue_image() == newer
 
-    run_sql(BEFORE_ROLLBACK)
     deployment.apply("-var", "wait_seconds=0")
     wait(all_functions_are_current, 900)
     assert catalogue_image() != newer
     check_documents(user, progress)
     user.verified("acme/own")
+    check_work_files(user, tmp_path / "work")
     trained(user, "--name", "forest", "--param", "seed=3")
 
 
-def test_the_next_upgrade_brings_the_work_files_back(deployment, user, progress, tmp_path):
+def test_the_next_upgrade_keeps_everything(deployment, user, progress, tmp_path):
     deployment.use(ROOT)
     deployment.apply()
-    for statements in AFTER_NEXT_UPGRADE:
-        run_sql(statements)
     check_documents(user, progress)
     check_work_files(user, tmp_path)
     assert user.on_cluster("check")["damage"] == []
-
-
-def run_sql(statements):
-    in_database(f"psql --command {shlex.quote(statements)} polyshare")
 
 
 def check_work_files(user, folder):

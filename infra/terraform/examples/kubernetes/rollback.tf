@@ -2,11 +2,11 @@
 # They lack this provider, so Terraform stops before its first change, and prints the name of this resource.
 # Each format needs a new name for both.
 provider "terraform" {
-  alias = "format_7"
+  alias = "format_8"
 }
 
-resource "terraform_data" "to_roll_back_keep_the_newer_modules_of_format_7_and_read_docs_upgrade_md" {
-  provider = terraform.format_7
+resource "terraform_data" "to_roll_back_keep_the_newer_modules_of_format_8_and_read_docs_upgrade_md" {
+  provider = terraform.format_8
 }
 
 moved {
@@ -17,4 +17,9 @@ moved {
 moved {
   from = terraform_data.to_roll_back_keep_the_newer_modules_of_format_6_and_read_docs_upgrade_md
   to   = terraform_data.to_roll_back_keep_the_newer_modules_of_format_7_and_read_docs_upgrade_md
+}
+
+moved {
+  from = terraform_data.to_roll_back_keep_the_newer_modules_of_format_7_and_read_docs_upgrade_md
+  to   = terraform_data.to_roll_back_keep_the_newer_modules_of_format_8_and_read_docs_upgrade_md
 }
