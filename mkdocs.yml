@@ -67,6 +67,9 @@ nav:
       - docs/troubleshooting.md
   - Maintain:
       - docs/architecture.md
+      - docs/records.md
+      - docs/jobs.md
+      - docs/toolkit.md
       - docs/development.md
       - docs/tested.md
       - docs/performance.md
@@ -78,6 +81,41 @@ nav:
       - docs/reference/webhook-events.md
       - docs/reference/translation-matrix.md
       - docs/reference/benchmarks.md
+      - Data and training:
+          - docs/reference/data-rules.md
+          - docs/reference/training-jobs.md
+          - docs/reference/gpus.md
+          - docs/reference/work-files.md
+          - docs/reference/checks.md
+          - docs/reference/series-rules.md
+          - docs/reference/score-methods.md
+          - docs/reference/alias-requirements.md
+      - Translation and serving:
+          - docs/reference/translators.md
+          - docs/reference/descriptions.md
+          - docs/reference/certificate.md
+          - docs/reference/predictions.md
+          - docs/reference/model-server.md
+      - Trust and privacy:
+          - docs/reference/model-privacy.md
+          - docs/reference/erasure.md
+          - docs/reference/repetitions.md
+          - docs/reference/proof-format.md
+          - docs/reference/guarantees.md
+          - docs/reference/exports.md
+      - Interfaces:
+          - docs/reference/http-details.md
+          - docs/reference/inbox.md
+      - Operation:
+          - docs/reference/inbox-setup.md
+          - docs/reference/store-requirements.md
+          - docs/reference/quotas.md
+          - docs/reference/scheduling.md
+          - docs/reference/ledger.md
+          - docs/reference/cluster-checks.md
+          - docs/reference/cluster-versions.md
+          - docs/reference/other-platforms.md
+      - docs/earlier-releases.md
   - Project:
       - CHANGELOG.md
       - CONTRIBUTING.md

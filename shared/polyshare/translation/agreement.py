@@ -1,4 +1,4 @@
-"""Defines agreement: the tolerances, and the verdict on the measures (docs/agreement.md)."""
+"""Defines agreement: the tolerances, and the verdict on the measures (docs/reference/certificate.md)."""
 
 from __future__ import annotations
 

@@ -75,7 +75,7 @@ class Scale(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Description(msgspec.Struct, frozen=True):
-    """How a model is loaded and used. docs/translation.md explains the fields."""
+    """How a model is loaded and used. docs/reference/descriptions.md explains the fields."""
 
     framework: str = ""
     model: str = ""  # file or folder of the model, relative to the folder

@@ -1,7 +1,7 @@
 """Chosen metadata fields of an asset, provable to anyone who knows nothing else of it.
 
 A disclosure has the fields with their salts, their Merkle proofs to the metadata root in the record, and the proof that
-the record is on the ledger. docs/verify.md says what it reveals besides.
+the record is on the ledger. docs/proofs.md says what it reveals besides.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The training contract of docs/training.md, as a shell program meets it. Each check leaves its result in the model.
+# The training contract of docs/reference/training-jobs.md, as a shell program meets it. Each check leaves its result in the model.
 cd "$(dirname "$0")"
 ARGUMENTS=$*
 

@@ -12,7 +12,7 @@ _Counts = Annotated[list[Annotated[int, msgspec.Meta(ge=0, le=2**53)]], msgspec.
 
 
 class TrainingScores(msgspec.Struct, frozen=True):
-    """A training's evaluation.json, see docs/training.md."""
+    """A training's evaluation.json, see docs/reference/training-jobs.md."""
 
     split: str = "test"
     classes: list[str | int | float | bool] = []

@@ -1,6 +1,6 @@
 """The choice of a model's files, as one pure function. tests/unit/jobs/test_choice.py has its counterexamples.
 
-The model's readers may have no access to its data. So a file needs one of these reasons, which docs/access.md repeats:
+The model's readers may have no access to its data. So a file needs one of these reasons:
 
 1. Its content is a model or a fitted transformer, or the observer has seen that it is.
 2. A model's own format needs it, or the program's description of the model names it.
