@@ -12,7 +12,7 @@ import sys
 import threading
 import time
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any
 
 import httpx
@@ -51,12 +51,12 @@ class Gate:
                 threading.Thread(target=self._carry, args=(source, target), daemon=True).start()
 
     def _carry(self, source: socket.socket, target: socket.socket) -> None:
-        while data := source.recv(65536):
-            if self._words in data:
-                self.reached.set()
-                self.opened.wait(60)
-            target.sendall(data)
-        target.close()
+        with target, suppress(OSError):  # the other direction's thread may have closed the source
+            while data := source.recv(65536):
+                if self._words in data:
+                    self.reached.set()
+                    self.opened.wait(60)
+                target.sendall(data)
 
 
 @contextmanager
