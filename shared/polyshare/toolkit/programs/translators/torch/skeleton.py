@@ -11,6 +11,9 @@ import marshal
 import pickle
 import sys
 from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from types import CodeType
 from typing import IO, Any
@@ -89,12 +92,23 @@ def _from_source(marshalled: bytes) -> CodeType:
     return foreign_code.recompiled(foreign_code.origin_of(marshalled), training_source.FOLDER)
 
 
-def _pickled_from_source(*fields: Any) -> CodeType | None:
-    """Takes the arguments of CodeType. A comprehension has no code since Python 3.12, and its parent needs none."""
+def _pickled_origin(*fields: Any) -> foreign_code.Origin:
+    """Takes the arguments of CodeType."""
     names, _variables, file, name, _qualified, line = fields[8:14]
-    if name in ("<listcomp>", "<dictcomp>", "<setcomp>", "<genexpr>"):
-        return None
-    return foreign_code.recompiled(foreign_code.Origin(file, name, line, frozenset(names)), training_source.FOLDER)
+    return foreign_code.Origin(file, name, line, frozenset(names))
+
+
+def _pickled_function(make: Callable[..., Any], origin: foreign_code.Origin, variables: Any, *rest: Any) -> Any:
+    """cloudpickle hides the file of a function's code. Its global variables name the file, except in the main one."""
+    source = training_source.FOLDER
+    found = []
+    for file in [variables["__file__"]] if "__file__" in variables else map(str, source.rglob("*.py")):
+        with suppress(ValueError, SyntaxError):  # the function is in another file
+            found.append(foreign_code.recompiled(replace(origin, file=file), source))
+    if len({(code.co_code, code.co_consts, code.co_names) for code in found}) != 1:
+        function = f"{origin.name} in line {origin.line}"
+        raise ValueError(f"it was trained with another Python, and its source has no unique function {function}")
+    return make(found[0], variables, *rest)
 
 
 def _check(called: Called, content: dict[str, Any]) -> None:
@@ -116,7 +130,9 @@ class _Unpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> Any:
         found = super().find_class(module, name)
         if self._is_foreign and name == "_builtin_type":  # cloudpickle's way to name CodeType
-            return lambda kind: _pickled_from_source if kind == "CodeType" else found(kind)
+            return lambda kind: _pickled_origin if kind == "CodeType" else found(kind)
+        if self._is_foreign and name == "_make_function":
+            return partial(_pickled_function, found)
         return found
 
     def persistent_load(self, reference: Any) -> Any:
