@@ -43,7 +43,7 @@ def queue_write(
     number: int = 0,
     is_anchored: bool = False,
 ) -> None:
-    """Queue an entry that waits for the assets or moves in `after`. `number` tells an asset's attestations apart.
+    """Queue an entry that waits for the assets or moves in `after`. `number` distinguishes an asset's attestations.
 
     A rebuild also adds the moves that are already anchored, because their successors wait for their writes.
     """
