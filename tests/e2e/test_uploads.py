@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
 
 MIB, GIB = 1024**2, 1024**3
 BLOBS = "polyshare-blobs"
+OUTPUT_OF_A_JOB = re.compile(r"[^/]+/[0-9a-f]{36}/")  # the ID of a client's upload has hyphens
 MOST_MEMORY = 200 * MIB  # of the client
 
 
@@ -203,9 +205,10 @@ def _root(stack: Machine) -> S3Client:
 
 
 def _stored(stack: Machine) -> dict[str, Any]:
-    """The stored file objects with their upload times."""
+    """The objects that clients uploaded, with their upload times. Other tests' jobs can store files at any time."""
     pages = _root(stack).get_paginator("list_objects_v2").paginate(Bucket=BLOBS)
-    return {item["Key"]: item["LastModified"] for page in pages for item in page.get("Contents", ())}
+    times = {item["Key"]: item["LastModified"] for page in pages for item in page.get("Contents", ())}
+    return {key: uploaded for key, uploaded in times.items() if not OUTPUT_OF_A_JOB.match(key)}
 
 
 def _parts(store: S3Client) -> dict[int, Any]:
