@@ -58,7 +58,7 @@ class User(Machine):
 
     def verified(self, asset: str) -> dict[str, Any]:
         """Wait until an asset is on the ledger, then fetch it again and verify it. Returns its document."""
-        wait(lambda: self.status(asset).get("finished"), 120)
+        wait(lambda: self.status(asset).get("finished"), 600)  # while validators restart, a round can take minutes
         folder = self.home / f"fetched-{asset.replace('/', '-')}"
         self.polyshare("fetch", asset, "-o", str(folder))
         self.polyshare("verify", str(folder))
