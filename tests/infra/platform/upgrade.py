@@ -4,7 +4,6 @@
 """
 
 import shutil
-import time
 import tomllib
 
 import pytest
@@ -79,14 +78,13 @@ def test_the_modules_of_the_release_refuse_before_any_change(deployment, checkou
         deployment.use(ROOT)
 
 
-def test_a_rollback_is_refused_at_once_and_its_way_back_works(deployment, checkout, user, progress, figures, tmp_path):
+def test_a_rollback_works(deployment, checkout, user, progress, tmp_path):
     newer = catalogue_image()
     deployment.use(ROOT, images_of=checkout)
-    started = time.monotonic()
-    with pytest.raises(AssertionError, match="wait_seconds=0"):
-        deployment.apply()
-    figures.add("a rollback is refused after, s", f"{time.monotonic() - started:.0f}")
-    assert catalogue_image() == newer
+    if migrations_of(checkout) != migrations_of(ROOT):  # then the release's Job can't migrate the database
+        with pytest.raises(AssertionError, match="wait_seconds=0"):
+            deployment.apply()
+        assert catalogue_image() == newer
 
     deployment.apply("-var", "wait_seconds=0")
     wait(all_functions_are_current, 900)
@@ -118,6 +116,10 @@ def previous_release():
 
 def version_of(checkout):
     return tomllib.loads((checkout / "pyproject.toml").read_text())["project"]["version"]
+
+
+def migrations_of(checkout):
+    return {file.name for file in (checkout / "shared/polyshare/catalogue/migrations/versions").glob("*.py")}
 
 
 def check_documents(user, progress):
