@@ -6,8 +6,8 @@ For example:
         limit: Annotated[int, Meta(ge=0, le=100, description="maximum number of entries")] = 50
         cursor: Cursor = ""
 
-`read_query` checks the range of a number and the maximum length of a text. Every number needs both `ge` and `le`.
-Other rules are only `documented`.
+`read_query` checks the range of a number, the maximum length of a text, and the choices of an enum. Every number needs
+both `ge` and `le`. Other rules are only `documented`.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from typing import Annotated, TypeVar
 
 import msgspec
 from msgspec import Meta
-from msgspec.inspect import FloatType, IntType, Metadata, StrType, Type, type_info
+from msgspec.inspect import EnumType, FloatType, IntType, Metadata, StrType, Type, type_info
 
 from polyshare.api import NAME
 from polyshare.domain import decoding
@@ -101,6 +101,10 @@ def _parse(name: str, text: str, kind: Type) -> str | float:
             return _number(name, text, kind)
         case StrType(max_length=int(longest)) if len(text) > longest:
             raise Invalid(f"query parameter {name} is longer than {longest} characters")
+        case EnumType():
+            choices = [choice.value for choice in kind.cls]
+            if text not in choices:
+                raise Invalid(f"query parameter {name} is not one of {', '.join(choices)}")
     return text
 
 
