@@ -22,6 +22,7 @@ from polyshare.ledger.embedded import node
 from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal
 from polyshare.ports import Entry, Register
+from polyshare.sandbox.isolation import bubblewrap
 from tests.support.machines.machine import wait_until
 from tests.support.servers.http_server import free_port
 from tests.support.worlds.ledger_world import Assets, Chain, chain
@@ -157,6 +158,18 @@ def test_node_listens_only_on_its_private_socket(running: Chain) -> None:
     anvil = next(child for child in children if child.name() == "anvil")
     assert os.readlink(f"/proc/{anvil.pid}/ns/net") != os.readlink("/proc/self/ns/net")
     assert running.folder.path.stat().st_mode & 0o777 == 0o700
+
+
+def test_node_keeps_its_namespace_if_bubblewrap_fails_now_and_then(running, tmp_path, monkeypatch):
+    real = bubblewrap.find()
+    fails_each_other_time = tmp_path / "bwrap"
+    fails_each_other_time.write_text(f'#!/bin/sh\nmkdir "$0.failed" && exit 1\nrmdir "$0.failed"\nexec {real} "$@"\n')
+    fails_each_other_time.chmod(0o755)
+    monkeypatch.setattr(bubblewrap, "find", lambda: fails_each_other_time)
+    running.kill()
+    running.restart()
+    assert "--unshare-net" in running.process.args
+    assert int(running.rpc.call("eth_chainId"), 16) == node.CHAIN_ID
 
 
 def test_unreachable_node_raises_unavailable(tmp_path: Path) -> None:

@@ -13,6 +13,7 @@ reached by a Unix socket in a private folder. Where the machine refuses namespac
 from __future__ import annotations
 
 import os
+import signal
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
@@ -33,6 +34,7 @@ GAS_LIMIT = 60_000_000  # of a block
 _KEPT_BLOCKS = 1000  # with receipts, logs and traces: these make a record 2.5 times as large in checkpoints
 _KEPT_CHECKPOINTS = 2
 _SOCKET = "node.sock"
+_TRIES = 3  # bubblewrap fails if one of the machine's mounts vanishes while it starts, as when a container ends
 
 Spawn = Callable[[Sequence[str], Mapping[str, str]], "subprocess.Popen[bytes]"]
 
@@ -96,13 +98,10 @@ def start(
         draft.unlink(missing_ok=True)
     candidates: list[tuple[int, Path | None]] = [*folder.checkpoints(), (0, None)]
     for offset, checkpoint in candidates:
-        (folder.path / _SOCKET).unlink(missing_ok=True)
-        command = [*prefix, *_command(chain_id, checkpoint)]
-        environ = {**os.environ, "HOME": str(folder.home)}
-        process = spawn(command, environ) if spawn else _spawn(command, environ, folder.path)
+        process = _launch(folder, [*prefix, *_command(chain_id, checkpoint)], spawn, chain_id, patience)
+        if process is None:
+            continue  # a damaged checkpoint: try an older one, with more of the journal
         with Rpc(folder.url, timeout=30) as rpc:
-            if not _answers(rpc, process, chain_id, patience):
-                continue  # a damaged checkpoint: try an older one, with more of the journal
             try:
                 restore(rpc, folder.journal, offset)
             except BaseException:
@@ -121,11 +120,11 @@ def isolation() -> list[str]:
     if bubblewrap is None:
         return []
     prefix = [str(bubblewrap), "--unshare-net", "--die-with-parent", "--dev-bind", "/", "/", "--"]
-    try:
-        subprocess.run([*prefix, "true"], capture_output=True, timeout=10, check=True)
-    except (OSError, subprocess.SubprocessError):
-        return []
-    return prefix
+    for _ in range(_TRIES):
+        with suppress(OSError, subprocess.SubprocessError):
+            subprocess.run([*prefix, "true"], capture_output=True, timeout=10, check=True)
+            return prefix
+    return []
 
 
 def restore(rpc: Rpc, journal: Journal, offset: int) -> int:
@@ -201,6 +200,22 @@ def _command(chain_id: int, checkpoint: Path | None) -> list[str]:
     # Without these, anvil writes gigabytes to its HOME.
     command += ["--prune-history", "--transaction-block-keeper", str(_KEPT_BLOCKS), "--order", "fifo"]
     return [*command, "--load-state", str(checkpoint)] if checkpoint else command
+
+
+def _launch(
+    folder: NodeFolder, command: Sequence[str], spawn: Spawn | None, chain_id: int, patience: float
+) -> subprocess.Popen[bytes] | None:
+    """The node's process once it answers, or None."""
+    environ = {**os.environ, "HOME": str(folder.home)}
+    for _ in range(_TRIES):
+        (folder.path / _SOCKET).unlink(missing_ok=True)
+        process = spawn(command, environ) if spawn else _spawn(command, environ, folder.path)
+        with Rpc(folder.url, timeout=30) as rpc:
+            if _answers(rpc, process, chain_id, patience):
+                return process
+        if process.returncode == -signal.SIGKILL:
+            break  # it hung, and would probably hang again
+    return None
 
 
 def _spawn(command: Sequence[str], environment: Mapping[str, str], folder: Path) -> subprocess.Popen[bytes]:
