@@ -4,8 +4,9 @@ Both commit the rows first, store the signed bytes before they are sent, journal
 each record as done only when its receipt is read. Both are calls in one process, with the same anvil and SQLite. The
 peer's rate comes from 200 records.
 
-polyshare is faster, because one transaction carries many records. A single record takes longer on a large ledger,
-mostly because anvil then needs more CPU time.
+polyshare is faster, because one transaction carries many records. The limits on a transaction's size, which GoQuorum
+needs, cost about a third of the rate. A single record takes longer on a large ledger, mostly because anvil then needs
+more CPU time.
 """
 
 from __future__ import annotations
