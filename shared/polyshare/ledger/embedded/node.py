@@ -98,7 +98,8 @@ def start(
         draft.unlink(missing_ok=True)
     candidates: list[tuple[int, Path | None]] = [*folder.checkpoints(), (0, None)]
     for offset, checkpoint in candidates:
-        process = _launch(folder, [*prefix, *_command(chain_id, checkpoint)], spawn, chain_id, patience)
+        command = [*prefix, *_command(chain_id, checkpoint)]
+        process = _launch(folder, command, spawn, chain_id, patience)
         if process is None:
             continue  # a damaged checkpoint: try an older one, with more of the journal
         with Rpc(folder.url, timeout=30) as rpc:
@@ -205,7 +206,7 @@ def _command(chain_id: int, checkpoint: Path | None) -> list[str]:
 def _launch(
     folder: NodeFolder, command: Sequence[str], spawn: Spawn | None, chain_id: int, patience: float
 ) -> subprocess.Popen[bytes] | None:
-    """The node's process once it answers, or None."""
+    """The node's process once it answers. None if it exits at each try, or is silent for `patience` seconds."""
     environ = {**os.environ, "HOME": str(folder.home)}
     for _ in range(_TRIES):
         (folder.path / _SOCKET).unlink(missing_ok=True)
@@ -213,8 +214,9 @@ def _launch(
         with Rpc(folder.url, timeout=30) as rpc:
             if _answers(rpc, process, chain_id, patience):
                 return process
-        if process.returncode == -signal.SIGKILL:
-            break  # it hung, and would probably hang again
+        was_killed_for_silence = process.returncode == -signal.SIGKILL
+        if was_killed_for_silence:
+            break
     return None
 
 
