@@ -5,7 +5,7 @@ each record as done only when its receipt is read. Both are calls in one process
 peer's rate comes from 200 records.
 
 polyshare is faster, because one transaction carries many records. The limits on a transaction's size, which GoQuorum
-needs, cost about a third of the rate. A single record takes longer on a large ledger, mostly because anvil then needs
+needs, cost 30 to 40% of the rate. A single record takes longer on a large ledger, mostly because anvil then needs
 more CPU time.
 """
 

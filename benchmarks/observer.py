@@ -3,7 +3,7 @@
 A machine's speed drifts by more than this cost. So both trainings run at the same time on one core, and their CPU
 times are compared.
 
-The tiny network is the worst case: a step takes about 1 ms, and the hook on each module's call adds about 0.04 ms.
+The tiny network is the worst case: its steps are very short, and a hook runs at each call of a module.
 """
 
 import os

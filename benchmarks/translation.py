@@ -5,7 +5,8 @@ on two cores. It excludes the rest of a job: the queue, the download and the pub
 The peer's peak memory is its process's; ours is the sum of the sandboxes' peaks. XGBoost is converted by our own
 program, so it has no such peer. The time of one row, natively and by ONNX Runtime, is a median on one thread.
 
-polyshare needs more time and memory, because it also runs the original model and the gate, each in its own sandbox.
+polyshare needs more memory, and for some models more time, because it also runs the original model and the gate, each
+in its own sandbox.
 """
 
 from __future__ import annotations
