@@ -38,7 +38,7 @@ def check(
     This reads the registry of this machine, which can run meanwhile, or the folder BACKUP. An interrupted check
     continues when you run it again.
 
-    It also lists the models of release 0.6.0 that may reveal their data. They don't change the exit code.
+    It also lists the models of earlier releases that may reveal their data. They don't change the exit code.
     """
     if sum(map(bool, (backup, data, cluster))) > 1:
         raise Invalid("check one thing at a time: a backup, --data or --cluster")
