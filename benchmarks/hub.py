@@ -2,9 +2,9 @@
 
 Each download runs in a process of its own with an empty cache; the start of the process is not counted.
 
-The Hub's client sends two requests for each file. So it spends most of the time for the small files waiting for the
-registry's rate limit. Without that limit, it takes about 2.5 times as long as the peer, and `polyshare fetch` is still
-much faster. For the large file, most of the time is the client's own CPU time.
+The Hub's client sends two requests for each file, so the registry's rate limit slows the download of the small files.
+Without that limit, the client takes about 2.5 times as long as the peer. `polyshare fetch` is much faster in both
+cases. For the large file, most of the time is the client's own CPU time.
 """
 
 from __future__ import annotations
