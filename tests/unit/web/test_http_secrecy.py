@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import sys
 import threading
 from collections.abc import Callable
@@ -13,6 +14,7 @@ import sqlalchemy as sa
 
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import digest_bytes
+from polyshare.web.function import database_guard
 from tests.support.worlds.http_world import HttpWorld, Reply
 from tests.support.worlds.world import ANONYMOUS, IMAGE
 
@@ -103,8 +105,9 @@ def test_declaring_known_and_unknown_data_gets_the_same_response(http: HttpWorld
         assert answers == [(202, ["a.csv"], False, 409)] * 2
 
 
-def test_private_and_missing_assets_cost_the_same_work(http: HttpWorld) -> None:
+def test_private_and_missing_assets_cost_the_same_work(http: HttpWorld, monkeypatch: pytest.MonkeyPatch) -> None:
     """Work is counted in SQL statements and function calls because, unlike time, they do not depend on machine load."""
+    monkeypatch.setattr(database_guard, "CACHE_SECONDS", math.inf)  # its periodic check would count as a request's work
     private = http.world.dataset({f"{n}.csv": SECRET for n in range(50)}, name="private", visibility="private")
     token = http.token(STRANGER)
 
