@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 import enum
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
+from polyshare.domain.channels import EXAMPLES
+from polyshare.domain.selection import few
+from polyshare.errors import printable
+
 FIELD = "row_values"  # of a training's result: one finding on each line
+_MOST_OF_A_KIND = 5  # findings; with the next limit, all kinds fit a metadata field in any script
+_LONGEST_TEXT = 250  # characters
 
 
 class Reveal(enum.StrEnum):
@@ -27,8 +33,30 @@ class Finding(NamedTuple):
         return f"{self.kind}: {self.text}"
 
 
+def in_files(kind: Reveal, values: str, paths: Sequence[str]) -> list[Finding]:
+    """A finding for these files, if there are any. `values` is a noun phrase, such as "the training rows"."""
+    return [Finding(kind, f"{values} in {printable(few(paths, 3))}")] if paths else []
+
+
+def shown_by_paths(paths: Iterable[str], unrecognised: Sequence[str]) -> list[Finding]:
+    """The findings that need no file's content. `paths` are the model's, and `unrecognised` is of its run record."""
+    examples = [path for path in paths if f"/{EXAMPLES}" in f"/{path}"]
+    return [
+        *in_files(Reveal.ROWS, "the example rows", examples),
+        *in_files(Reveal.ROWS, "the unrecognised content, which may be rows,", unrecognised),
+    ]
+
+
 def as_field(findings: Iterable[Finding]) -> str:
-    return "\n".join(dict.fromkeys(map(str, findings)))
+    """The first findings of each kind, and the number of the others."""
+    distinct = dict.fromkeys(findings)
+    kept = []
+    for kind in Reveal:
+        texts = [finding.text[:_LONGEST_TEXT] for finding in distinct if finding.kind is kind]
+        kept += [Finding(kind, text) for text in texts[:_MOST_OF_A_KIND]]
+        if further := texts[_MOST_OF_A_KIND:]:
+            kept.append(Finding(kind, f"further values of this kind, in {len(further)} more of the model's parts"))
+    return "\n".join(map(str, kept))
 
 
 def from_field(field: str) -> list[Finding]:

@@ -24,6 +24,7 @@ WORK_PRUNED = "work files pruned"  # a stage
 OBSERVED = "polyshare-observed"  # the observer's folder in a model
 SPARE_CHECKPOINTS = "spareCheckpoints"  # in a run record
 UNRECOGNISED_FILES = "unrecognisedFiles"  # likewise
+SEARCHED_FOR_ROW_VALUES = "searchedForRowValues"  # likewise
 _LONGEST_REASON = 3600  # characters; with the advice, it still fits a metadata field
 
 
@@ -51,6 +52,11 @@ def spare_checkpoints(run: Mapping[str, Any] | None) -> dict[str, str] | None:
 def unrecognised_files(run: Mapping[str, Any] | None) -> list[str]:
     """The files that polyshare added to a model from the working folder, although they are more than a model."""
     return list(_own_details(run).get(UNRECOGNISED_FILES, ()))
+
+
+def was_searched_for_row_values(run: Mapping[str, Any] | None) -> bool:
+    """If so, a result without the field `row_values` has no findings. Earlier releases did not search."""
+    return bool(_own_details(run).get(SEARCHED_FOR_ROW_VALUES))
 
 
 def _own_details(run: Mapping[str, Any] | None) -> Any:

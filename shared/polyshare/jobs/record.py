@@ -14,7 +14,7 @@ from typing import Any
 
 from polyshare.domain.job import PLAIN_PROCESS
 from polyshare.domain.manifest import Entry
-from polyshare.domain.saved import LOST_ATTEMPT, SPARE_CHECKPOINTS, UNRECOGNISED_FILES
+from polyshare.domain.saved import LOST_ATTEMPT, SEARCHED_FOR_ROW_VALUES, SPARE_CHECKPOINTS, UNRECOGNISED_FILES
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Wheel
 
@@ -55,6 +55,7 @@ class RunRecord:
     spare_checkpoints: Mapping[str, str] | None = None  # see domain.saved
     unrecognised: Sequence[str] = ()  # likewise
     finished: Finished | None = None
+    is_searched_for_row_values: bool = False
     log: Path | None = None
 
     def begun(self) -> dict[str, Any]:
@@ -118,6 +119,8 @@ class RunRecord:
                 "cpuSeconds": round(self.finished.cpu_seconds, 3),
                 "peakMemory": self.finished.peak_memory,
             }
+            if self.is_searched_for_row_values:
+                details["metadata"]["polyshare"][SEARCHED_FOR_ROW_VALUES] = True
             if self.spare_checkpoints is not None:
                 details["metadata"]["polyshare"][SPARE_CHECKPOINTS] = dict(self.spare_checkpoints)
             if self.unrecognised:

@@ -13,9 +13,10 @@ from polyshare.catalogue.tables import assets, grants, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import ANONYMOUS, Caller, Kind, Role
 from polyshare.domain.channels import PACKAGES
+from polyshare.domain.row_values import Finding
 from polyshare.operations.access import readable_among, requester
 from polyshare.operations.governance.following import translations_of
-from polyshare.operations.governance.leaks import LEAKING_RELEASES, Leak, leaks_of, leaks_of_earlier_releases
+from polyshare.operations.governance.leaks import LEAKING_RELEASES, row_values_of
 from polyshare.operations.rule import NOT_ERASED, READABLE, caller_values, meets, models_of
 
 REMEDY = (
@@ -36,12 +37,12 @@ class Exposure(msgspec.Struct, frozen=True):
     translation: str | None
     owner: str
     readers: list[str]
-    leaks: list[Leak]
+    leaks: list[Finding]
     remedy: str = REMEDY
 
 
 def exposures(ports: Ports) -> Iterator[Exposure]:
-    """The models and translations with a possible leak of an earlier release, and more readers than their data."""
+    """The models and translations that contain values of rows, and have more readers than their data."""
     with ports.catalogue.reading() as connection:
         ids = connection.scalars(_TRAININGS.order_by(assets.c.id)).all()
     for model_id in ids:
@@ -52,7 +53,7 @@ def exposures(ports: Ports) -> Iterator[Exposure]:
                 for asset in (model, *translations_of(connection, model_id))
             }
         exposed = [asset_id for asset_id in readers if readers[asset_id]]
-        if exposed and (leaks := leaks_of_earlier_releases(ports, model)):
+        if exposed and (leaks := row_values_of(ports, model)):
             for asset_id in exposed:
                 translation = None if asset_id == model_id else asset_id
                 yield Exposure(model.reference, translation, model.owner, readers[asset_id], leaks)
@@ -67,10 +68,10 @@ def sharing_warnings(ports: Ports, caller: Caller, asset: Asset, organisation: s
         if model.training_request is None or _reads_data(connection, reader, model, now):
             return []
         reads_model = bool(readable_among(connection, caller, [model.id], now))  # admins can govern without reading
-    leaks = leaks_of(ports, model)
+    leaks = row_values_of(ports, model)
     if not leaks:
         return []
-    causes = "; ".join(str(leak) if reads_model else leak.cause for leak in leaks)
+    causes = "; ".join(leak.text if reads_model else leak.kind for leak in leaks)
     release = LEAKING_RELEASES.get(model.training_request.get("contract", 1))
     subject = f"{model.reference} was trained by release {release}, so it" if release else model.reference
     return [f"{subject} and its translations may reveal its data: {causes}. {REMEDY}"]

@@ -1,6 +1,8 @@
-"""Finds the files in which polyshare may have added values of its data to a model. Doubtful files count.
+"""The values of its data's rows that a trained model contains.
 
-The names and texts here are those that earlier releases wrote. They must not follow later changes of the launcher.
+A training records them in its result. For a training of an earlier release, the catalogue and a few small files must
+tell, and doubtful files count. The names and texts here are those that these releases wrote. They must not follow later
+changes of the launcher.
 """
 
 from __future__ import annotations
@@ -17,10 +19,11 @@ import sqlalchemy as sa
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.files import file_rows
 from polyshare.context import Ports
-from polyshare.domain import decoding
-from polyshare.domain.metadata import DATA_REPORT, Metadata
-from polyshare.domain.saved import SAVED_MODEL, spare_checkpoints, unrecognised_files
-from polyshare.domain.selection import few
+from polyshare.domain import decoding, row_values
+from polyshare.domain.job_request import trained_by
+from polyshare.domain.metadata import Metadata
+from polyshare.domain.row_values import Finding, Reveal, in_files
+from polyshare.domain.saved import spare_checkpoints, unrecognised_files, was_searched_for_row_values
 from polyshare.errors import Invalid, NotFound, Unavailable
 from polyshare.operations.governance.following import translations_of
 from polyshare.ports import Bucket
@@ -30,96 +33,96 @@ _OBSERVED = "polyshare-observed/"
 _LOG = "run.log"
 _WARNING_BYTES = 500  # the launcher's warnings were cut to this size
 _READ_BYTES = 1024 * 1024
-_MOST_NAMED = 100  # files in a warning
 _CERTIFICATE = "certificate.json"
 _CERTIFICATE_BYTES = 16 * 1024 * 1024
 _QUOTING_CERTIFICATE = re.compile(rb'"test_data": ?"(unreadable: |[^"]* files not used, first )')
-_REPORT_WITH_FILES = re.compile("^files: ", re.MULTILINE)  # later reports have no such line
-_REPORT_WITH_MESSAGES = re.compile("^(unused|notice): ", re.MULTILINE)
 _NAMED_IN_WARNING = re.compile(r"(?:^|; |\n)([^;\n]+) has (?:a \w+ beside its model|an unknown content)")
+_WHOLE_TENSOR = re.compile(r"(?:^|; |\n)([^;\n]+) contains the whole tensor")
 _COMPANION = re.compile(r"\.(json|txt|ya?ml|toml|cfg|md|jinja|py|npy|npz)$", re.IGNORECASE)
 _EXCEPTION = re.compile(r"\w+: ")  # the observer's own texts don't start like this
+_KEPT_BY_ESTIMATOR = {  # of the built-in trainers
+    "k_neighbors": (Reveal.ROWS, "the training rows"),
+    "svc": (Reveal.ROWS, "the support vectors, which are training rows,"),
+    "svr": (Reveal.ROWS, "the support vectors, which are training rows,"),
+    "lightgbm": (Reveal.EXTREMES, "the lowest and highest value of each column"),
+}
+
+Files = Mapping[str, sa.Row[Any]]  # by path
 
 
-class Leak(msgspec.Struct, frozen=True):
-    """A possible leak. The files are the model's or a translation's; run.log and saved/ are in the report."""
-
-    cause: str
-    files: list[str]
-
-    def __str__(self) -> str:
-        return f"{self.cause} ({few(self.files, _MOST_NAMED)})"
-
-
-def leaks_of(ports: Ports, model: Asset) -> list[Leak]:
-    """The possible leaks of a trained model, and of its translations."""
-    return _added(unrecognised_files(model.run)) + leaks_of_earlier_releases(ports, model)
+def row_values_of(ports: Ports, model: Asset) -> list[Finding]:
+    """The findings about a trained model, which hold for its translations too. Other assets have none."""
+    if model.training_request is None:
+        return []
+    if field := _field_of(model, row_values.FIELD):
+        return row_values.from_field(field)
+    if was_searched_for_row_values(model.run):
+        return []
+    return list(_of_earlier_training(ports, model, model.training_request.get("contract")))
 
 
-def leaks_of_earlier_releases(ports: Ports, model: Asset) -> list[Leak]:
-    """Those that were faults, so that the owner had no warning."""
-    found = list(_quoted_messages(ports, model))
-    match model.training_request and model.training_request.get("contract"):
-        case 3:
-            return _of_release_0_6_0(ports, model) + found
-        case 4:
-            return _added(_unrecognised_by_0_7_0(ports, model)) + found
-    return found
+def _of_earlier_training(ports: Ports, model: Asset, revision: int | None) -> Iterator[Finding]:
+    with ports.catalogue.reading() as connection:
+        files = {row.path: row for row in file_rows(connection, model.id, ["result"])}
+    own = [path for path in files if _OBSERVED not in path]
+    unrecognised = _unrecognised_by_0_7_0(model, own) if revision == 4 else unrecognised_files(model.run)
+    yield from row_values.shown_by_paths(own, unrecognised)
+    yield from _of_built_in_trainer(model, own)
+    yield from in_files(Reveal.ROWS, "the example input", [path for path in own if path.endswith(".pt2")])
+    sliced = _WHOLE_TENSOR.findall(_field_of(model, "warnings"))
+    yield from in_files(Reveal.ROWS, "the whole tensor that a weight was sliced from", sliced)
+    yield from _of_descriptions(ports, model, files, revision)
+    if revision == 3:
+        yield from _of_release_0_6_0(ports, model, files, own)
+    yield from _quoted_messages(ports, model)
 
 
-def _added(files: list[str]) -> list[Leak]:
-    cause = "polyshare added files from the working folder without recognising them as a model"
-    return [Leak(cause, files)] if files else []
+def _of_built_in_trainer(model: Asset, paths: list[str]) -> list[Finding]:
+    is_built_in = model.training_request is not None and trained_by(model.training_request) == "trainer"
+    estimator = str(model.parameters.get("estimator", "")).strip("\"'").removesuffix("_regressor")
+    if not is_built_in or estimator not in _KEPT_BY_ESTIMATOR:
+        return []
+    return in_files(*_KEPT_BY_ESTIMATOR[estimator], [path for path in paths if path != "signature.json"])
 
 
-def _quoted_messages(ports: Ports, model: Asset) -> Iterator[Leak]:
-    """Until release 0.7.0, public documents had the messages of the data's reader."""
-    report = _field_of(model, DATA_REPORT)
-    if _REPORT_WITH_FILES.search(report) and _REPORT_WITH_MESSAGES.search(report):
-        yield Leak("the trainer's report has messages about files and cells", [_LOG])
+def _quoted_messages(ports: Ports, model: Asset) -> Iterator[Finding]:
+    """Until release 0.7.0, a certificate had the messages of the data's reader."""
     with ports.catalogue.reading() as connection:
         certificates = [
             (translation.id, row)
             for translation in translations_of(connection, model.id)
-            for row in file_rows(connection, translation.id, ["result", "report"])
-            if row.path == _CERTIFICATE
+            for row in file_rows(connection, translation.id, ["result", "report"], [_CERTIFICATE])
         ]
     for translation, row in certificates:
         if _QUOTING_CERTIFICATE.search(_read_end(ports, row, _CERTIFICATE_BYTES)):
-            yield Leak(f"the translation {translation} quotes an error about a file of the data", [_CERTIFICATE])
+            place = f"{_CERTIFICATE} of the translation {translation}"
+            yield Finding(Reveal.ROWS, f"a quoted error about a file of the data in {place}")
 
 
-def _unrecognised_by_0_7_0(ports: Ports, model: Asset) -> list[str]:
+def _unrecognised_by_0_7_0(model: Asset, paths: list[str]) -> list[str]:
     """That release recorded no such list, so the files' names and the training's warnings decide."""
     if spare_checkpoints(model.run) is None:  # nothing was taken from the working folder
         return []
-    with ports.catalogue.reading() as connection:
-        paths = [row.path for row in file_rows(connection, model.id, ["result"]) if _OBSERVED not in row.path]
     doubted = _NAMED_IN_WARNING.findall(_field_of(model, "warnings"))
     return [path for path in paths if path in doubted or _COMPANION.search(path)]
 
 
-def _of_release_0_6_0(ports: Ports, model: Asset) -> list[Leak]:
-    with ports.catalogue.reading() as connection:
-        rows = file_rows(connection, model.id, ["result", "report"])
-    report = {row.path: row for row in rows if row.part == "report"}
-    outputs = {row.path: row for row in rows if row.part == "result"}
-    outputs |= {path: row for path, row in report.items() if path.startswith(SAVED_MODEL)}  # if it was cancelled late
+def _of_release_0_6_0(ports: Ports, model: Asset, files: Files, own: list[str]) -> Iterator[Finding]:
+    pickles = [path for path in files if PurePosixPath(path).match(_OBSERVED + "module-*.pkl")]
+    yield from in_files(Reveal.ROWS, "the program's variables, which may be rows,", pickles)
+    if _may_be_of_working_folder(ports, model):
+        yield from in_files(Reveal.ROWS, "the working folder's content, which may be rows,", own)
 
-    found = []
-    if pickles := [path for path in outputs if PurePosixPath(path).match(_OBSERVED + "module-*.pkl")]:
-        found.append(Leak("a pickle of the network can contain the program's variables", pickles))
-    has_keras = "keras" in str(model.run)  # the run record lists the installed packages
-    for path, row in outputs.items():
-        if PurePosixPath(path).match(_OBSERVED + "models.json"):
-            found += [Leak(cause, [path]) for cause in _description_causes(_read_end(ports, row), has_keras)]
-    log = _read_end(ports, report[_LOG]) if _LOG in report else b""
-    candidates = [path for path in outputs if _OBSERVED not in path]
-    if candidates and (cause := _working_folder_cause(model, log)):
-        found.append(Leak(cause, candidates))
-    if b"polyshare: left out " in log:
-        found.append(Leak("the log names files that stayed in the working folder", [_LOG]))
-    return found
+
+def _may_be_of_working_folder(ports: Ports, model: Asset) -> bool:
+    warnings = _field_of(model, "warnings")
+    if "the model was taken from the working folder" in warnings:
+        return True
+    with ports.catalogue.reading() as connection:
+        logs = file_rows(connection, model.id, ["report"], [_LOG])
+    if log := b"".join(_read_end(ports, row) for row in logs):
+        return b"polyshare: kept from the working folder" in log
+    return len(warnings.encode()) >= _WARNING_BYTES
 
 
 def _field_of(model: Asset, name: str) -> str:
@@ -128,35 +131,34 @@ def _field_of(model: Asset, name: str) -> str:
     return ""
 
 
-def _working_folder_cause(model: Asset, log: bytes) -> str | None:
-    warnings = _field_of(model, "warnings")
-    if "the model was taken from the working folder" in warnings or b"polyshare: kept from the working folder" in log:
-        return "files were taken from the working folder"
-    if not log and len(warnings.encode()) >= _WARNING_BYTES:
-        return "files may have been taken from the working folder"
-    return None
+def _of_descriptions(ports: Ports, model: Asset, files: Files, revision: int | None) -> Iterator[Finding]:
+    has_keras = "keras" in str(model.run)  # the run record lists the installed packages
+    for path in filter(lambda path: PurePosixPath(path).match(_OBSERVED + "models.json"), files):
+        try:
+            entries = decoding.decode(_read_end(ports, files[path]), dict[str, Any])["models"]
+            found = [pair for entry in entries for pair in _of_entry(entry, revision, has_keras)]
+        except (msgspec.MsgspecError, UnicodeError, RecursionError, KeyError, TypeError, AttributeError):
+            found = [(Reveal.ROWS, "the unreadable content, which may be rows,")]  # a program can write anything there
+        for kind, values in dict.fromkeys(found):
+            yield from in_files(kind, values, [path])
 
 
-def _description_causes(description: bytes, has_keras: bool) -> list[str]:
-    try:
-        entries = decoding.decode(description, dict[str, Any])["models"]
-        return sorted({cause for entry in entries for cause in _entry_causes(entry, has_keras)})
-    except (msgspec.MsgspecError, UnicodeError, RecursionError, KeyError, TypeError, AttributeError):
-        return ["the description is unreadable, or too large to check"]  # the program could write anything there
-
-
-def _entry_causes(entry: Mapping[str, Any], has_keras: bool) -> Iterator[str]:
+def _of_entry(entry: Mapping[str, Any], revision: int | None, has_keras: bool) -> Iterator[tuple[Reveal, str]]:
+    if entry.get("extremes"):
+        yield Reveal.EXTREMES, "a scaler's exact extremes or medians"
+    if revision != 3:
+        return
     signature = entry["signature"]
     if any(column.get("categories") for column in signature.get("columns", ())):
-        yield "the description lists the values of categories"
+        yield Reveal.CATEGORIES, "all categories, even rare ones,"
     if _EXCEPTION.match(entry.get("problem", "")):
-        yield "the description quotes an exception, which can contain values"
+        yield Reveal.ROWS, "a quoted exception, which can contain values,"
     # Any pickle can be a Keras network. Other libraries store the columns' names in the model's own file anyway.
     may_be_keras = has_keras or signature.get("model", "").endswith((".keras", ".h5", ".hdf5"))
     preprocessing = entry.get("preprocessing", {})
     has_names = any(column.get("name") for column in preprocessing.get("columns", ()))
     if may_be_keras and has_names and preprocessing["takes"] != "raw":
-        yield "the description names prepared columns, and the names of dummy columns contain values"
+        yield Reveal.CATEGORIES, "the names of dummy columns, which contain categories,"
 
 
 def _read_end(ports: Ports, file: sa.Row[Any], most: int = _READ_BYTES) -> bytes:

@@ -58,33 +58,37 @@ def readers(world):
 @pytest.mark.parametrize(
     ("files", "more", "cause", "path"),
     [
-        (LEAKING, {}, "pickle", PICKLE),
-        (LEAKING, {"cancelled": True}, "pickle", f"saved/model/{PICKLE}"),
+        (LEAKING, {}, "variables", PICKLE),
         (described(categories=["Ann"]), {}, "categories", DESCRIPTION),
         (described(problem="KeyError: 'Ann'"), {}, "exception", DESCRIPTION),
         (described("model.keras", "prepared"), {}, "dummy", DESCRIPTION),
         (described(takes="unknown"), {"wheels": [Wheel("keras", "3", "")]}, "dummy", DESCRIPTION),
         ({DESCRIPTION: b'{"models": [1]}'}, {}, "unreadable", DESCRIPTION),
-        ({}, {"metadata": {"warnings": "the model was taken from the working folder: x"}}, "were taken", "model.onnx"),
-        (described(), {"metadata": CUT, "report": KEPT}, "were taken", "model.onnx"),
-        ({}, {"metadata": CUT}, "may have been taken", "model.onnx"),
-        ({}, {"report": {"run.log": b"polyshare: left out of the model (data): ann.png"}}, "names files", "run.log"),
-        ({"README.md": b"rows"}, {"contract": 4, **taken()}, "without recognising", "README.md"),
-        ({}, {"contract": 1, "metadata": {"data_report": "files: a.csv\nunused: b.json"}}, "report", "run.log"),
-        ({}, {"contract": 4, "metadata": BUNDLE, **taken()}, "without recognising", "model.onnx"),
+        (
+            {},
+            {"metadata": {"warnings": "the model was taken from the working folder: x"}},
+            "working folder",
+            "model.onnx",
+        ),
+        (described(), {"metadata": CUT, "report": KEPT}, "working folder", "model.onnx"),
+        ({}, {"metadata": CUT}, "working folder", "model.onnx"),
+        ({"README.md": b"rows"}, {"contract": 4, **taken()}, "unrecognised", "README.md"),
+        ({}, {"contract": 4, "metadata": BUNDLE, **taken()}, "unrecognised", "model.onnx"),
     ],
 )
 def test_each_cause_is_listed_with_its_files(world, files, more, cause, path):
     train(world, files, **more)
     (exposure,) = exposures(world.ports)
     (leak,) = exposure.leaks
-    assert cause in leak.cause
-    assert leak.files == [path]
+    assert cause in leak.text
+    assert leak.text.endswith(f" in {path}")
 
 
 @pytest.mark.parametrize(
     ("files", "more"),
     [
+        (LEAKING, {"cancelled": True}),
+        ({}, {"report": {"run.log": b"polyshare: left out of the model (data): ann.png"}}),
         (LEAKING, {"contract": 2}),
         (LEAKING, {"contract": 4}),
         ({"README.md": b"the user's own choice"}, {"contract": 4}),
@@ -134,7 +138,7 @@ def test_added_files_are_named_before_a_model_gets_more_readers_than_its_data(wo
         assert len(world.get("govern", f"/{model}/grants{query}").warnings) == warns
     assert world.govern("share", model, {"organisation": "other"}).warnings == []
     assert world.govern("visibility", model, {"visibility": "organisation"}).warnings == []
-    assert "as a model (vocab.txt)" in world.govern("visibility", model, {"visibility": "public"}).warnings[0]
+    assert "may be rows, in vocab.txt" in world.govern("visibility", model, {"visibility": "public"}).warnings[0]
 
 
 def test_translation_is_listed_for_its_own_readers(world):
@@ -156,7 +160,9 @@ def test_certificate_that_quotes_the_reader_is_listed(world, summary, is_listed)
     world.post("translate", "/", {"model": model})
     certificate = json.dumps({"inputs": {"test_data": summary}}).encode()
     ManualJob(world).complete({}, {"certificate.json": certificate}, outcome="failed", reason="they differ")
-    assert [leak.files for one in exposures(world.ports) for leak in one.leaks] == [["certificate.json"]] * is_listed
+    assert ["certificate.json" in leak.text for one in exposures(world.ports) for leak in one.leaks] == [
+        True
+    ] * is_listed
 
 
 def test_unreadable_file_does_not_stop_the_remedy(world):
