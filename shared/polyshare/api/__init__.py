@@ -19,3 +19,4 @@ from polyshare.api.storage import *
 from polyshare.api.translate import *
 from polyshare.api.webhooks import *
 from polyshare.domain.assets import Visibility as Visibility
+from polyshare.domain.row_values import Reveal as Reveal

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Annotated, Any
 
 from msgspec import UNSET, Meta, Struct, UnsetType
+from msgspec.structs import replace
 
 from polyshare.api.catalogue import Relative
 from polyshare.api.common import Address, Hex32, Id, Name, Request, Shown, Size, Time, Version
@@ -136,6 +137,7 @@ class AssetDocument(Shown, kw_only=True):
     result: ResultDocument | None
     source: list[FileDocument]
     report: list[FileDocument]
+    """That of a training is empty unless the caller can read all its inputs, and in a saved document."""
     lineage: list[Relative]
     revoked: RevokedDocument | None
     erased: bool
@@ -147,6 +149,10 @@ class AssetDocument(Shown, kw_only=True):
     """Only of an asset that was requested as org/name@alias."""
     origin: Origin | UnsetType = UNSET
     """Whose code a training runs. Only the user of a personal registry gets it, also if the request records none."""
+
+    def to_pass_on(self) -> AssetDocument:
+        """The document for a folder or a proof. The names in a training's report can quote its data."""
+        return replace(self, report=[]) if self.kind == "model" else self
 
     def refuse_revoked(self, reference: str, advice: str = "") -> None:
         """Raises errors.Conflict if the asset is revoked."""

@@ -8,6 +8,7 @@ from msgspec import Meta, Struct
 
 from polyshare.api.common import NAME, Address, Hex32, Id, Name, Organisation, Ref, Request, Size, Text, Time, Version
 from polyshare.domain.assets import Visibility
+from polyshare.domain.row_values import Reveal
 
 
 class CreateToken(Request):
@@ -60,14 +61,18 @@ class Share(Request, omit_defaults=True):
     """Unix seconds; never, if null."""
     evaluate_only: EvaluationTerms | None = None
     """Let the organisation evaluate models on this dataset, instead of reading it."""
+    reveal: list[Reveal] = []
+    """The kinds of row values that a model may reveal to this organisation, if it can't read the model's data."""
 
 
 class Unshare(Request):
     organisation: Organisation
 
 
-class SetVisibility(Request):
+class SetVisibility(Request, omit_defaults=True):
     visibility: Visibility
+    reveal: list[Reveal] = []
+    """The kinds of row values that a model may reveal to new readers who can't read its data."""
 
 
 class SignedMove(Request):
@@ -82,6 +87,8 @@ class SignedMove(Request):
 class SetAlias(Request, omit_defaults=True):
     alias: Annotated[str, Meta(extra_json_schema={"pattern": NAME})]
     signed: SignedMove | None = None
+    fewer_readers: bool = False
+    """Move the alias even if some of its present readers can't read this version."""
 
 
 class SealedMove(Struct, kw_only=True):
@@ -248,7 +255,13 @@ class Grants(Struct):
     evaluate_only: list[EvaluationGrant] = []
     """The organisations that can evaluate models on this dataset, but can't read it."""
     warnings: list[str] = []
-    """Reasons not to give this asset more readers: it is a model that may reveal its data."""
+    """Reasons not to give this asset more readers: it is a model that contains values of its data's rows."""
+    row_values: list[Reveal] = []
+    """The kinds of those values, as `reveal` confirms them."""
+    narrowed: list[str] = []
+    """The models of this asset that have lost readers by this change, if the caller can read them."""
+    narrowed_unlisted: Size = 0
+    """The number of the others."""
 
 
 class Audited(Struct):

@@ -30,9 +30,9 @@ class Status(Shown, kw_only=True):
     finished: bool
     """Whether the status only changes after another request."""
     reason: str | None
-    """Why it failed."""
+    """Why it failed. For a reader of a training's log, it quotes the program's error."""
     report: bool
-    """Whether the job has report files: logs, or the certificate of a failed translation."""
+    """Whether the job has report files that the caller can read: logs, or the certificate of a failed translation."""
     position: Size | None
     """Place in the queue; 1 is next."""
     attempt: int | None
@@ -45,8 +45,9 @@ class Status(Shown, kw_only=True):
     visibility: str | None = None
     stages: list[Stage]
     log_tail: str
+    """That of a training is empty unless the caller can read all its inputs."""
     metrics: dict[str, float] = {}
-    """The newest values that the job printed."""
+    """The newest values that the job printed. Without access to the log, only a step's number, losses and scores."""
     non_finite_metrics: dict[str, str] = {}
     """Those of them that are nan, inf or -inf."""
     translation: Id | None
@@ -57,6 +58,8 @@ class Status(Shown, kw_only=True):
     """Why `translation` failed, or why the automatic translation could not be requested."""
     inbox_failure: str | None = None
     """Why the newest upload of this name to the inbox gave no version. Only its organisation sees this."""
+    withheld: str | None = None
+    """Why the model has fewer readers than its owner chose, and how to confirm the others."""
     cursor: int
     """Pass it as `since` to wait for the next change."""
 

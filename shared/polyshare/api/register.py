@@ -25,6 +25,7 @@ from polyshare.api.common import (
 from polyshare.domain.assets import Visibility
 from polyshare.domain.limits import MAX_BYTES, MAX_SECONDS, MIN_BYTES
 from polyshare.domain.program import DEFAULT_PROGRAM
+from polyshare.domain.row_values import Reveal
 
 MAX_INLINE_BYTES, MAX_INLINE_FILES = 64 * 1024, 8  # limits for files sent in the request, as `data`
 _LimitText = Annotated[str, Meta(max_length=64)]
@@ -49,7 +50,7 @@ class Registration(Request, omit_defaults=True):
     name: str | None = None
     metadata: Fields = {}
     visibility: Visibility | None = None
-    """By default private if the previous version is private, and otherwise organisation."""
+    """By default private if the previous version or a model's input is private, and otherwise organisation."""
 
 
 class RegisterDataset(Registration, kw_only=True):
@@ -101,6 +102,10 @@ class RegisterModel(Registration, kw_only=True):
     like: Ref | None = None
     """A model whose name, inputs, image, code, packages, parameters and limits are the defaults. Without `image`, the
     default is `resume`."""
+    visibility_like: Ref | None = None
+    """A model whose privacy is kept, or its chosen visibility if the inputs have the same names. Default: `like`."""
+    reveal: list[Reveal] = []
+    """The kinds of row values that the model may reveal to readers who can't read its data."""
 
     def __post_init__(self) -> None:
         if self.image and self.like is None:  # otherwise the earlier training has the default
@@ -141,6 +146,8 @@ class Registered(Shown, kw_only=True):
     version: Version | None
     warnings: list[str] = []
     """Caveats of a training, such as a requirements.txt that won't be installed."""
+    visibility_note: str | None = None
+    """Why a model's default visibility is not organisation, or gives it more readers than its data."""
 
 
 class Uploading(Struct, kw_only=True):

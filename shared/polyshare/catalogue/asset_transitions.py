@@ -11,7 +11,7 @@ Revocation, erasure and anchoring are separate from the state. The functions cha
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, Literal, NotRequired, TypedDict
 
 import sqlalchemy as sa
@@ -21,6 +21,7 @@ from polyshare.catalogue.stages import add_stage
 from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets
 from polyshare.domain.assets import Access, Kind, State, Visibility
+from polyshare.domain.row_values import Reveal
 
 _BEFORE: Mapping[State, tuple[State, ...]] = {
     State.UPLOADING: (),
@@ -52,7 +53,8 @@ class NewAsset(TypedDict):
     fields: Mapping[str, object]
     request: NotRequired[Mapping[str, object] | None]
     supersedes: NotRequired[str | None]
-    access: NotRequired[Access]
+    access: NotRequired[Access | None]
+    revealed: NotRequired[Sequence[Reveal] | None]
 
 
 class FrozenColumns(TypedDict):
@@ -124,12 +126,16 @@ def mark_anchored(connection: sa.Connection, ids: Collection[str], column: Ancho
 
 
 def change_visibility(connection: sa.Connection, asset: Asset, visibility: Visibility, access: Access | None) -> None:
-    """Apply a choice of visibility, which the inbox doesn't undo. Only a translation stores `access`."""
+    """Apply a change of visibility. The inbox doesn't undo one that somebody chose."""
     _update(connection, asset.id, visibility=visibility)
-    if asset.kind == Kind.TRANSLATION:
+    if asset.kind == Kind.TRANSLATION or access == Access.INPUTS:
         _update(connection, asset.id, access=access)
     else:
-        _update(connection, asset.id, is_visibility_set=True)
+        _update(connection, asset.id, access=None, is_visibility_set=True)
+
+
+def confirm_row_values(connection: sa.Connection, asset: str, kinds: Sequence[Reveal]) -> None:
+    _update(connection, asset, revealed=list(kinds))
 
 
 def limit_visibility(connection: sa.Connection, asset: str, visibility: Visibility) -> None:
@@ -157,6 +163,11 @@ def erase_asset(connection: sa.Connection, asset: Asset, lasting_fields: Mapping
     request = {"erased": True} if asset.kind.is_made_by_job else None  # shows that there was one
     columns = {**ERASED_COLUMNS, "fields": lasting_fields}
     _update(connection, asset.id, erased=at, erase_again=at, request=request, **columns)
+
+
+def extend_erasure(connection: sa.Connection, asset: str, now: float) -> None:
+    """Let an erasure delete the reports of the trainings that read the asset."""
+    _update(connection, asset, erases_reports=True, erase_again=now)
 
 
 def schedule_erasure(connection: sa.Connection, asset: str, at: float | None) -> None:

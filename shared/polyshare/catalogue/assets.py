@@ -21,6 +21,7 @@ from polyshare.domain.job_request import (
     read_request,
 )
 from polyshare.domain.metadata import Scalar
+from polyshare.domain.row_values import Reveal
 
 ERASED_COLUMNS: Mapping[str, Any] = {
     "fields": {},
@@ -98,6 +99,8 @@ class Asset(BriefAsset, frozen=True, kw_only=True):
     erase_again: float | None = None
     journalled: int = 0
     is_visibility_set: bool | None = None
+    revealed: list[Reveal] | None = None
+    erases_reports: bool | None = None
 
     @property
     def is_finished(self) -> bool:

@@ -13,7 +13,8 @@ from polyshare.catalogue.tables import files
 from polyshare.domain.channels import EXAMPLES
 
 MAIN = ("content", "result")  # the parts that users mean by an asset's files; an asset has one of the two
-WORK = "work"  # the part that has fewer readers than its asset: see `operations.rule.reads_inputs`
+# Work files, and the report of a training, have fewer readers than their asset: see `operations.rule.reads_inputs`.
+WORK, REPORT = "work", "report"
 PRUNABLE_WORK = (files.c.part == WORK) & (sa.func.substr(files.c.path, 1, len(EXAMPLES)) != EXAMPLES)
 FileRow = dict[str, Any]  # the columns part, path, size, digest, parts_root and key
 _OF_PARTS = (

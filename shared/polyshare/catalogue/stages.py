@@ -21,6 +21,7 @@ PURGED = "purged"  # the stage before it on the embedded stack; its detail names
 WORK_ERASED = "work files erased"  # of an erased asset: those of the trainings that read it are deleted
 PRUNED = "pruned"  # erased only to free its space, which needs no purge
 TRANSLATION_REGISTERED, NOT_TRANSLATED = "translation registered", "not translated"
+WITHHELD, CONFIRMED = "readers withheld", "row values confirmed"  # of a model that contains values of its data
 LONGEST_NAME = 32
 
 Text = str | sa.ColumnElement[str]

@@ -7,7 +7,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.engine import purpose
 from polyshare.telemetry.tracing import traceparent
 
-REVISION = "0702"  # the newest of migrations/versions, which results in these tables
+REVISION = "0901"  # the newest of migrations/versions, which results in these tables
 metadata = sa.MetaData()
 
 
@@ -88,8 +88,10 @@ assets = sa.Table(
     sa.Column("erased", sa.Double),
     sa.Column("erase_again", sa.Double),  # when `sweep` deletes its files again
     sa.Column("journalled", sa.Integer, nullable=False, server_default="0"),  # journal objects written for it
-    sa.Column("access", _word(8)),  # of a translation: see domain.assets.Access
+    sa.Column("access", _word(8)),  # see domain.assets.Access
     sa.Column("is_visibility_set", sa.Boolean),  # after its registration; the inbox doesn't undo that
+    sa.Column("revealed", _Json),  # the kinds of row values that its owner has confirmed: see domain.row_values
+    sa.Column("erases_reports", sa.Boolean),  # of the trainings that read it; erasures before format 9 left them
     sa.UniqueConstraint("organisation", "name", "version"),
     sa.Index("assets_by_organisation", "organisation", "created", "id"),
     _part("assets_public", "visibility", "created", "id", where="visibility = 'public'"),

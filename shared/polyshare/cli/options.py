@@ -8,6 +8,7 @@ from typing import Any
 import click
 
 from polyshare.domain.metadata import Scalar
+from polyshare.domain.row_values import Reveal
 from polyshare.domain.values import read_metadata, read_pairs
 from polyshare.errors import Invalid
 
@@ -26,6 +27,14 @@ reading_parameters = click.option(
     metavar="NAME=VALUE",
     callback=_read_parameters,
     help="How to read the dataset, such as target=COLUMN for its labels; repeatable.",
+)
+
+REVEAL = click.option(
+    "--reveal",
+    multiple=True,
+    type=click.Choice([kind.value for kind in Reveal]),
+    callback=lambda _context, _option, kinds: list(map(Reveal, kinds)),
+    help="Confirm that readers without access to the data get the model's row values of this kind; repeatable.",
 )
 
 

@@ -9,9 +9,8 @@ from __future__ import annotations
 
 import secrets
 import tempfile
-import warnings
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from dataclasses import replace
 from os import PathLike
 from pathlib import Path
@@ -33,9 +32,10 @@ from polyshare.client.untranslated import why_untranslated
 from polyshare.disk import archives
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Visibility
+from polyshare.domain.row_values import Reveal
 from polyshare.domain.selection import Selection
 from polyshare.domain.training_log import read_metrics
-from polyshare.errors import Conflict, Invalid, printable
+from polyshare.errors import Conflict
 from polyshare.settings import function_url
 
 if TYPE_CHECKING:
@@ -216,6 +216,7 @@ class Client:
         organisation: str | None = None,
         metadata: Mapping[str, Any] | None = None,
         visibility: Visibility | None = None,
+        reveal: Sequence[Reveal] = (),
         seconds: int | None = None,
         memory: int | None = None,
         disk: int | None = None,
@@ -251,6 +252,7 @@ class Client:
             arguments: Literal arguments of the program or the image, such as `["fit", "--lr", "0.1"]`.
             observe: Observe the program, to describe its model for the translation. Default: True, or as in `like`.
             seed: The seed of the program's random generators, unless it sets its own. Default: random, or as in `like`.
+            reveal: The kinds of row values that readers without access to the data may get, as in `share`.
             cpus: The number of cores. It can change the model's bytes.
             gpus: The number of whole GPUs.
             gpu_type: One of the operator's GPU types. Default: the first.
@@ -272,6 +274,7 @@ class Client:
             "cpus": cpus,
             "gpus": gpus,
             "gpu_type": gpu_type,
+            "reveal": list(reveal),
             "allow_revoked": allow_revoked,
             "translate": translate,
         }
@@ -706,7 +709,10 @@ class Client:
         return reading.open_file(self._connection, ref, path)
 
     def log(self, ref: str) -> str:
-        """A job's log, with all attempts of a training. A running translation has only the newest 16 KiB."""
+        """A job's log, with all attempts of a training. A running translation has only the newest 16 KiB.
+
+        Raises Forbidden for a training unless you can read all its inputs.
+        """
         status = self.status(ref)
         document = self.document(status.id) if status.finished and status.report else None
         report = document.report if document else ()
@@ -884,15 +890,20 @@ class Client:
     # == Governance ==
     # Only an asset's registrant and its organisation's admins can govern it. Others get Forbidden.
 
-    def share(self, ref: str, organisation: str, *, expires: float | None = None) -> api.Grants:
-        """Let another organisation read an asset. Warns first if it is a model that may reveal its data.
+    def share(
+        self, ref: str, organisation: str, *, expires: float | None = None, reveal: Sequence[Reveal] = ()
+    ) -> api.Grants:
+        """Let another organisation read an asset.
+
+        Raises Conflict if it is a model with values of rows that the organisation can't read, and names their kinds.
 
         Args:
             organisation: The organisation that gets the grant.
             expires: The end of the grant, in Unix seconds. Default: never.
+            reveal: The kinds of such values that you confirm: `rows`, `extremes` or `categories`.
         """
-        _warn_of(self.grants(ref, partner=organisation))
-        return self._govern(ref, "share", api.Grants, api.Share(organisation=organisation, expires=expires))
+        body = api.Share(organisation=organisation, expires=expires, reveal=list(reveal))
+        return self._govern(ref, "share", api.Grants, body)
 
     def share_to_evaluate(
         self,
@@ -931,15 +942,16 @@ class Client:
         """
         return self._govern(ref, "unshare", api.Grants, api.Unshare(organisation=organisation))
 
-    def set_visibility(self, ref: str, visibility: Visibility) -> api.Grants:
-        """Set an asset's visibility. Grants are not affected. Warns first like `share`, except for `private`.
+    def set_visibility(self, ref: str, visibility: Visibility, *, reveal: Sequence[Reveal] = ()) -> api.Grants:
+        """Set an asset's visibility. Grants are not affected. Raises Conflict like `share`.
 
         Args:
             visibility: `private`, `organisation` or `public`.
+            reveal: The kinds of row values that you confirm, as in `share`.
         """
-        if visibility != Visibility.PRIVATE:
-            _warn_of(self.grants(ref, visibility=visibility))
-        return self._govern(ref, "visibility", api.Grants, api.SetVisibility(visibility=visibility))
+        return self._govern(
+            ref, "visibility", api.Grants, api.SetVisibility(visibility=visibility, reveal=list(reveal))
+        )
 
     def grants(self, ref: str, *, partner: str | None = None, visibility: Visibility | None = None) -> api.Grants:
         """An asset's visibility and grants, with any warnings against giving it more readers.
@@ -948,18 +960,16 @@ class Client:
             partner: Warn only of a grant to this organisation.
             visibility: Warn only of a change to this visibility.
         """
-        path = segment(ref) + "/grants"
-        if partner or visibility:
-            query = {"partner": partner, "visibility": visibility}
-            with suppress(Invalid):  # before release 0.8.0, a registry knows no such query
-                return self._endpoint.call("GET", "govern", path, api.Grants, query=query)
-        return self._endpoint.call("GET", "govern", path, api.Grants)
+        query = {"partner": partner, "visibility": visibility}
+        return self._endpoint.call("GET", "govern", segment(ref) + "/grants", api.Grants, query=query)
 
     def aliases(self, ref: str) -> api.Aliases:
         """The history of all aliases of an asset's name, newest first."""
         return self._endpoint.call("GET", "govern", segment(ref) + "/aliases", api.Aliases)
 
-    def set_alias(self, ref: str, alias: str, *, sign: str | PathLike[str] | None = None) -> api.Aliases:
+    def set_alias(
+        self, ref: str, alias: str, *, sign: str | PathLike[str] | None = None, fewer_readers: bool = False
+    ) -> api.Aliases:
         """Point `org/name@alias` at a version. Raises Invalid if it has no name.
 
         Raises Conflict if the version is unusable, or lacks the scores that the alias requires. The answer's `warnings`
@@ -968,12 +978,13 @@ class Client:
         Args:
             alias: A name such as `production`.
             sign: The file of an Ed25519 SSH key. Its signature shows that the registry did not make the move itself.
+            fewer_readers: Move the alias even if some of its readers can't read this version. Default: raise Conflict.
         """
         if sign is not None:
             from polyshare.client.proofs.signed_moves import set_signed_alias
 
-            return set_signed_alias(self._connection, ref, alias, Path(sign))
-        return self._govern(ref, "alias", api.Aliases, api.SetAlias(alias=alias))
+            return set_signed_alias(self._connection, ref, alias, Path(sign), fewer_readers=fewer_readers)
+        return self._govern(ref, "alias", api.Aliases, api.SetAlias(alias=alias, fewer_readers=fewer_readers))
 
     def remove_alias(self, ref: str) -> api.Aliases:
         """Remove an alias. Raises Invalid unless `ref` has the form `org/name@alias`."""
@@ -1264,8 +1275,3 @@ class Client:
             webhook: Its id.
         """
         return self._endpoint.call("POST", "webhooks", f"{segment(webhook)}/remove", api.Webhooks)
-
-
-def _warn_of(grants: api.Grants) -> None:
-    for warning in grants.warnings:
-        warnings.warn(printable(warning), stacklevel=3)

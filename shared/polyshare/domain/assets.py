@@ -96,13 +96,16 @@ class Visibility(enum.StrEnum):
 
 
 class Access(enum.StrEnum):
-    """The readers of a translation, in addition to its own grants.
+    """The origin of a translation's or a model's readers, in addition to its own grants.
 
-    Translations of format 2 have neither value. Their readers need both kinds of access, so an upgrade adds no reader.
+    Translations of format 2 have no value. Their readers need both kinds of access, so an upgrade adds no reader.
+    A model without a value has a visibility that somebody chose.
     """
 
-    MODEL = "model"  # the readers of its model
-    OWN = "own"  # its visibility was set on its own
+    MODEL = "model"  # a translation has the readers of its model
+    OWN = "own"  # a translation's visibility was set on its own
+    INPUTS = "inputs"  # a model has the default visibility, which narrows with that of its inputs
+    LIKE = "like"  # a model has the wider visibility that somebody chose for the training that it repeats
 
 
 class Role(enum.IntEnum):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 _WAITING = "waiting: "
+SEE_LOG = " (its log says why)"  # stands for the program's words in a stored reason, which is never erased
 
 
 def waiting_line(reason: str) -> str:
@@ -18,6 +19,12 @@ def reason_to_wait(line: str) -> str:
 def is_waiting_line(tail: str) -> bool:
     """Whether the stored log of a waiting job has the reason. Any program can print the same, so check the stage."""
     return tail.startswith(_WAITING)
+
+
+def with_cause(reason: str, tail: str) -> str:
+    """The reason of a failed training for a reader of its log, whose last line has the cause."""
+    cause = tail.strip().rpartition("\n")[2]
+    return reason.replace(SEE_LOG, f": {cause}", 1) if cause else reason
 
 
 class LogFollower:

@@ -67,3 +67,17 @@ def from_field(field: str) -> list[Finding]:
         name, _, text = line.partition(": ")
         findings.append(Finding(kinds[name], text) if name in kinds else Finding(Reveal.ROWS, line))
     return findings
+
+
+def kinds_of(findings: Iterable[Finding]) -> list[Reveal]:
+    found = {finding.kind for finding in findings}
+    return [kind for kind in Reveal if kind in found]
+
+
+def listed(findings: Iterable[Finding]) -> str:
+    return "; ".join(finding.text for finding in findings)
+
+
+def as_options(kinds: Iterable[Reveal]) -> str:
+    """The options of a command that confirm these kinds."""
+    return " ".join(f"--reveal {kind}" for kind in kinds)

@@ -9,7 +9,7 @@ from __future__ import annotations
 import ast
 import json
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
 from polyshare.domain.metrics import NUMBER, flatten
@@ -33,6 +33,11 @@ _BAR = re.compile(r"[━█]|\[[=>.#\- ]{5,}\]|\d(?:%|/\d+)$")  # text that an o
 _COUNTED = re.compile(r"^\s*(?:\[(\d{1,15})\]|(\d{1,15}):)\s")  # XGBoost, LightGBM, CatBoost
 _EPOCH = re.compile(r"^\s*Epoch (\d{1,15})")  # Keras, on the line before its values; Lightning, on the same line
 _KERAS = re.compile(r"^\s*(\d+)/\1\b.* - ")  # the line of a finished epoch
+_SCORE = re.compile(
+    r"(?:(?:train|training|val|valid|validation|eval|test)(?:_\d)?[-_/ ])?"
+    r"(?:loss|m?logloss|acc|accuracy|auc|f1|precision|recall|mae|mse|rmse|r2)",
+    re.IGNORECASE,
+)
 _IGNORED = ("v_num", "total", "remaining", "best")
 
 
@@ -49,6 +54,16 @@ def lacks_lines(text: str, size: int) -> bool:
 def read_metrics(log: str) -> Iterator[dict[str, float]]:
     """The metrics of each step, in order, with its number as `epoch`, `step` or `iteration` if that is known."""
     return MetricsReader().read(log)
+
+
+def progress_in(step: Mapping[str, float]) -> dict[str, float]:
+    """The part of a step's metrics that is no secret: its number, with its losses and scores.
+
+    A printed row of the data looks like metrics too, but it lacks a step's number, or has other names.
+    """
+    if step.keys().isdisjoint(STEPS):
+        return {}
+    return {name: value for name, value in step.items() if name in STEPS or _SCORE.fullmatch(name)}
 
 
 class MetricsReader:

@@ -7,8 +7,9 @@ import re
 from collections import defaultdict
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
+from polyshare.domain.log_tail import SEE_LOG
 from polyshare.domain.metadata import DATA_REPORT, LONGEST_VALUE, Scalar, check_fields
 from polyshare.domain.metrics import as_field, flatten
 from polyshare.domain.selection import few
@@ -83,13 +84,27 @@ def warnings(layout: JobFolders) -> list[str]:
     return [line.decode(errors="replace") for line in text.split(b"\n") if line]
 
 
-def reason(layout: JobFolders, finished: Finished) -> str:
-    """Why a run did not succeed. If it ended by itself, its own text in /opt/ml/output/failure comes first."""
+class Failure(NamedTuple):
+    """Why a run did not succeed. `reason` quotes nothing of it, and has SEE_LOG in the place of its `cause`."""
+
+    reason: str
+    cause: str = ""
+
+
+def failure(layout: JobFolders, finished: Finished, *, is_trainer: bool) -> Failure:
+    """If a run ended by itself, its text in /opt/ml/output/failure is the cause, or else its last output."""
     if finished.status != "failed":
-        return finished.reason
-    text = (outputs.read_small(layout.output, "failure", 4096) or b"").decode(errors="replace")
-    cause = "".join(c if c.isprintable() else " " for c in text).strip()[:2000] or finished.reason
-    return f"{cause.rstrip('.')}. {_NO_NETWORK}" if _FAILED_DOWNLOAD.search(cause) else cause
+        return Failure(finished.reason)
+    written = (outputs.read_small(layout.output, "failure", 4096) or b"").decode(errors="replace")
+    text = "".join(c if c.isprintable() else " " for c in written).strip()[:2000]
+    if text and is_trainer:  # our own refusal, which quotes no data
+        return Failure(text)
+    cause = text or finished.quote
+    if text:
+        reason = f"it ended with an error{SEE_LOG}"
+    else:
+        reason = finished.reason.replace(f": {cause}", SEE_LOG, 1) if cause else finished.reason
+    return Failure(f"{reason}. {_NO_NETWORK}" if _FAILED_DOWNLOAD.search(cause) else reason, cause)
 
 
 def _with_shadowed(layout: JobFolders, report: list[str], *, with_names: bool) -> list[str]:

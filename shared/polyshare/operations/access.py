@@ -118,22 +118,28 @@ def check_work_reader(connection: sa.Connection, caller: Caller, model: Asset, n
     """Raises Forbidden unless `is_work_reader`."""
     if not is_work_reader(connection, caller, model, now):
         raise Forbidden(
-            f"only readers of {model.reference} and of all its inputs can read its work files:"
+            f"only readers of {model.reference} and of all its inputs can read its log, report and work files:"
             " you can't read one of its inputs, or it was erased"
         )
 
 
 def is_work_reader(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> bool:
-    """Whether a reader of this model may read its work files, whether it has any or not.
+    """Whether a reader of this model may read its log, report and work files, whether it has any or not.
 
-    A translation's work files can quote those of its model, and a resumed training has those of the earlier one.
+    A translation's work files can quote those of its model, and a resumed training has the files of the earlier one.
     """
     while connection.scalar(_READS_INPUTS, {"model": model.id, **caller_values(caller, now)}) is not None:
-        if {"examples", "resumes_work"}.isdisjoint(model.request or {}):
+        request = model.job_request
+        if request is None or not ("examples" in request or RESUMED in request["inputs"]):
             return True
         earlier = sa.select(parents.c.parent).where(parents.c.asset == model.id, parents.c.role.in_(("model", RESUMED)))
         model = get_asset(connection, connection.scalars(earlier).one())
     return False
+
+
+def is_report_reader(connection: sa.Connection, caller: Caller, asset: Asset, now: float) -> bool:
+    """Whether a reader of this asset may read its job's log and report. Only a training's have fewer readers."""
+    return asset.kind != Kind.MODEL or is_work_reader(connection, caller, asset, now)
 
 
 def find_to_govern(

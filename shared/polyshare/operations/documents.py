@@ -43,6 +43,7 @@ def registration_document(connection: sa.Connection, row: Asset) -> dict[str, An
         "content_root": row.sealed.content_root.hex(),
         "metadata": row.sealed.metadata,
         "request": row.request,
+        "revealed": row.revealed,
         "job": dict(connection.execute(_JOB, mine).mappings().one()) if row.request is not None else None,
         "files": files_document(connection.execute(_FILES, mine).mappings()),
         # Idempotency keys work also after a rebuild.
@@ -62,6 +63,7 @@ def erased_document(connection: sa.Connection, row: Asset) -> dict[str, Any]:
         "aliases": [_only(move, *_MOVE) for move in connection.execute(_MOVES, {"asset": row.id}).mappings()],
         "requirements": [_only(change, *_REQUIREMENT) for change in connection.execute(required).mappings()],
         "erased": row.erased,
+        "erases_reports": row.erases_reports,
         "outcome": row.outcome,
         "revoked": row.revoked,
         "revocation_reason": row.revocation_reason,

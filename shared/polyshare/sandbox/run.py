@@ -117,6 +117,7 @@ class Finished:
     cpu_seconds: float
     peak_memory: int  # bytes, as sampled; shared pages count once per process
     raisable: bool = True  # False if a higher limit would not have helped, as when the machine's memory ran out
+    quote: str = ""  # the program's last output, which `reason` has after a colon
 
     def out_of_memory(self, limits: Limits) -> Finished:
         """The result if the kernel killed the run because it reached its limit between two samples."""

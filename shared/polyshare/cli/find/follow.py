@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Protocol
 
 import click
 
-from polyshare.api import AssetDocument, Status
+from polyshare.api import AssetDocument, LogPiece, Status
 from polyshare.api.logs import LogReader
 from polyshare.cli import INTERRUPTED
 from polyshare.cli.document import failure_of, print_data_report, print_title, whole_report
@@ -20,7 +20,7 @@ from polyshare.cli.find.translation_outcome import print_translation_of
 from polyshare.cli.output import Output, echo, fields, following, label, style, warn, when, with_json
 from polyshare.domain.assets import COMPLETE, reference_of, shown_state
 from polyshare.domain.job_request import trained_by
-from polyshare.errors import PolyshareError, printable
+from polyshare.errors import Forbidden, PolyshareError, printable
 from polyshare.verify.document import facts, job_request_of
 from polyshare.waiting import polls
 
@@ -124,7 +124,14 @@ def _own_programs_log(client: Client, job: Status, *, is_new: bool) -> LogReader
     request = job_request_of(client.document(job.id))
     if request is None or trained_by(request) == "trainer":
         return None
-    log = LogReader(client.log_piece, job.id)
+
+    def read(model: str, start: int) -> LogPiece:
+        try:
+            return client.log_piece(model, start)
+        except Forbidden:  # the user can't read the data, and follows only the stages
+            return LogPiece(b"", 0)
+
+    log = LogReader(read, job.id)
     if not is_new:
         log.skip_to_last(_EARLIER_OUTPUT)
     return log
@@ -181,6 +188,8 @@ def _print_outcome(client: Client, found: Status, *, is_announced: bool = False)
     _print_withdrawal(found)
     _print_job(client, found)
     print_translation_of(client, found)
+    if found.withheld:
+        echo(style(found.withheld, fg="yellow", bold=True))
     contract = found.address
     if contract and not found.anchored:
         contract += "  (not on the ledger yet)"

@@ -12,6 +12,7 @@ import click
 
 from polyshare.cli.output import Output, echo, style, with_json
 from polyshare.cli.stack_options import data_option
+from polyshare.domain.selection import few
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Conflict, Invalid
 from polyshare.settings import Settings
@@ -19,7 +20,7 @@ from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
     from polyshare.context import Ports
-    from polyshare.operations.governance.exposure import Exposure
+    from polyshare.operations.governance.exposure import Exposure, LeftReport
     from polyshare.operations.recovery.check import CheckTally, Damage
 
 
@@ -38,7 +39,8 @@ def check(
     This reads the registry of this machine, which can run meanwhile, or the folder BACKUP. An interrupted check
     continues when you run it again.
 
-    It also lists the models of earlier releases that may reveal their data. They don't change the exit code.
+    It also lists the models that have more readers than their data, and the logs and reports that earlier erasures
+    have left. They don't change the exit code.
     """
     if sum(map(bool, (backup, data, cluster))) > 1:
         raise Invalid("check one thing at a time: a backup, --data or --cluster")
@@ -56,6 +58,7 @@ def check(
 
     def print_text() -> None:
         _print_exposed(checked.exposed)
+        _print_left(checked.left_reports)
         for one in damage:
             echo(f"{style('damaged', fg='red', bold=True)}  {one}")
         verdict = f"problems: {len(damage)}" if damage else "nothing is damaged"
@@ -67,7 +70,8 @@ def check(
             echo("To repair a file, register it again in the same organisation, under any name.")
 
     counts = {"assets": checked.assets, "objects": checked.objects, "bytes": checked.bytes}
-    out.answer({"well": not damage, **counts, "damage": damage, "exposed": checked.exposed}, print_text)
+    privacy = {"exposed": checked.exposed, "left_reports": checked.left_reports}
+    out.answer({"well": not damage, **counts, "damage": damage, **privacy}, print_text)
     return 1 if damage else 0
 
 
@@ -81,10 +85,17 @@ def _print_exposed(exposed: list[Exposure] | None) -> None:
         if exposure.translation:
             subject = f"the translation {exposure.translation} of {subject}"
         readers = ", ".join(exposure.readers)
-        echo(f"{style('exposed', fg='yellow', bold=True)}  {subject} may reveal its data to {readers}")
-        for leak in exposure.leaks:
-            echo(f"         {leak}")
-    echo(exposed[0].remedy)
+        echo(f"{style('exposed', fg='yellow', bold=True)}  {subject} has more readers than its data: {readers}")
+        for values in exposure.unconfirmed:
+            echo(f"         it contains {values}")
+    echo("Its owner can narrow a model's readers: see docs/access.md#models-that-may-reveal-their-data")
+
+
+def _print_left(reports: list[LeftReport]) -> None:
+    for report in reports:
+        subject = f"{report.model} of {report.owner}"
+        echo(f"{style('not erased', fg='yellow', bold=True)}  {subject} still has {few(report.files)}")
+        echo(f"            to delete them, run polyshare erase {report.erased}")
 
 
 def _check_backup(out: Output, folder: Path, restart: bool) -> tuple[CheckTally, list[Damage]]:

@@ -10,7 +10,7 @@ import click
 
 from polyshare.api import AssetDocument
 from polyshare.cli.find.follow import follow_asset
-from polyshare.cli.options import pairs
+from polyshare.cli.options import REVEAL, pairs
 from polyshare.cli.output import (
     Output,
     echo,
@@ -32,6 +32,7 @@ from polyshare.cli.units import duration, size
 from polyshare.domain.assets import Visibility, reference_of
 from polyshare.domain.limits import show_seconds
 from polyshare.domain.metadata import Scalar
+from polyshare.domain.row_values import Reveal
 from polyshare.domain.values import read_parameter
 
 
@@ -81,6 +82,7 @@ class _WithArguments(click.Command):
 @ORGANISATION
 @META
 @VISIBILITY
+@REVEAL
 @SIGN
 @selecting
 @click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
@@ -123,6 +125,7 @@ def add_model(
     organisation: str | None,
     metadata: tuple[str, ...],
     visibility: Visibility | None,
+    reveal: list[Reveal],
     sign: Path | None,
     limit: str | None,
     memory: str | None,
@@ -178,6 +181,7 @@ def add_model(
             organisation=organisation,
             metadata=values,
             visibility=visibility,
+            reveal=reveal,
             gpu_type=gpu_type,
             sign=sign,
             **training,

@@ -38,7 +38,7 @@ VISIBILITY = click.option(
     "--visibility",
     type=click.Choice([v.value for v in Visibility]),
     callback=lambda _context, _option, value: value and Visibility(value),
-    help="Who can read it.  [default: private if it continues a private asset, otherwise organisation]",
+    help="Who can read it.  [default: private if its previous version or an input is, otherwise organisation]",
 )
 
 

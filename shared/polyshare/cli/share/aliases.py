@@ -32,11 +32,12 @@ def alias() -> None:
     metavar="KEY",
     help="Sign the move with this Ed25519 SSH key.",
 )
+@click.option("--fewer-readers", is_flag=True, help="Move it even if some of its readers can't read this version.")
 @with_json
-def set_(out: Output, ref: str, name: str, sign: Path | None) -> None:
+def set_(out: Output, ref: str, name: str, sign: Path | None, fewer_readers: bool) -> None:
     """Point an alias at a version. Warns if its followers can't use the version, or must send other inputs."""
     with out.client() as client:
-        found = client.set_alias(ref, name, sign=sign)
+        found = client.set_alias(ref, name, sign=sign, fewer_readers=fewer_readers)
     out.answer(found, lambda: _print(found))
 
 

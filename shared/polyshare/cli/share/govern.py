@@ -5,16 +5,15 @@ from __future__ import annotations
 import re
 import sys
 import time
-import warnings
-from collections.abc import Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from datetime import datetime
+from functools import partial
 from typing import TYPE_CHECKING
 
 import click
 
 from polyshare.api import LEAST_ROWS, Audited, EvaluationGrant, Grant, Grants
-from polyshare.cli.options import reading_parameters
+from polyshare.cli.options import REVEAL, reading_parameters
 from polyshare.cli.output import (
     Output,
     echo,
@@ -29,12 +28,14 @@ from polyshare.cli.output import (
 )
 from polyshare.cli.units import read_seconds
 from polyshare.domain.assets import Visibility
+from polyshare.domain.row_values import Reveal
+from polyshare.domain.selection import few
 from polyshare.errors import Conflict
 
 if TYPE_CHECKING:
     from polyshare.client import Client
 
-_yes_option = click.option("--yes", is_flag=True, help="Don't ask for confirmation after a warning.")
+_yes_option = click.option("--yes", is_flag=True, help="Confirm all kinds of row values that a model contains.")
 
 
 @click.command()
@@ -56,6 +57,7 @@ _yes_option = click.option("--yes", is_flag=True, help="Don't ask for confirmati
 )
 @click.option("--show-columns", is_flag=True, help="With --evaluate-only: show the names and types of the columns.")
 @reading_parameters
+@REVEAL
 @_yes_option
 @with_json
 def share(
@@ -67,6 +69,7 @@ def share(
     least_rows: int | None,
     show_columns: bool,
     parameters: dict[str, str],
+    reveal: list[Reveal],
     yes: bool,
 ) -> None:
     """Let another organisation read an asset, or only evaluate its models on a dataset."""
@@ -75,8 +78,7 @@ def share(
         raise click.UsageError("--least-rows, --show-columns and --param need --evaluate-only N")
     with out.client() as client:
         if count is None:
-            with _after_warnings(out, client.grants(ref, partner=organisation), yes):
-                found = client.share(ref, organisation, expires=expires)
+            found = _confirmed(out, partial(client.share, ref, organisation, expires=expires), reveal, yes)
         else:
             found = client.share_to_evaluate(
                 ref,
@@ -105,16 +107,13 @@ def unshare(out: Output, ref: str, organisation: str) -> None:
 @click.command()
 @click.argument("ref")
 @click.argument("to", type=click.Choice([v.value for v in Visibility]))
+@REVEAL
 @_yes_option
 @with_json
-def visibility(out: Output, ref: str, to: str, yes: bool) -> None:
+def visibility(out: Output, ref: str, to: str, reveal: list[Reveal], yes: bool) -> None:
     """Set who can read an asset. Organisations that it is shared with keep their access."""
     with out.client() as client:
-        if to == Visibility.PRIVATE:
-            found = client.set_visibility(ref, Visibility.PRIVATE)
-        else:
-            with _after_warnings(out, client.grants(ref, visibility=Visibility(to)), yes):
-                found = client.set_visibility(ref, Visibility(to))
+        found = _confirmed(out, partial(client.set_visibility, ref, Visibility(to)), reveal, yes)
     out.answer(found, lambda: _print(found))
 
 
@@ -143,16 +142,19 @@ def audit(out: Output, organisation: str | None, asset: str | None, cursor: str 
         next_page("audit", organisation=organisation, asset=asset, cursor=found.cursor)
 
 
-@contextmanager
-def _after_warnings(out: Output, found: Grants, yes: bool) -> Iterator[None]:
-    """Print the warnings against sharing an asset. On a terminal, raises Conflict unless the user confirms."""
-    _print_warnings(found)
-    is_terminal = sys.stdin is not None and sys.stdin.isatty() and sys.stderr.isatty()
-    asks = is_terminal and not yes and not out.as_json
-    if found.warnings and asks and not click.confirm("Continue?", err=True):
-        raise Conflict("nothing was changed: answer y, or confirm with --yes")
-    with warnings.catch_warnings(action="ignore", category=UserWarning):  # the client would repeat them
-        yield
+def _confirmed(out: Output, change: Callable[..., Grants], reveal: list[Reveal], yes: bool) -> Grants:
+    """Make a change of readers. If it would reveal other row values, ask on a terminal, and else raise Conflict."""
+    try:
+        return change(reveal=reveal)
+    except Conflict as refusal:
+        kinds = refusal.fields.get("reveal")
+        is_terminal = sys.stdin is not None and sys.stdin.isatty() and sys.stderr.isatty()
+        asks = is_terminal and not out.as_json
+        if not kinds or not (yes or asks):
+            raise
+        if not yes and not click.confirm(f"{refusal.message}. Reveal them now?", err=True):
+            raise Conflict("nothing was changed") from refusal
+    return change(reveal=kinds)
 
 
 def _print_warnings(found: Grants) -> None:
@@ -186,6 +188,9 @@ def _print(found: Grants) -> None:
         table(["MAY ONLY EVALUATE", "BY", "SINCE", "UNTIL", "USED"], rows)
     for grant in found.evaluate_only:
         _print_terms(grant)
+    if count := len(found.narrowed) + found.narrowed_unlisted:
+        names = f": {few(found.narrowed, 10)}" if found.narrowed else ""
+        echo(f"{count:,} of the models that were made from it lost these readers too{names}")
     for translation, readers in found.wider_translations.items():
         echo(style(f"its translation {translation} is also readable by {readers}", fg="yellow"))
         following(f"polyshare grants {translation}")

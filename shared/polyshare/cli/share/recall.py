@@ -79,7 +79,8 @@ def _print_revoked(found: Governed, version: str, reason: str) -> None:
 def erase(out: Output, ref: str, yes: str | None, dry_run: bool) -> None:
     """Delete the files and metadata of an asset and its translations. Only unreadable records stay on the ledger.
 
-    The trainings that read the asset, and those that resumed them, lose their work files. Their models stay.
+    The trainings that read the asset, and those that resumed them, lose their logs, reports and work files. Their
+    models stay.
     """
     if dry_run:
         _dry_run(out, ref, erases=True)
@@ -124,7 +125,8 @@ def _dry_run(out: Output, ref: str, *, erases: bool = False) -> None:
 
 
 def _work_loss(loss: WorkLoss) -> str:
-    text = f"the erasure also deletes the work files of {len(loss.trainings) + loss.unlisted:,} of its descendants"
+    count = len(loss.trainings) + loss.unlisted
+    text = f"the erasure also deletes the logs, reports and work files of {count:,} of its descendants"
     if loss.trainings:
         text += f", but keeps their models: {', '.join(loss.trainings)}"
     if loss.trainings and loss.unlisted:

@@ -110,7 +110,7 @@ def prove(out: Output, ref: str, paths: tuple[str, ...], output: Path | None) ->
     from polyshare.client.files.fetch import choose
 
     with out.client() as client:
-        document = client.checked_document(ref)
+        document = client.checked_document(ref).to_pass_on()
         if document.proof is None:
             raise Conflict(f"{ref} is not on the ledger yet: try again in some seconds")
         if paths:

@@ -159,7 +159,7 @@ class _Fetch:
         """None if the folder needs none, or has it."""
         if self.part != "main":
             return None
-        document = self.document
+        document = self.document.to_pass_on()
         if chosen is not None:
             document = _proving(document, self.listing, chosen, working_copy.read(self.folder))
         if self.renew_proof:
@@ -244,6 +244,8 @@ def _used(partial: Path) -> int:
 def _nothing(document: AssetDocument, part: str) -> str:
     if part in ("report", "work") and document.request and not document.result:
         return f"{document.id} is {document.state}: it has no {part} files until its job ends"
+    if part == "report" and document.kind == "model":
+        return f"{document.id} has no report that you can read: that needs read access to all its inputs"
     if part != "main":
         return f"{document.id} has no {part} files"
     if document.state == "failed":

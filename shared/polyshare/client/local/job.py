@@ -21,7 +21,7 @@ from polyshare.domain.job import PERSONAL_USER
 from polyshare.domain.manifest import LIST
 from polyshare.domain.origin import Origin, author_digest, is_own_code, is_own_source
 from polyshare.domain.saved import RESUMED, RESUMED_WORK, restored_files
-from polyshare.errors import Conflict, Mismatch
+from polyshare.errors import Conflict, Forbidden, Mismatch
 from polyshare.jobs import contract, imported_code, sizing, working_state
 from polyshare.jobs.record import checkpoints_of
 from polyshare.jobs.saved import checkpoints_root
@@ -121,6 +121,8 @@ class LocalJob:
         wanted = restored_files(run, {part: [file.path for file in files] for part, files in parts.items()})
         self._restored = [file.target for file in wanted if file.channel == RESUMED_WORK]
         root, recorded = checkpoints_root(manifest_of(model.report).entries), checkpoints_of(run)
+        if not model.report and recorded:
+            raise Forbidden(f"the checkpoints of {ref} need read access to all its inputs, and are erased with them")
         if not root and not self._restored:
             raise Conflict(f"{ref} left no checkpoints in {contract.CHECKPOINTS} or in its working folder")
         if recorded not in ("", root):

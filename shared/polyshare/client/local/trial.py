@@ -23,12 +23,12 @@ from polyshare.domain.channels import PACKAGES, check_channels
 from polyshare.domain.job_request import TrainedBy, seed_or_random, trained_by, training_code
 from polyshare.domain.like import resume_warnings
 from polyshare.domain.limits import size_limit, time_limit
-from polyshare.domain.log_tail import LogFollower
+from polyshare.domain.log_tail import LogFollower, with_cause
 from polyshare.domain.metadata import DATA_REPORT
 from polyshare.domain.reader_messages import explained
 from polyshare.domain.saved import SAVED
 from polyshare.domain.selection import few
-from polyshare.errors import Conflict, Forbidden, Invalid, NotFound, PolyshareError
+from polyshare.errors import Conflict, Invalid, PolyshareError
 from polyshare.jobs import contract, outputs, packages, results, saved, sizing
 from polyshare.sandbox import environment
 from polyshare.sandbox.limits import Limits
@@ -181,10 +181,7 @@ def _add_inputs(client: Client, job: LocalJob, request: RegisterModel) -> dict[s
         job.add_input(role, document, inputs.keys())
         ids[role] = document.id
     if request.resume is not None:
-        try:
-            job.add_checkpoints(request.resume, with_work=job.layout.code.is_dir())
-        except (Forbidden, NotFound):  # an earlier registry keeps no working folder
-            job.add_checkpoints(request.resume)
+        job.add_checkpoints(request.resume, with_work=job.layout.code.is_dir())
     return ids
 
 
@@ -229,7 +226,7 @@ def _run(
 
 def _reason(job: LocalJob, finished: Finished, limits: Limits) -> str:
     if finished.status != "done":
-        return results.reason(job.layout, finished)
+        return with_cause(*results.failure(job.layout, finished, is_trainer=not job.layout.code.is_dir()))
     try:
         outputs.survey(job.layout.model, contract.MODEL, most_bytes=limits.disk_bytes).whole(saved.NO_MODEL)
     except Invalid as error:

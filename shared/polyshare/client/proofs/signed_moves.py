@@ -15,7 +15,7 @@ from polyshare.errors import Conflict, Invalid
 from polyshare.ledger.moves import statement
 
 
-def set_signed_alias(connection: Connection, ref: str, alias: str, key: Path) -> api.Aliases:
+def set_signed_alias(connection: Connection, ref: str, alias: str, key: Path, *, fewer_readers: bool) -> api.Aliases:
     """The version is verified first, so that the registry can't have another one signed."""
     check_alias(alias)
     document = checked_document(connection, ref)
@@ -26,7 +26,8 @@ def set_signed_alias(connection: Connection, ref: str, alias: str, key: Path) ->
     def send(previous: str | None) -> api.Aliases:
         salt = secrets.token_hex(32)
         signature = sign(key, statement(reference, document.address.lower(), previous, salt))
-        body = api.SetAlias(alias=alias, signed=api.SignedMove(previous=previous, salt=salt, signature=signature))
+        move = api.SignedMove(previous=previous, salt=salt, signature=signature)
+        body = api.SetAlias(alias=alias, signed=move, fewer_readers=fewer_readers)
         return connection.endpoint.call("POST", "govern", f"{path}/alias", api.Aliases, body)
 
     history = connection.endpoint.call("GET", "govern", f"{path}/aliases", api.Aliases)

@@ -63,6 +63,8 @@ def submit(
     if edited and request.name:
         previous = partial(edited.previous, connection.endpoint, request.organisation, request.name)
     registered = upload.register(connection.endpoint, function, path, request, sources, progress, previous)
+    if registered.visibility_note:
+        progress.note(registered.visibility_note)
     fetched = edited.document if edited else None
     note_losses(connection, registered, fetched, [*request.metadata, *unset], progress)
     return registered

@@ -21,7 +21,6 @@ from polyshare.client.registration.request import Details, declared_files, signe
 from polyshare.disk import archives, folder
 from polyshare.disk.folder import LocalSource
 from polyshare.disk.progress import Progress
-from polyshare.domain.assets import Visibility
 from polyshare.domain.channels import PACKAGES
 from polyshare.domain.like import training_fields
 from polyshare.domain.manifest import commitment
@@ -90,7 +89,8 @@ def plan(connection: Connection, training: Training, code: Code, details: Detail
             defaults["inputs"].pop(PACKAGES, None)  # the user can't read them, and brings others
         if training.options.get("resume") and earlier.request:
             defaults["translate"] = earlier.request.request["translate"]
-        details = _details_like(connection, earlier, details)
+        defaults["visibility_like"] = earlier.id
+        details = _details_like(earlier, details)
     request = _request(connection, training, details, defaults)
     if sources:
         check_program(request.program, {file.path for file in sources})
@@ -172,15 +172,12 @@ def _earlier_model(connection: Connection, ref: str, details: Details) -> api.As
     return checked_document(connection, ref)
 
 
-def _details_like(connection: Connection, earlier: api.AssetDocument, details: Details) -> Details:
-    """Take the name, the organisation and a private visibility from an earlier model, unless the user chose them."""
-    visibility = details.visibility
-    if visibility is None and queries.status(connection, earlier.id).visibility == Visibility.PRIVATE:
-        visibility = Visibility.PRIVATE
+def _details_like(earlier: api.AssetDocument, details: Details) -> Details:
+    """Take the name and the organisation from an earlier model, unless the user chose them."""
     organisation = details.organisation
     if organisation is None and "/" not in (details.name or ""):
         organisation = earlier.organisation
-    return replace(details, name=details.name or earlier.name, organisation=organisation, visibility=visibility)
+    return replace(details, name=details.name or earlier.name, organisation=organisation)
 
 
 def _request(

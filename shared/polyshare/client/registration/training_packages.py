@@ -116,7 +116,9 @@ def without_passwords(sources: list[LocalSource], file: Path | None, progress: P
 
 
 def _default_visibility(connection: Connection, request: RegisterModel) -> Visibility:
-    """Never wider than the registry's default for the model."""
+    """Private if the model's name is, or the model that it repeats."""
+    if request.visibility_like and queries.status(connection, request.visibility_like).visibility == Visibility.PRIVATE:
+        return Visibility.PRIVATE
     versions = (
         queries.assets(connection, organisation=request.organisation, name=request.name).assets if request.name else []
     )

@@ -243,7 +243,7 @@ def with_last_lines(finished: Finished, last: str) -> Finished:
     reason = finished.reason + (f": {last}" if last else "; it printed nothing")
     if any(word in last.lower() for word in ("permission denied", "not permitted", "root")):
         reason += ". (Runs are never root: the image must work for any user, and write only where the contract says)"
-    return Finished("failed", reason, finished.exit_code, finished.seconds, 0, 0)
+    return Finished("failed", reason, finished.exit_code, finished.seconds, 0, 0, quote=last)
 
 
 def _supervise(

@@ -33,6 +33,7 @@ from polyshare.toolkit.reports import MESSAGES, counted
 
 _TRACKERS = {"tfevents": "TensorBoard", "mlruns/": "MLflow", "mlflow.db": "MLflow", "wandb/": "Weights & Biases"}
 _LONGEST_REASON = 4000  # characters that complete_job accepts
+_TAIL_BYTES = 16 * 1024
 
 
 class Stopped(PolyshareError):
@@ -156,18 +157,38 @@ class Attempt:
         self.warn(saved.warnings(found))
         return entries
 
+    def add_to_log(self, line: str) -> None:
+        with self.log.open("a", encoding="utf-8") as log:
+            log.write(f"polyshare: {printable(line)}\n")
+
+    def end_log_with(self, cause: str) -> None:
+        """Make the cause of a failure the last line of the log, and of its end in the status."""
+        with self.log.open("a+b") as log:
+            log.seek(max(0, log.tell() - _TAIL_BYTES))
+            tail = log.read().decode(errors="replace")
+            if tail.strip().rpartition("\n")[2].strip() != cause:
+                line = f"{cause}\n" if tail.endswith("\n") else f"\n{cause}\n"
+                log.write(line.encode())
+                tail += line
+        self.reporter.say(tail)
+
     def publish_log(self) -> list[Entry]:
         return self.publish(self.log.parent, "there is no log")
 
     def publish_saved(self, prefixes: Iterable[str]) -> list[Entry]:
         """Publish what can be published of a training's folders, for its report."""
         entries = []
+        problems = []
         for folder, found in saved.find(self.layout, prefixes, self.limits.disk_bytes):
-            self.warn(saved.warnings(found))
+            problems += saved.warnings(found)
             try:
                 entries += self._upload(folder, found.files)
             except (Invalid, Mismatch) as error:
-                self.warn([f"not kept: {error.message}"])
+                problems.append(f"not kept: {error.message}")
+        for problem in problems:  # they name files, so the model's readers must not see them
+            self.add_to_log(problem)
+        if problems:
+            self.warn(["some checkpoints or outputs were renamed or not kept: the log names them"])
         self.record.checkpoints = saved.checkpoints_root(entries)
         return entries
 

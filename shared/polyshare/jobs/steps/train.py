@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -160,24 +160,25 @@ def _supply_packages(attempt: Attempt, environment: Prepared) -> None:
 
 
 def _publish(attempt: Attempt, finished: Finished) -> CompleteJob:
+    is_trainer = attempt.document.program is None and attempt.record.environment.startswith("uv:")
+    failure = results.failure(attempt.layout, attempt.with_advice(finished), is_trainer=is_trainer)
+    if failure.cause:
+        attempt.end_log_with(failure.cause)
     attempt.reporter.stage("publishing")
     results.keep_evaluation(attempt.layout, attempt.log.parent)
     if finished.status != "done":
         working_state.reopen(attempt.layout)
     attempt.publish_work()
-    work_advice = attempt.work_advice
-    if work_advice:
-        with attempt.log.open("a") as log:
-            log.write(f"polyshare: {work_advice}\n")
+    if work_advice := attempt.work_advice:
+        attempt.add_to_log(work_advice)
     messages_advice = "" if finished.status == "cancelled" else _publish_messages(attempt)
-    report = attempt.publish_log()
     try:
-        entries = _publish_model(attempt, finished)
+        entries = _publish_model(attempt, finished, failure.reason)
     except Invalid as error:
-        report += attempt.publish_saved(saved.EVERYTHING)
+        report = _publish_report(attempt, saved.EVERYTHING)
         reasons = [f"the training failed: {error.message}", *attempt.record.warnings]
         return attempt.failure("; ".join(reasons) + messages_advice, report)
-    report += attempt.publish_saved(saved.BESIDE_A_MODEL)
+    report = _publish_report(attempt, saved.BESIDE_A_MODEL)
     metadata = results.metadata(attempt.layout)
     if warnings := [*attempt.record.warnings, *results.warnings(attempt.layout)]:
         metadata["warnings"] = "\n".join(map(printable, warnings))
@@ -195,8 +196,14 @@ def _publish_messages(attempt: Attempt) -> str:
     return attempt.publish_messages(folder)
 
 
-def _publish_model(attempt: Attempt, finished: Finished) -> list[Entry]:
-    """Raises Invalid with the reason if the run made no model."""
+def _publish_model(attempt: Attempt, finished: Finished, reason: str) -> list[Entry]:
+    """Raises Invalid if the run made no model."""
     if finished.status != "done":
-        raise Invalid(results.reason(attempt.layout, attempt.with_advice(finished)))
+        raise Invalid(reason)
     return attempt.publish(attempt.layout.model, saved.NO_MODEL, contract.MODEL)
+
+
+def _publish_report(attempt: Attempt, prefixes: Iterable[str]) -> list[Entry]:
+    """The log comes last, because it names the saved files that could not be kept."""
+    entries = attempt.publish_saved(prefixes)
+    return attempt.publish_log() + entries

@@ -14,10 +14,10 @@ from polyshare.catalogue.moves import CURRENT_MOVES, Move, newest_move
 from polyshare.catalogue.tables import aliases, assets
 from polyshare.catalogue.writes import WriteState
 from polyshare.context import Ports
-from polyshare.domain.assets import COMPLETE, Caller, Reference, Role, check_alias
+from polyshare.domain.assets import COMPLETE, Caller, Reference, Role, alias_reference, check_alias
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.operations import journal
-from polyshare.operations.access import find, find_to_govern, organisation_of
+from polyshare.operations.access import find, find_to_govern, organisation_of, readable_among
 from polyshare.operations.audit import note
 from polyshare.operations.evaluations import admission, pins, requirements
 from polyshare.operations.evaluations.parameters import check_parameters
@@ -25,6 +25,7 @@ from polyshare.operations.governance import certificates
 from polyshare.operations.governance.govern import check_registered, governed, locked
 from polyshare.operations.governance.moves import lock_aliases, seal
 from polyshare.operations.journal.changes import AliasMoved
+from polyshare.operations.readers import audiences_of
 from polyshare.operations.rule import READABLE, caller_values
 from polyshare.operations.webhooks.queue import announce
 
@@ -33,6 +34,8 @@ _MOST_MOVES = 1000
 
 def set_alias(ports: Ports, caller: Caller, reference: str, body: SetAlias) -> Aliases:
     """Point an alias to this version. Idempotent. Raises Conflict if it is unusable, or lacks required scores.
+
+    Also raises Conflict if a reader of the alias can't read the version, unless the request accepts fewer readers.
 
     If the version has the alias already, an admin's request pins a newer translation that meets the requirements.
     """
@@ -45,12 +48,38 @@ def set_alias(ports: Ports, caller: Caller, reference: str, body: SetAlias) -> A
         if asset.revoked is not None or asset.state not in COMPLETE:
             state = "revoked" if asset.revoked is not None else asset.state
             raise Conflict(f"{reference} is {state}: choose a usable version for the alias")
+        if not body.fewer_readers:
+            _check_readers(connection, asset, body.alias, now)
         previous = _move(connection, ports, caller, asset, body.alias, removed=False, signed=body.signed)
         warnings = admission.warnings_of(connection, caller, asset, body.alias, now)
         history = _history(connection, caller, asset, ports.clock.now())
     if previous is not None and asset.kind.noun == "model":  # this reads the store, so it must hold no lock
         warnings += certificates.input_warnings(ports, caller, previous, asset, body.alias)
     return replace(history, warnings=warnings)
+
+
+def _check_readers(connection: sa.Connection, asset: Asset, alias: str, now: float) -> None:
+    """Raises Conflict if a reader of the version that has the alias can't read this one."""
+    lock_aliases(connection, asset)
+    last = newest_move(connection, asset, alias)
+    if last is None or last.removed or last.asset == asset.id:
+        return
+    holder = get_asset(connection, last.asset)
+    lost = [one for one in audiences_of(connection, holder, now) if not one.reads(connection, asset.id, now)]
+    owner = Caller(holder.owner, {holder.organisation: Role.READER})
+    if lost and lost[0].organisation in (None, asset.organisation):
+        readers, command = str(lost[0]), f"visibility {asset.reference} {holder.visibility}"
+    elif lost:  # the caller may not govern that version, and so must not learn its partners
+        readers, command = "a partner", f"share {asset.reference} PARTNER"
+    elif not readable_among(connection, owner, [asset.id], now):
+        readers, command = "the owner of its present version", f"visibility {asset.reference} organisation"
+    else:
+        return
+    raise Conflict(
+        f"{readers} can read {alias_reference(asset, alias)} now, but would lose it with {asset.reference}:"
+        f" first run polyshare {command},"
+        f" or accept that with polyshare alias set {asset.reference} {alias} --fewer-readers"
+    )
 
 
 def remove_alias(ports: Ports, caller: Caller, reference: str) -> Aliases:

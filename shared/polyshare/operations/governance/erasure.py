@@ -1,4 +1,4 @@
-"""Deletion of what erased assets leave in the store, the journal, the inbox, and the work files of trainings.
+"""Deletion of what erased assets leave in the store, the journal, the inbox, and trainings' work files and reports.
 
 On the embedded stack, `stack.embedded.purge` then removes the deleted bytes from the disk, and completes the erasure.
 That pauses the store, so a pruned version gets no purge until somebody erases it explicitly.
@@ -70,6 +70,8 @@ def finish_erasing(ports: Ports, asset: str) -> None:
     with ports.catalogue.reading() as connection:
         remains = _find_remains(connection, asset, set(connection.scalars(_keys_of(asset))))
         holders = holders_of(connection, [asset])
+    if not remains.row.erases_reports:  # an upgrade deletes nothing, so these wait until somebody repeats `erase`
+        holders = [holder._replace(has_report=False) for holder in holders]
     last_activity = max([remains.row.erased or 0.0, *(holder.last_report for holder in holders)])
     settled = last_activity + settling_seconds(ports)
     retained = _delete_blobs(ports, asset, remains)
@@ -81,7 +83,7 @@ def finish_erasing(ports: Ports, asset: str) -> None:
         ports.inbox().delete(dropped)
     awaits_job = any(holder.is_unfinished for holder in holders)
     if awaits_job:  # that can take days, so don't search the store for the others every minute
-        holders = [holder for holder in holders if holder.has_work and not holder.is_unfinished]
+        holders = [holder for holder in holders if holder.has_copies and not holder.is_unfinished]
     for holder in holders:
         retained |= _erase_work(ports, asset, holder)
     recoverable_until = _recoverable_until(ports, remains, [holder.id for holder in holders])
@@ -125,12 +127,12 @@ def settling_seconds(ports: Ports) -> float:
 
 
 def _erase_work(ports: Ports, erased: str, holder: Holder) -> set[str]:
-    """Delete the work files of an ended job, and what its other attempts have left. Returns as `_delete_blobs`.
+    """Delete an ended job's work files and report, and what its other attempts have left. Returns as `_delete_blobs`.
 
     The journal lists the blobs until they are gone, so this can continue after a crash or a rebuild.
     """
-    if holder.has_work:
-        _prune_work(ports, holder.id)
+    if holder.has_copies:
+        _prune_work(ports, holder)
     _, changes = journal.read(ports, holder.id) or ({}, [])
     keys = journal.work_keys(changes)
     with ports.catalogue.reading() as connection:
@@ -143,12 +145,14 @@ def _erase_work(ports: Ports, erased: str, holder: Holder) -> set[str]:
     return retained
 
 
-def _prune_work(ports: Ports, holder: str) -> None:
+def _prune_work(ports: Ports, holder: Holder) -> None:
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
-        row = lock_asset(connection, holder)
+        row = lock_asset(connection, holder.id)
         if row is not None and row.erased is None:
-            journal.record(connection, ports, row, WorkPruned(at=now, with_examples=True))
+            journal.record(
+                connection, ports, row, WorkPruned(at=now, with_examples=True, with_report=holder.has_report)
+            )
             note(connection, REGISTRY, "erase work", row, now)
 
 

@@ -1,4 +1,4 @@
-"""Models that may show their data to more readers: the list for `check`, and the owner's warning."""
+"""For `check`: the models that have more readers than their data, and the reports that earlier erasures have left."""
 
 from __future__ import annotations
 
@@ -7,26 +7,20 @@ from collections.abc import Iterator
 import msgspec
 import sqlalchemy as sa
 
-from polyshare.catalogue.assets import Asset, get_asset
-from polyshare.catalogue.jobs import job_of
-from polyshare.catalogue.tables import assets, grants, parents
+from polyshare.catalogue.assets import Asset, find_assets, get_asset
+from polyshare.catalogue.files import REPORT, file_rows
+from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
-from polyshare.domain.assets import ANONYMOUS, Caller, Kind, Role
-from polyshare.domain.channels import PACKAGES
-from polyshare.domain.row_values import Finding
-from polyshare.operations.access import readable_among, requester
+from polyshare.domain.assets import COMPLETE, Kind, State
+from polyshare.domain.training_log import LOG_FILE
+from polyshare.operations.governance.confirmation import known_row_values
 from polyshare.operations.governance.following import translations_of
-from polyshare.operations.governance.leaks import LEAKING_RELEASES, row_values_of
-from polyshare.operations.rule import NOT_ERASED, READABLE, caller_values, meets, models_of
+from polyshare.operations.governance.work_copies import holders_of
+from polyshare.operations.readers import EVERYBODY, audiences_of
+from polyshare.operations.rule import LEFT_REPORTS, NOT_ERASED
 
-REMEDY = (
-    "Inspect these files. If they contain private values, withdraw the readers' access, train the model again, and"
-    " erase the old version: see docs/access.md#models-that-may-reveal-their-data"
-)
-_EVERYBODY = "everybody"
-_TRAININGS = sa.select(assets.c.id).where(assets.c.kind == Kind.MODEL, NOT_ERASED)
-_HIDDEN_DATA = sa.select(parents.c.parent).where(
-    parents.c.asset == sa.bindparam("model"), parents.c.role != PACKAGES, ~meets(parents.c.parent, READABLE, NOT_ERASED)
+_MODELS = sa.select(assets.c.id).where(
+    assets.c.kind.in_((Kind.MODEL, Kind.IMPORTED_MODEL)), assets.c.state.in_((*COMPLETE, State.FAILED)), NOT_ERASED
 )
 
 
@@ -37,67 +31,50 @@ class Exposure(msgspec.Struct, frozen=True):
     translation: str | None
     owner: str
     readers: list[str]
-    leaks: list[Finding]
-    remedy: str = REMEDY
+    unconfirmed: list[str]  # the values of rows that it is known to contain, unless its owner has confirmed them
+
+
+class LeftReport(msgspec.Struct, frozen=True):
+    """The files of a training that may quote an asset that was erased before format 9."""
+
+    model: str
+    owner: str
+    erased: str  # the id of that asset
+    files: list[str]
 
 
 def exposures(ports: Ports) -> Iterator[Exposure]:
-    """The models and translations that contain values of rows, and have more readers than their data."""
     with ports.catalogue.reading() as connection:
-        ids = connection.scalars(_TRAININGS.order_by(assets.c.id)).all()
+        ids = connection.scalars(_MODELS.order_by(assets.c.id)).all()
     for model_id in ids:
         with ports.catalogue.reading() as connection:
             model = get_asset(connection, model_id)
-            readers = {
-                asset.id: _extra_readers(connection, asset, model, ports.clock.now())
-                for asset in (model, *translations_of(connection, model_id))
-            }
-        exposed = [asset_id for asset_id in readers if readers[asset_id]]
-        if exposed and (leaks := row_values_of(ports, model)):
-            for asset_id in exposed:
-                translation = None if asset_id == model_id else asset_id
-                yield Exposure(model.reference, translation, model.owner, readers[asset_id], leaks)
+            forms = [model, *translations_of(connection, model_id)]
+            readers = [_extra_readers(connection, form, model, ports.clock.now()) for form in forms]
+        findings = known_row_values(ports, model) if any(readers) else []
+        for form, extra in zip(forms, readers, strict=True):
+            if extra:
+                unconfirmed = [finding.text for finding in findings if finding.kind not in (form.revealed or ())]
+                yield Exposure(model.reference, None if form is model else form.id, model.owner, extra, unconfirmed)
 
 
-def sharing_warnings(ports: Ports, caller: Caller, asset: Asset, organisation: str | None = None) -> list[str]:
-    """A warning if this model, or the model of this translation, may leak data to an organisation or to everybody."""
-    reader = Caller("", {organisation: Role.READER}) if organisation else ANONYMOUS
-    now = ports.clock.now()
+def left_reports(ports: Ports) -> list[LeftReport]:
+    found = []
     with ports.catalogue.reading() as connection:
-        model = models_of(connection, [asset]).get(asset.id, asset)
-        if model.training_request is None or _reads_data(connection, reader, model, now):
-            return []
-        reads_model = bool(readable_among(connection, caller, [model.id], now))  # admins can govern without reading
-    leaks = row_values_of(ports, model)
-    if not leaks:
-        return []
-    causes = "; ".join(leak.text if reads_model else leak.kind for leak in leaks)
-    release = LEAKING_RELEASES.get(model.training_request.get("contract", 1))
-    subject = f"{model.reference} was trained by release {release}, so it" if release else model.reference
-    return [f"{subject} and its translations may reveal its data: {causes}. {REMEDY}"]
+        for erased in find_assets(connection, sa.select(assets).where(LEFT_REPORTS).order_by(assets.c.id)):
+            for holder in holders_of(connection, [erased.id]):
+                if holder.has_report:
+                    model = get_asset(connection, holder.id)
+                    paths = [row.path for row in file_rows(connection, model.id, [REPORT])]
+                    found.append(LeftReport(model.reference, model.owner, erased.id, paths or [LOG_FILE]))
+    return found
 
 
 def _extra_readers(connection: sa.Connection, asset: Asset, model: Asset, now: float) -> list[str]:
     """The asset's readers who can't read the model's data. For a translation, only those that its model lacks."""
-    found = []
-    for name, caller in _possible_readers(connection, asset).items():
-        readable = readable_among(connection, caller, [asset.id, model.id], now)
-        if readable == {asset.id} and not _reads_data(connection, caller, model, now):
-            found.append(name)
-    return [_EVERYBODY] if _EVERYBODY in found else found
-
-
-def _possible_readers(connection: sa.Connection, asset: Asset) -> dict[str, Caller]:
-    """A caller for each way to read an asset, by its description. The rule of access then decides about each."""
-    callers = {_EVERYBODY: ANONYMOUS}
-    partners = connection.scalars(sa.select(grants.c.organisation).where(grants.c.asset == asset.id))
-    for organisation in (asset.organisation, *sorted(partners)):
-        callers[f"members of {organisation}"] = Caller("", {organisation: Role.READER})
-    job = job_of(connection, asset.id)
-    owner = requester(job, asset) if job else Caller(asset.owner, {asset.organisation: Role.READER})
-    callers[f"the user {asset.owner}"] = owner
-    return callers
-
-
-def _reads_data(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> bool:
-    return connection.scalar(_HIDDEN_DATA, {"model": model.id, **caller_values(caller, now)}) is None
+    audiences = audiences_of(connection, asset, now)
+    if asset is not model:
+        audiences = [one for one in audiences if one.reads(connection, asset.id, now)]
+        audiences = [one for one in audiences if not one.reads(connection, model.id, now)]
+    outsiders = [one for one in audiences if not one.reads_data(connection, model.id, now)]
+    return [str(EVERYBODY)] if EVERYBODY in outsiders else list(map(str, outsiders))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from typing import Any
 
 import msgspec
@@ -15,27 +16,34 @@ from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import audit, evaluation_grants, grants
 from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Role, Visibility, check_name
+from polyshare.domain.row_values import kinds_of
 from polyshare.errors import Conflict, Erased, Invalid
 from polyshare.operations import journal
-from polyshare.operations.access import find_to_govern, organisation_of
+from polyshare.operations.access import find_to_govern, organisation_of, readable_among
 from polyshare.operations.audit import note
 from polyshare.operations.evaluations.grants import grants_of
 from polyshare.operations.evaluations.parameters import check_parameters
 from polyshare.operations.evaluations.pins import pin_before_change
-from polyshare.operations.governance.exposure import sharing_warnings
+from polyshare.operations.governance.confirmation import confirm, describe, findings_about, revealed_to
 from polyshare.operations.governance.following import pass_on, wider_translations
+from polyshare.operations.governance.narrowing import narrow_descendants
 from polyshare.operations.journal.changes import Shared, SharedToEvaluate, Unshared, VisibilitySet
+from polyshare.operations.readers import Audience
 from polyshare.operations.rule import models_of, standing
 
 _PAGE = 100
 
 
 def share(ports: Ports, caller: Caller, reference: str, body: Share) -> Grants:
-    """Let an organisation read an asset, or only evaluate on a dataset. This replaces its earlier grant."""
+    """Let an organisation read an asset, or only evaluate on a dataset. This replaces its earlier grant.
+
+    Raises Conflict if that would reveal unconfirmed values of rows.
+    """
     check_name(body.organisation, "organisation")
     now = ports.clock.now()
     if body.expires is not None and body.expires <= now:
         raise Invalid("the expiry of a grant must be in the future")
+    findings = findings_about(ports, caller, reference)
     with ports.catalogue.transaction() as connection:
         asset = _with_own_readers(connection, caller, reference, now)
         grant = Shared(at=now, organisation=body.organisation, by=caller.subject, expires=body.expires)
@@ -45,11 +53,12 @@ def share(ports: Ports, caller: Caller, reference: str, body: Share) -> Grants:
             check_parameters(terms.parameters)
             grant = SharedToEvaluate(terms=msgspec.to_builtins(terms), **asdict(grant))
             detail |= {"evaluations": terms.evaluations, "least_rows": terms.least_rows, "columns": len(terms.columns)}
+        confirm(connection, ports, caller, asset, Audience(body.organisation), findings, body.reveal)
         note(connection, caller, grant.tag(), asset, now, detail=detail)
         journal.record(connection, ports, asset, grant)
         pass_on(connection, ports, asset, older=True)
-        found = _grants(connection, caller, asset, now)
-    return replace(found, warnings=sharing_warnings(ports, caller, asset, body.organisation))
+        narrowed = narrow_descendants(connection, ports, asset) if terms else []  # it may replace a grant to read
+        return _grants(connection, caller, asset, now, narrowed)
 
 
 def unshare(ports: Ports, caller: Caller, reference: str, body: Unshare) -> Grants:
@@ -61,15 +70,19 @@ def unshare(ports: Ports, caller: Caller, reference: str, body: Unshare) -> Gran
             raise Conflict(f"{reference} is not shared with {body.organisation[:64]}")
         note(connection, caller, "unshare", asset, now, detail={"with": body.organisation})
         journal.record(connection, ports, asset, Unshared(at=now, organisation=body.organisation))
-        found = _grants(connection, caller, asset, now)
-    return replace(found, warnings=sharing_warnings(ports, caller, asset))
+        return _grants(connection, caller, asset, now, narrow_descendants(connection, ports, asset))
 
 
 def set_visibility(ports: Ports, caller: Caller, reference: str, body: SetVisibility) -> Grants:
-    """A translation then keeps this visibility, unless it is that of its model and not public."""
+    """A translation then keeps this visibility, unless it is that of its model and not public. Raises as `share`."""
     now = ports.clock.now()
+    widens = body.visibility != Visibility.PRIVATE
+    findings = findings_about(ports, caller, reference) if widens else []
     with ports.catalogue.transaction() as connection:
         asset = _with_own_readers(connection, caller, reference, now)
+        if widens:
+            audience = Audience.of(body.visibility, asset.organisation)
+            confirm(connection, ports, caller, asset, audience, findings, body.reveal)
         narrows = asset.visibility.exceeds(body.visibility)
         change = VisibilitySet(at=now, visibility=body.visibility)
         if model := models_of(connection, [asset]).get(asset.id):
@@ -80,24 +93,24 @@ def set_visibility(ports: Ports, caller: Caller, reference: str, body: SetVisibi
         journal.record(connection, ports, asset, change)
         asset = get_asset(connection, asset.id)
         pass_on(connection, ports, asset, older=not narrows)
-        found = _grants(connection, caller, asset, now)
-    return replace(found, warnings=sharing_warnings(ports, caller, asset, _new_readers(asset, body.visibility)))
+        narrowed = narrow_descendants(connection, ports, asset) if narrows else []
+        return _grants(connection, caller, asset, now, narrowed)
 
 
 def list_grants(
     ports: Ports, caller: Caller, reference: str, partner: str = "", visibility: Visibility = Visibility.PUBLIC
 ) -> Grants:
-    """The warnings are those against a grant to `partner`, or else against this `visibility`."""
+    """With the values of rows that a grant to `partner`, or else this `visibility`, would reveal."""
     now = ports.clock.now()
+    findings = findings_about(ports, caller, reference)
     with ports.catalogue.reading() as connection:
         asset = find_to_govern(connection, caller, reference, now)
         found = _grants(connection, caller, asset, now)
-    return replace(found, warnings=sharing_warnings(ports, caller, asset, partner or _new_readers(asset, visibility)))
-
-
-def _new_readers(asset: Asset, visibility: Visibility) -> str | None:
-    """None stands for everybody. A private asset keeps its warnings, because it can have grants."""
-    return asset.organisation if visibility == Visibility.ORGANISATION else None
+        audience = Audience(partner) if partner else Audience.of(visibility, asset.organisation)
+        if revealed := revealed_to(connection, asset, audience, findings, now):
+            found.warnings = [describe(connection, caller, asset, revealed, now)]
+            found.row_values = kinds_of(revealed)
+    return found
 
 
 def audit_log(
@@ -166,7 +179,10 @@ def _check_hidden(asset: Asset, reference: str, partner: str) -> None:
         raise Invalid(f"{partner} can read {reference} by its visibility: narrow that first, with polyshare visibility")
 
 
-def _grants(connection: sa.Connection, caller: Caller, asset: Asset, now: float) -> Grants:
+def _grants(
+    connection: sa.Connection, caller: Caller, asset: Asset, now: float, narrowed: Sequence[Asset] = ()
+) -> Grants:
+    readable = readable_among(connection, caller, [model.id for model in narrowed], now) if narrowed else set()
     rows = connection.execute(sa.select(grants).where(grants.c.asset == asset.id).order_by(grants.c.organisation)).all()
     return Grants(
         standing(connection, caller, [asset])[0].visibility,
@@ -174,4 +190,6 @@ def _grants(connection: sa.Connection, caller: Caller, asset: Asset, now: float)
         follows=models_of(connection, [asset])[asset.id].id if asset.access == Access.MODEL else None,
         wider_translations=wider_translations(connection, asset, now),
         evaluate_only=grants_of(connection, asset.id),
+        narrowed=[model.reference for model in narrowed if model.id in readable],
+        narrowed_unlisted=len(narrowed) - len(readable),
     )

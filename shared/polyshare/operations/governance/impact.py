@@ -89,7 +89,7 @@ def impact(ports: Ports, caller: Caller, reference: str) -> Governed:
 def _work_loss(connection: sa.Connection, caller: Caller, asset: str, now: float) -> WorkLoss | None:
     translations = connection.scalars(sa.select(assets.c.id).where(translates([asset])))
     holders = holders_of(connection, [asset, *translations])
-    losing = [holder.id for holder in holders if holder.has_work or holder.is_unfinished]
+    losing = [holder.id for holder in holders if holder.has_copies or holder.is_unfinished]
     if not losing:
         return None
     listed = sorted(readable_among(connection, caller, losing, now))[:_MOST_LISTED]

@@ -7,6 +7,7 @@ import sqlalchemy as sa
 from polyshare import events
 from polyshare.api import Erase, Governed, Revoke
 from polyshare.catalogue import outbox
+from polyshare.catalogue.asset_transitions import extend_erasure
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import job_of
 from polyshare.catalogue.locks import lock_asset
@@ -106,7 +107,7 @@ def erase(ports: Ports, caller: Caller, reference: str, body: Erase) -> Governed
     """Permanently delete the metadata, salts and files of an asset and of its translations.
 
     Its record remains on the ledger, but reveals nothing without the salts. Blobs used by other assets are kept. The
-    trainings that read the asset lose their work files. Raises Conflict while its own job runs.
+    trainings that read the asset lose their logs, reports and work files. Raises Conflict while its own job runs.
     """
     with ports.catalogue.transaction() as connection:
         asset = locked(connection, caller, reference, ports.clock.now())
@@ -154,16 +155,19 @@ def erase_translation(ports: Ports, translation: str, caller: Caller = REGISTRY)
 
 def _erase(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset) -> bool:
     """Returns False if the asset is not finished."""
-    if asset.erased is not None:
-        return True
     job, now = job_of(connection, asset.id), ports.clock.now()
+    if asset.erased is not None:
+        if not asset.erases_reports:
+            note(connection, caller, "erase", asset, now)
+            extend_erasure(connection, asset.id, now)  # `finish_erasing` writes it to the journal
+        return True
     if asset.state in UNACKNOWLEDGED or (job is not None and not job.is_over):
         return False
     if asset.kind == Kind.TRANSLATION:
         pin_before_change(connection, ports, asset)
     receipts.save_before_erasure(connection, ports, asset)
     note(connection, caller, "erase", asset, now)
-    change = ErasureBegun(at=now, time=now)
+    change = ErasureBegun(at=now, time=now, with_reports=True)
     if asset.record is None:  # a failed upload is not in the journal
         change.apply(connection, asset)
     else:

@@ -248,8 +248,7 @@ def channels_of(connection: sa.Connection, ports: Ports, row: JobRow, asset: Ass
     request: Mapping[str, Any] = asset.request or {}
     for parent, role in inputs:
         if role == RESUMED:
-            if "resumes_work" in request:
-                check_work_reader(connection, requester(row, asset), parent, ports.clock.now())
+            check_work_reader(connection, requester(row, asset), parent, ports.clock.now())
             channels |= _resumed_state(connection, parent, with_work="resumes_work" in request)
             continue
         if role == "model" and "examples" in request:

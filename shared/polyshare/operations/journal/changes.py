@@ -14,14 +14,22 @@ from msgspec import UNSET, UnsetType
 from msgspec.structs import asdict
 
 from polyshare.catalogue import logs, search
-from polyshare.catalogue.asset_transitions import change_visibility, erase_asset, revoke_asset, store_result
+from polyshare.catalogue.asset_transitions import (
+    change_visibility,
+    confirm_row_values,
+    erase_asset,
+    extend_erasure,
+    revoke_asset,
+    store_result,
+)
 from polyshare.catalogue.assets import Asset, JobResult
-from polyshare.catalogue.files import PRUNABLE_WORK, WORK, FileRow, insert_files
-from polyshare.catalogue.stages import add_stage, forget_details
+from polyshare.catalogue.files import PRUNABLE_WORK, REPORT, WORK, FileRow, insert_files
+from polyshare.catalogue.stages import CONFIRMED, WITHHELD, add_stage, forget_details
 from polyshare.catalogue.tables import aliases, attestations, evaluation_grants, files, grants, jobs, requirements
 from polyshare.domain import decoding
 from polyshare.domain.assets import Access, Visibility
 from polyshare.domain.channels import EXAMPLES
+from polyshare.domain.row_values import Reveal
 from polyshare.domain.saved import WORK_PRUNED
 from polyshare.domain.training_log import LOG_FILE
 from polyshare.operations.documents import lasting_fields, own_fields
@@ -73,11 +81,34 @@ class Unshared(Change, frozen=True, kw_only=True, tag="unshare"):
 
 class VisibilitySet(Change, frozen=True, kw_only=True, tag="visibility"):
     visibility: Visibility
-    access: Access | UnsetType | None = UNSET  # of a translation
+    access: Access | UnsetType | None = UNSET
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
         access = Access.OWN if self.access is UNSET else self.access
         change_visibility(connection, asset, self.visibility, access)
+
+
+class ReadersWithheld(Change, frozen=True, kw_only=True, tag="withhold"):
+    """A model with unconfirmed row values loses the readers who can't read its data."""
+
+    visibility: Visibility | None  # None leaves it as it is
+    partners: list[str]
+    reason: str
+
+    def apply(self, connection: sa.Connection, asset: Asset) -> None:
+        if self.visibility:
+            change_visibility(connection, asset, self.visibility, Access.INPUTS)
+        for partner in self.partners:
+            _delete_grant(connection, asset, partner)
+        add_stage(connection, asset.id, WITHHELD, self.at, self.reason)
+
+
+class RowValuesConfirmed(Change, frozen=True, kw_only=True, tag="reveal"):
+    kinds: list[Reveal]  # with those of earlier confirmations
+
+    def apply(self, connection: sa.Connection, asset: Asset) -> None:
+        confirm_row_values(connection, asset.id, self.kinds)
+        add_stage(connection, asset.id, CONFIRMED, self.at, ", ".join(self.kinds))
 
 
 class AliasMoved(Change, frozen=True, kw_only=True, tag="alias"):
@@ -162,22 +193,28 @@ class JobEnded(Change, frozen=True, kw_only=True, omit_defaults=True, tag="resul
         store_result(connection, asset.id, result, self.reason)
         search.index(connection, asset.id, own_fields(self.metadata))
         insert_files(connection, asset.id, [*self.files, *self.work])
-        if any(file["part"] == "report" and file["path"] == LOG_FILE for file in self.files):
+        if any(file["part"] == REPORT and file["path"] == LOG_FILE for file in self.files):
             logs.delete(connection, asset.id)
 
 
 class WorkPruned(Change, frozen=True, kw_only=True, omit_defaults=True, tag="prune work"):
-    """An asset's work files are deleted. Only an erasure also deletes the examples that check its translations."""
+    """An asset's work files are deleted. Only an erasure also deletes its examples, and a training's report and log."""
 
     with_examples: bool = False
+    with_report: bool = False
 
     def deletes(self, file: Mapping[Any, Any]) -> bool:
+        if file["part"] == REPORT:
+            return self.with_report
         is_kept = file["path"].startswith(EXAMPLES) and not self.with_examples
         return bool(file["part"] == WORK) and not is_kept
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
         deleted = files.c.part == WORK if self.with_examples else PRUNABLE_WORK
         connection.execute(files.delete().where(files.c.asset == asset.id, deleted))
+        if self.with_report:
+            connection.execute(files.delete().where(files.c.asset == asset.id, files.c.part == REPORT))
+            _delete_log(connection, asset)
         add_stage(connection, asset.id, WORK_PRUNED, self.at)
 
 
@@ -204,11 +241,13 @@ class ErasureBegun(Change, frozen=True, kw_only=True, tag="erase"):
     """The catalogue forgets the asset's metadata. `governance.erasure` then deletes its files."""
 
     time: float
+    with_reports: bool = False  # of the trainings that read the asset
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
         erase_asset(connection, asset, lasting_fields(asset), self.time)
-        connection.execute(jobs.update().where(jobs.c.asset == asset.id).values(log_tail=""))
-        logs.delete(connection, asset.id)
+        if self.with_reports:
+            extend_erasure(connection, asset.id, self.time)
+        _delete_log(connection, asset)
         for table in (grants, evaluation_grants, attestations):
             connection.execute(table.delete().where(table.c.asset == asset.id))
         search.forget(connection, asset.id)
@@ -230,6 +269,8 @@ KINDS: tuple[type[Change], ...] = (
     SharedToEvaluate,
     Unshared,
     VisibilitySet,
+    ReadersWithheld,
+    RowValuesConfirmed,
     AliasMoved,
     MoveRecorded,
     RequirementSet,
@@ -256,6 +297,11 @@ def read_change(document: Mapping[str, Any]) -> Change:
 def _delete_grant(connection: sa.Connection, asset: Asset, organisation: str) -> None:
     for table in (grants, evaluation_grants):
         connection.execute(table.delete().where(table.c.asset == asset.id, table.c.organisation == organisation))
+
+
+def _delete_log(connection: sa.Connection, asset: Asset) -> None:
+    connection.execute(jobs.update().where(jobs.c.asset == asset.id).values(log_tail=""))
+    logs.delete(connection, asset.id)
 
 
 def _named(asset: Asset) -> dict[str, str | None]:

@@ -15,7 +15,7 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.asset_transitions import claim_change_number, mark_journalled
 from polyshare.catalogue.assets import Asset, get_asset
-from polyshare.catalogue.files import FileRow
+from polyshare.catalogue.files import REPORT, FileRow
 from polyshare.catalogue.position import advance
 from polyshare.context import Ports
 from polyshare.domain import decoding
@@ -81,16 +81,20 @@ def bury(ports: Ports, asset: str, document: Mapping[str, Any]) -> None:
 
 
 def forget_work(ports: Ports, asset: str) -> None:
-    """Remove the names and digests of the work files from the results of a locked asset.
+    """Remove the names and digests of the work files, and of a deleted report, from the results of a locked asset.
 
-    The objects keep their keys and their other fields, so that backups and earlier releases find the journal complete.
+    The objects keep their keys and their other fields, so that backups find the journal complete.
     """
     store = ports.store()
     keys = [item.key for item in store.list(Bucket.JOURNAL, f"{asset}/change-")]
-    for key in keys:
-        document = decoding.decode(store.get(Bucket.JOURNAL, key), dict[str, Any])
-        if document.pop("work", None):
-            store.put(Bucket.JOURNAL, key, _encode(document))
+    documents = [decoding.decode(store.get(Bucket.JOURNAL, key), dict[str, Any]) for key in keys]
+    is_report_deleted = any(document.get("with_report") for document in documents)
+    for key, document in zip(keys, documents, strict=True):
+        rest = {name: value for name, value in document.items() if name != "work"}
+        if is_report_deleted and "files" in rest:
+            rest["files"] = [file for file in rest["files"] if file["part"] != REPORT]
+        if rest != document:
+            store.put(Bucket.JOURNAL, key, _encode(rest))
             store.flush(Bucket.JOURNAL)
     store.delete(Bucket.JOURNAL, keys, older=True)
 
@@ -130,8 +134,10 @@ def live_files(registration: Mapping[str, Any], changes: Sequence[Change]) -> li
 
 
 def work_keys(changes: Sequence[Change]) -> set[str]:
-    """The keys of all blobs that an asset's work files may have used, even if they were pruned or repaired since."""
-    stored = {file["key"] for change in changes if isinstance(change, JobEnded) for file in change.work}
+    """The keys of all blobs that an asset's work files and report may have used, even pruned or repaired ones."""
+    results = [change for change in changes if isinstance(change, JobEnded)]
+    stored = {file["key"] for result in results for file in result.work}
+    stored |= {file["key"] for result in results for file in result.files if file["part"] == REPORT}
     return stored | {change.intact for change in changes if isinstance(change, Repaired)}
 
 

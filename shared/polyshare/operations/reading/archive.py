@@ -37,7 +37,7 @@ def proven_archive(ports: Ports, caller: Caller, reference: str) -> tuple[AssetD
     except NotFound as error:  # the node lags behind
         raise Unavailable(error.message) from error
     found.proof.nodes += list(outcome_nodes(found.proof, address, result_of))
-    text = msgspec.json.format(msgspec.json.encode(found), indent=2) + b"\n"
+    text = msgspec.json.format(msgspec.json.encode(found.to_pass_on()), indent=2) + b"\n"
     _, blobs = content.open_content(ports, caller, asset, *Kind)
     own = [(LIST, entry.size, content.read(ports, key, entry.size)) for entry, key in blobs if entry.path == LIST]
     return found, *content.archive(ports, blobs, [*own, ("polyshare.json", len(text), iter([text]))])

@@ -23,16 +23,16 @@ from polyshare.api import (
 )
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.attestations import attestations_of
-from polyshare.catalogue.files import MAIN, WORK, file_rows
+from polyshare.catalogue.files import MAIN, REPORT, WORK, file_rows
 from polyshare.catalogue.moves import Move, newest_move
 from polyshare.catalogue.writes import WriteState
 from polyshare.context import Ports
 from polyshare.domain import decoding
-from polyshare.domain.assets import Caller, Visibility, alias_in
+from polyshare.domain.assets import Caller, Kind, Visibility, alias_in
 from polyshare.domain.hashing import part_count
 from polyshare.domain.listing import ListedFile
 from polyshare.errors import Invalid, NotFound
-from polyshare.operations.access import check_work_reader, find_content
+from polyshare.operations.access import check_work_reader, find_content, is_report_reader
 from polyshare.operations.audit import note_reader
 from polyshare.operations.reading.lineage import ancestry
 from polyshare.operations.reading.origin import origin_of
@@ -43,7 +43,7 @@ from polyshare.ports import Bucket
 SCHEMA = "polyshare/asset/1"
 _HOUR, _MOST_READERS = 3600.0, 10_000
 _readers: dict[tuple[str, str], float] = {}  # when a caller's reads of an asset were last written to the audit log
-PARTS = {"main": MAIN, "source": ("source",), "report": ("report",), "work": (WORK,)}
+PARTS = {"main": MAIN, "source": ("source",), "report": (REPORT,), "work": (WORK,)}
 
 
 def document(ports: Ports, caller: Caller, reference: str, *, allow_revoked: bool = True) -> AssetDocument:
@@ -56,8 +56,10 @@ def document(ports: Ports, caller: Caller, reference: str, *, allow_revoked: boo
 def document_of(
     connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset, alias: AliasDocument | None = None
 ) -> AssetDocument:
-    """The document of an asset that `check_content` accepts. The caller's access decides only about its ancestors."""
+    """The document of an asset that `check_content` accepts. The caller's access decides about ancestors and report."""
     listed = _files(connection, asset.id)
+    if listed[REPORT] and not is_report_reader(connection, caller, asset, ports.clock.now()):
+        listed[REPORT] = []
     family = ancestry(connection, caller, asset, ports.clock.now())
     attestations = attestations_of(connection, asset.id)
     sealed, (record, address) = asset.sealed, asset.on_ledger
@@ -86,7 +88,7 @@ def document_of(
         else RequestDocument(salt=sealed.salt.hex(), root=sealed.content_root.hex(), request=request),
         result=_result(asset, listed["result"]),
         source=_documents(listed["source"]),
-        report=_documents(listed["report"]),
+        report=_documents(listed[REPORT]),
         lineage=family,
         revoked=revocation_of(asset),
         erased=False,
@@ -132,14 +134,18 @@ def find_part(
     if part not in PARTS:
         raise Invalid(f"unknown part {part[:50]!r}; supported: {', '.join(PARTS)}")
     asset = find_content(connection, caller, reference, now, allow_revoked=allow_revoked)
-    if part == WORK:
+    if _may_quote_inputs(asset, part):
         check_work_reader(connection, caller, asset, now)
     return asset
 
 
 def is_audited(asset: Asset, part: str) -> bool:
     """Whether downloads of this part are written to the audit log."""
-    return part == WORK or asset.visibility != Visibility.PUBLIC
+    return _may_quote_inputs(asset, part) or asset.visibility != Visibility.PUBLIC
+
+
+def _may_quote_inputs(asset: Asset, part: str) -> bool:
+    return part == WORK or (part == REPORT and asset.kind == Kind.MODEL)
 
 
 def sign(ports: Ports, caller: Caller, reference: str, body: AskDownloadUrls) -> list[DownloadUrl]:
@@ -215,7 +221,7 @@ def chain(ports: Ports) -> Chain:
 
 
 def _files(connection: sa.Connection, asset: str) -> dict[str, list[sa.Row[Any]]]:
-    found: dict[str, list[sa.Row[Any]]] = {"content": [], "source": [], "result": [], "report": []}
+    found: dict[str, list[sa.Row[Any]]] = {"content": [], "source": [], "result": [], REPORT: []}
     for row in file_rows(connection, asset, found.keys()):
         found[row.part].append(row)
     return found

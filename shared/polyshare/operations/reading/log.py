@@ -6,17 +6,18 @@ import sqlalchemy as sa
 
 from polyshare.api import LogPiece
 from polyshare.catalogue import logs
+from polyshare.catalogue.files import REPORT
 from polyshare.catalogue.tables import assets, files, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller
 from polyshare.domain.saved import RESUMED
 from polyshare.domain.training_log import LOG_FILE, PIECE_BYTES
-from polyshare.operations.access import find_content
+from polyshare.operations.reading.fetch_asset import find_part
 from polyshare.operations.rule import NOT_ERASED, READABLE, caller_values
 from polyshare.ports import Bucket
 
 _MINE: sa.BindParameter[str] = sa.bindparam("model")
-_FILE = sa.select(files).where(files.c.asset == _MINE, files.c.part == "report", files.c.path == LOG_FILE)
+_FILE = sa.select(files).where(files.c.asset == _MINE, files.c.part == REPORT, files.c.path == LOG_FILE)
 _RESUMED = (
     sa.select(assets.c.id)
     .join(parents, parents.c.parent == assets.c.id)
@@ -25,10 +26,10 @@ _RESUMED = (
 
 
 def log_piece(ports: Ports, caller: Caller, reference: str, start: int) -> LogPiece:
-    """The next bytes from `start`. Raises as `find_content`."""
+    """The next bytes from `start`. Raises as `find_part`."""
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
-        model = find_content(connection, caller, reference, now, allow_revoked=True)
+        model = find_part(connection, caller, reference, REPORT, now, allow_revoked=True)
         resumed = connection.scalar(_RESUMED, {"model": model.id, **caller_values(caller, now)})
         data = logs.read(connection, model.id, start)
         size, _ = logs.end_of(connection, model.id)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from functools import lru_cache
 from typing import Any
 
@@ -13,16 +13,16 @@ from msgspec.structs import replace
 from polyshare.api import Queue, QueuedJob, Stage, Status
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.jobs import STARTED, JobState
-from polyshare.catalogue.stages import ERASURE_COMPLETE, has_stage, last_stage, stages_of
+from polyshare.catalogue.stages import CONFIRMED, ERASURE_COMPLETE, WITHHELD, has_stage, last_stage, stages_of
 from polyshare.catalogue.statements import one_of
 from polyshare.catalogue.tables import assets, files, jobs, parents, writes
 from polyshare.catalogue.writes import WriteState
 from polyshare.context import Ports
 from polyshare.domain.assets import INBOX_OWNER, Action, Caller, Kind, Role, State
-from polyshare.domain.log_tail import is_waiting_line, reason_to_wait
-from polyshare.domain.training_log import read_metrics
+from polyshare.domain.log_tail import is_waiting_line, reason_to_wait, with_cause
+from polyshare.domain.training_log import progress_in, read_metrics
 from polyshare.errors import Forbidden
-from polyshare.operations.access import find
+from polyshare.operations.access import find, is_report_reader
 from polyshare.operations.evaluations.pins import chosen_translation
 from polyshare.operations.rule import READABLE, caller_values, translates
 
@@ -95,6 +95,9 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         facts = connection.execute(_FACTS, {**mine, "translation": chosen.translation}).one()
         erasure_complete = asset.erased is not None and _is_erasure_complete(connection, asset)
         inbox_failure = _inbox_failure(connection, caller, asset)
+        log = facts.log_tail if facts.job is not None and asset.erased is None else ""
+        has_output = bool(log) or facts.has_report
+        reads_log = not has_output or is_report_reader(connection, caller, asset, ports.clock.now())
         position = None
         if facts.job_state == JobState.QUEUED:
             places = _places_of(ports)
@@ -102,8 +105,10 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
     translation_failure = facts.translation_failure
     if chosen.translation is None:
         translation_failure = next((row.detail for row in rows if row.stage == "not translated"), None)
-    log = facts.log_tail if facts.job is not None and asset.erased is None else ""
-    newest = _newest_metrics(log[-_NEWEST:])
+    newest = _newest_metrics(log[-_NEWEST:], reads_log=reads_log)
+    is_reason_to_wait = facts.job_state == JobState.QUEUED and is_waiting_line(log)
+    if not reads_log and not is_reason_to_wait:
+        log = ""
     return Status(
         id=asset.id,
         kind=asset.kind.label,
@@ -115,8 +120,8 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         anchored=asset.anchored is not None,
         result_anchored=asset.result_anchored is not None,
         finished=facts.is_rejected or asset.is_finished,
-        reason=asset.reason,
-        report=facts.has_report,
+        reason=asset.reason and with_cause(asset.reason, log),
+        report=facts.has_report and reads_log,
         position=position,
         attempt=facts.attempt or None,
         revoked=asset.revoked is not None,
@@ -132,6 +137,7 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         translation_pinned=chosen.is_pinned,
         translation_failure=translation_failure if asset.erased is None else None,
         inbox_failure=inbox_failure,
+        withheld=_why_withheld(rows),
         cursor=rows[-1].row if rows else 0,
     )
 
@@ -190,10 +196,17 @@ def has_revoked_source(connection: sa.Connection, asset: str) -> bool:
 
 
 @lru_cache(_KEPT_LOGS)
-def _newest_metrics(log: str) -> Mapping[str, float]:
+def _newest_metrics(log: str, *, reads_log: bool) -> Mapping[str, float]:
     """Clients poll more often than a log changes."""
     steps = list(read_metrics(log))
+    if not reads_log:
+        steps = list(filter(None, map(progress_in, steps)))
     return steps[-1] if steps else {}
+
+
+def _why_withheld(stages: Sequence[sa.Row[Any]]) -> str | None:
+    decisions = [row for row in stages if row.stage in (WITHHELD, CONFIRMED)]
+    return decisions[-1].detail if decisions and decisions[-1].stage == WITHHELD else None
 
 
 def _inbox_failure(connection: sa.Connection, caller: Caller, asset: Asset) -> str | None:

@@ -24,7 +24,7 @@ from polyshare.errors import Erased, Invalid, Mismatch
 from polyshare.ledger.record import clone_code, trust_root
 from polyshare.operations import journal
 from polyshare.operations.access import check_content
-from polyshare.operations.governance.exposure import Exposure, exposures
+from polyshare.operations.governance.exposure import Exposure, LeftReport, exposures, left_reports
 from polyshare.operations.reading.fetch_asset import document_of
 from polyshare.operations.rule import standing
 from polyshare.operations.uploads import damage
@@ -63,6 +63,7 @@ class CheckTally(msgspec.Struct):
     damaged_keys: list[str] = []
     damaged_assets: list[str] = []
     exposed: list[Exposure] | None = None  # no damage; None until the end, and from a cluster of an earlier release
+    left_reports: list[LeftReport] = []  # no damage either
 
 
 def check(
@@ -79,6 +80,7 @@ def check(
         finally:
             threads.shutdown(cancel_futures=True)
     checked.exposed = list(exposures(ports))
+    checked.left_reports = left_reports(ports)
     return [*found, *_missing_records(ports)]
 
 

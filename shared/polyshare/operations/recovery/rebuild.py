@@ -191,6 +191,8 @@ def _common_values(registration: Mapping[str, Any], state: AssetState, now: floa
         "revocation_anchored": now if any(state.revocation) else None,
         "erased": registration.get("erased"),
         "erase_again": registration.get("erased"),
+        "erases_reports": registration.get("erases_reports"),
+        "revealed": registration.get("revealed"),
     }
 
 

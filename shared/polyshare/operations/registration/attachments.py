@@ -44,7 +44,7 @@ def with_wheels(
 
 
 def register_wheels(ports: Ports, caller: Caller, staging: Staging, files: list[File], of_model: Visibility) -> str:
-    """The id of a dataset with these wheels. It is private if its model is, and never public. Raises Invalid."""
+    """The id of a dataset with these wheels. It is private if `of_model` is, and never public. Raises Invalid."""
     paths = sorted(file.path for file in files)
     check_packages(paths)
     description = "packages: " + ", ".join(paths)

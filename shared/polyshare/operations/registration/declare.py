@@ -28,11 +28,13 @@ from polyshare.domain.inheritance import DERIVED
 from polyshare.domain.job_request import JobRequest
 from polyshare.domain.manifest import Manifest, commitment
 from polyshare.domain.metadata import check_fields
+from polyshare.domain.row_values import Reveal
 from polyshare.errors import Conflict, Invalid, Mismatch, TooLarge
 from polyshare.operations.access import check_content, find, hold_source, organisation_of
 from polyshare.operations.registration.names import admit_version
 from polyshare.operations.registration.register import progress
 from polyshare.operations.registration.reserve import redeem
+from polyshare.operations.registration.visibility import with_default_readers
 from polyshare.operations.storage.room import check_declared, check_disk
 from polyshare.operations.tallies import counting_refusal
 from polyshare.operations.uploads.reuse import reusable
@@ -75,6 +77,8 @@ class Declaration:
     inline: Mapping[str, bytes] = field(default_factory=dict)  # path → bytes of the files in the request
     stored: Mapping[str, str] = field(default_factory=dict)  # path → blob key of checked files that were sent before
     admit: Callable[[sa.Connection], None] | None = None  # replaces the check of the caller's role in the organisation
+    like: Asset | None = None  # the model whose visibility it may keep
+    reveal: Sequence[Reveal] = ()  # the confirmed kinds of row values
 
 
 def manifest_of(listed: Sequence[File]) -> Manifest:
@@ -122,6 +126,7 @@ def declare(ports: Ports, caller: Caller, declaration: Declaration, key: str | N
         "fields": {**registration.metadata, **declaration.fields},
         "request": declaration.request,
         "supersedes": declaration.supersedes,
+        "revealed": declaration.reveal or None,
     }
     request = _fingerprint(declaration, organisation)
     # It needs no flush, because nothing is acknowledged yet.
@@ -133,7 +138,7 @@ def declare(ports: Ports, caller: Caller, declaration: Declaration, key: str | N
 
 
 def check_declaration(ports: Ports, caller: Caller, declaration: Declaration) -> Visibility:
-    """Raises as `declare` does for the organisation, the name and the metadata. Returns the asset's visibility."""
+    """Raises as `declare` does for the organisation, the name and the metadata. Returns the name's visibility."""
     registration = declaration.registration
     organisation = organisation_of(caller, registration.organisation)
     name = _name_of(registration.name, organisation)
@@ -165,6 +170,8 @@ def _begin(
         if role != "model":  # a translation is erased with its model, whenever it was declared
             hold_source(connection, parent)
         connection.execute(parents.insert(), {"asset": asset, "position": position, "parent": parent, "role": role})
+    if declaration.kind.noun == "model" and declaration.registration.visibility is None:
+        values = with_default_readers(connection, values, declaration.like)
     if declaration.job:
         organisations = sorted(caller.organisations)
         add_job(connection, ports.new_id(), asset, declaration.job, now, organisations=organisations)

@@ -10,7 +10,7 @@ from polyshare.api import File, RegisterModel
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.files import file_rows
 from polyshare.context import Ports
-from polyshare.domain.assets import Caller, Role, Visibility
+from polyshare.domain.assets import Caller, Role
 from polyshare.domain.like import training_fields
 from polyshare.operations.access import find_content
 from polyshare.operations.reading.fetch_asset import document
@@ -67,6 +67,5 @@ def _fields_of(ports: Ports, caller: Caller, model: Asset) -> dict[str, Any]:
     fields["source"] = source_of(ports, model.id)
     if model.organisation in caller.organisations_as(Role.PUBLISHER):
         fields["organisation"] = model.organisation
-    if model.visibility == Visibility.PRIVATE:
-        fields["visibility"] = Visibility.PRIVATE
+    fields["visibility_like"] = model.id
     return fields

@@ -22,7 +22,7 @@ from polyshare.domain.migrated import is_address
 from polyshare.domain.program import check_arguments, check_program, check_seed
 from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS, WORK_PRUNED, spare_checkpoints
 from polyshare.errors import Conflict, Invalid, PolyshareError
-from polyshare.operations.access import check_work_reader, is_work_reader, organisation_of
+from polyshare.operations.access import check_work_reader, organisation_of
 from polyshare.operations.reading.fetch_asset import note_read
 from polyshare.operations.reading.origin import find_original, new_origin
 from polyshare.operations.registration import job_limits
@@ -66,7 +66,8 @@ def register_model(
 def repeat_training(
     ports: Ports, caller: Caller, body: RegisterModel, model: str, key: str | None
 ) -> Registered | Uploading:
-    """As `register_model`, for a request that takes only the source from an earlier model."""
+    """As `register_model`, for a request that takes only the source and the visibility from an earlier model."""
+    body.visibility_like = model
     body.source = source_of(ports, find_readable(ports, caller, model).id)
     return register_model(ports, caller, body, key)
 
@@ -120,6 +121,8 @@ def training_declaration(ports: Ports, caller: Caller, body: RegisterModel) -> D
         job=Action.TRAIN,
         fields=fields,
         inline=inline_files(body.source),
+        like=find_readable(ports, caller, body.visibility_like) if body.visibility_like else None,
+        reveal=body.reveal,
     )
 
 
@@ -194,15 +197,16 @@ def _resumed(connection: sa.Connection, caller: Caller, reference: str, now: flo
 def _resumes_work(connection: sa.Connection, caller: Caller, model: Asset, now: float, *, has_folder: bool) -> bool:
     """Whether a training gets the working folder of the model that it resumes.
 
-    Raises Conflict or Forbidden if it would get no checkpoints either.
+    Raises Forbidden if the caller can't read that model's inputs, and Conflict if it left no checkpoints either.
     """
+    check_work_reader(connection, caller, model, now)
 
     def has_files(*conditions: sa.ColumnElement[bool]) -> bool:
         return bool(connection.scalar(sa.select(sa.exists().where(files.c.asset == model.id, *conditions))))
 
     has_work = has_folder and (has_files(PRUNABLE_WORK) or spare_checkpoints(model.run) is not None)
     if has_files(files.c.part == "report", files.c.path.startswith(SAVED_CHECKPOINTS)):
-        return has_work and is_work_reader(connection, caller, model, now)
+        return has_work
     if connection.scalar(sa.select(assets.c.id).where(assets.c.id == model.id, has_stage(assets.c.id, WORK_PRUNED))):
         raise Conflict(f"the work files of {model.reference} were pruned: train it anew, with --like {model.reference}")
     if not has_work:
@@ -210,7 +214,6 @@ def _resumes_work(connection: sa.Connection, caller: Caller, model: Asset, now: 
         raise Conflict(
             f"{model.reference} left no checkpoints in {places}: train it anew, with --like {model.reference}"
         )
-    check_work_reader(connection, caller, model, now)
     return True
 
 

@@ -46,6 +46,7 @@ from polyshare.operations.registration import definitions
 from polyshare.operations.registration.card import uploaded_card
 from polyshare.operations.registration.names import check_still_admitted
 from polyshare.operations.registration.reserve import is_reserved
+from polyshare.operations.registration.visibility import visibility_note
 from polyshare.operations.uploads.blobs import Stored
 from polyshare.operations.uploads.checks import check_contents
 from polyshare.operations.uploads.lifecycle import StillChecking, collect, missing, put_inline, sign_first
@@ -240,6 +241,7 @@ def registered(row: Asset) -> Registered:
         organisation=row.organisation,
         name=row.name,
         version=row.version,
+        visibility_note=visibility_note(row),
     )
 
 

@@ -9,7 +9,7 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.api import NameUsage, OrganisationUsage, Usage
-from polyshare.catalogue.files import WORK
+from polyshare.catalogue.files import REPORT, WORK
 from polyshare.catalogue.tables import assets, files, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, Role
@@ -81,7 +81,8 @@ def _of_organisation(connection: sa.Connection, ports: Ports, caller: Caller, or
 def _bytes_by_asset(connection: sa.Connection, ids: sa.Select[str], values: Mapping[str, Any]) -> list[tuple[str, int]]:
     """The bytes of these assets, with their translations. A blob counts for the oldest: ids are ordered by time."""
     known = ids.cte()
-    is_listed = sa.or_(files.c.part != WORK, meets(files.c.asset, GOVERNABLE), reads_inputs(files.c.asset))
+    has_its_readers = files.c.part.not_in((WORK, REPORT))
+    is_listed = sa.or_(has_its_readers, meets(files.c.asset, GOVERNABLE), reads_inputs(files.c.asset))
     own = sa.select(files.c.asset, files.c.key, files.c.size).join(known, known.c.id == files.c.asset)
     translated = (
         sa.select(parents.c.parent, files.c.key, files.c.size)

@@ -8,7 +8,7 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from polyshare.catalogue.files import WORK
+from polyshare.catalogue.files import REPORT, WORK
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.tables import assets, files
 from polyshare.catalogue.uploads import reuse_only
@@ -131,7 +131,7 @@ def _query() -> sa.Select[Any]:
         .where(files.c.digest == digest, files.c.size == sa.cast(size, sa.BigInteger), files.c.parts_root == parts_root)
         .where(files.c.key >= sa.bindparam("first_key"), files.c.key < sa.bindparam("after_keys"))
         .where(assets.c.organisation == sa.bindparam("organisation"), NOT_ERASED, READABLE, ~IS_MARKED)
-        .where(files.c.part != WORK)  # a reader of the model may have no access to these
+        .where(files.c.part.not_in((WORK, REPORT)))  # a reader of the model may have no access to these
         .order_by(files.c.key)
         .limit(1)
     )

@@ -10,11 +10,13 @@ from msgspec import Meta
 
 from polyshare import api
 from polyshare.api.logs import resumed_trainings
+from polyshare.catalogue.assets import get_asset
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.reader_messages import explained
 from polyshare.domain.selection import few
 from polyshare.domain.training_log import LOG_END
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, PolyshareError
+from polyshare.operations.access import is_report_reader
 from polyshare.operations.evaluations.leaderboard import leaderboard
 from polyshare.operations.evaluations.views import evaluations
 from polyshare.operations.governance import govern
@@ -221,7 +223,7 @@ def _leaderboard(call: Call[None, AssetQuery], status: api.Status) -> dict[str, 
 
 def _training(call: Call, status: api.Status) -> dict[str, Any]:
     def read(training: str, start: int) -> api.LogPiece:
-        with suppress(Conflict, Erased, NotFound):  # also a missing file
+        with suppress(Conflict, Erased, Forbidden, NotFound):  # also a missing file
             return log_piece(call.ports, call.caller, training, start)
         return api.LogPiece(b"", 0)
 
@@ -245,9 +247,15 @@ def _training(call: Call, status: api.Status) -> dict[str, Any]:
         "evaluation": _evaluation(call, status),
         "failure": status.reason and explained(status.reason, _reader_messages(call, status)),
         "log": log,
+        "is_log_hidden": _is_log_hidden(call, status),
         "has_log_file": has_file,
         "is_log_whole": has_file and end.size <= _LOG_SHOWN,
     }
+
+
+def _is_log_hidden(call: Call, status: api.Status) -> bool:
+    with call.ports.catalogue.reading() as connection:
+        return not is_report_reader(connection, call.caller, get_asset(connection, status.id), call.ports.clock.now())
 
 
 def _reader_messages(call: Call, status: api.Status) -> str:

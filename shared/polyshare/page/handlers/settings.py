@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from polyshare import api
 from polyshare.domain.assets import Visibility
+from polyshare.domain.row_values import Reveal
 from polyshare.errors import Invalid, NotFound
 from polyshare.operations.governance import govern, recall
 from polyshare.operations.governance.impact import impact as impact_of
@@ -27,19 +28,20 @@ def act(call: Call[dict[str, str]]) -> Answer:
     """Cancel, share, unshare or revoke an asset, or change who can see it."""
     ports, caller, ref, form = call.ports, call.caller, call.path["ref"], call.body
     organisation, tab = form.get("organisation", "").strip(), "?tab=settings"
+    reveal = [kind for kind in Reveal if kind in form.get("reveal", "").split(",")]
     match call.path["action"]:
         case "cancel":
             cancel(ports, caller, ref)
             tab = ""
         case "share":
-            govern.share(ports, caller, ref, api.Share(organisation=organisation))
+            govern.share(ports, caller, ref, api.Share(organisation=organisation, reveal=reveal))
         case "unshare":
             govern.unshare(ports, caller, ref, api.Unshare(organisation=organisation))
         case "visibility":
             chosen = form.get("visibility", "")
             if chosen not in [one.value for one in Visibility]:
                 raise Invalid(f"unknown visibility {chosen[:50]!r}")
-            govern.set_visibility(ports, caller, ref, api.SetVisibility(visibility=Visibility(chosen)))
+            govern.set_visibility(ports, caller, ref, api.SetVisibility(visibility=Visibility(chosen), reveal=reveal))
         case "revoke":
             reason = form.get("reason", "").strip()
             if not 0 < len(reason) <= 1000:

@@ -15,7 +15,6 @@ from polyshare.domain.values import read_pairs, read_parameter, write_parameter
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
 from polyshare.operations.jobs.cancel import cancel
 from polyshare.operations.reading.fetch_asset import document as document_of
-from polyshare.operations.reading.status import status as status_of
 from polyshare.operations.registration.models import register_model, repeat_training
 from polyshare.page.answers import Page, Redirect, path_of
 from polyshare.page.visitors import check_publisher
@@ -44,7 +43,6 @@ def train(call: Call[None, TrainQuery]) -> Answer:
         known |= {
             "name": like.name or "",
             "organisation": like.organisation,
-            "visibility": "private" if status_of(call.ports, call.caller, like.id).visibility == "private" else "",
             "image": earlier["image"],
             "gpus": str(earlier.get("gpus", 0)),
             "parameters": "\n".join(_lines(earlier["parameters"]).values()),

@@ -70,9 +70,11 @@ def supervise(watched: Watched, run: Run, *, cancelled: Callable[[], bool], on_l
         seconds = time.monotonic() - started
         code = watched.process.returncode
         verdict = interruption.verdict or verdict  # also if it ended in order: its work is unfinished
-        status, reason, raisable = verdict or usage.disk.check() or _exit_verdict(code, kept.last_line())
+        last_line = kept.last_line()
+        status, reason, raisable = verdict or usage.disk.check() or _exit_verdict(code, last_line)
     seen = usage.processes.seen
-    return Finished(status, reason, code, seconds, seen.cpu_seconds, seen.peak, raisable)
+    quote = last_line if status == "failed" else ""
+    return Finished(status, reason, code, seconds, seen.cpu_seconds, seen.peak, raisable, quote)
 
 
 def _kill(watched: Watched, *, waited: float) -> None:

@@ -168,7 +168,7 @@ class Registry(AbstractStore):  # type: ignore[misc]
             before = model.aliases.get(model.stage_alias(stage), number)
             replaced = archive_existing_versions and stage in ("Staging", "Production") and before != number
             if replaced and not client.status(f"{model.name}@{before}").revoked:
-                client.set_alias(f"{model.name}@{before}", model.stage_alias("Archived"))
+                client.set_alias(f"{model.name}@{before}", model.stage_alias("Archived"), fewer_readers=True)
             return NamedModel(client, model.name).version(number)
 
     def _about(self, model: NamedModel, name: str) -> dict[str, Any]:

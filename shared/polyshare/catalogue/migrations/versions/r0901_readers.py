@@ -1,0 +1,14 @@
+"""The row values that an owner has confirmed, and whether an erasure covers the reports of trainings."""
+
+from __future__ import annotations
+
+import sqlalchemy as sa
+from alembic import op
+
+revision = "0901"
+down_revision = "0702"
+
+
+def upgrade() -> None:
+    op.add_column("assets", sa.Column("revealed", sa.JSON(none_as_null=True)))
+    op.add_column("assets", sa.Column("erases_reports", sa.Boolean))

@@ -1,0 +1,53 @@
+"""When data lose readers, the organisation's models of these data lose them too, unless somebody chose them."""
+
+from __future__ import annotations
+
+import sqlalchemy as sa
+
+from polyshare.catalogue.assets import Asset, get_asset
+from polyshare.catalogue.locks import lock_asset
+from polyshare.catalogue.tables import assets, parents
+from polyshare.context import Ports
+from polyshare.domain.assets import Access, Kind
+from polyshare.operations import journal
+from polyshare.operations.audit import REGISTRY, note
+from polyshare.operations.governance.following import pass_on
+from polyshare.operations.journal.changes import VisibilitySet
+from polyshare.operations.readers import default_visibility, recorded_row_values, withhold
+
+
+def narrow_descendants(connection: sa.Connection, ports: Ports, source: Asset) -> list[Asset]:
+    """Returns the models that have lost readers. A model with unconfirmed row values loses even chosen ones."""
+    made = sa.select(parents.c.asset).where(parents.c.parent == source.id).cte(recursive=True)
+    made = made.union(sa.select(parents.c.asset).where(parents.c.parent == made.c.asset))
+    is_model = assets.c.kind.in_((Kind.MODEL, Kind.IMPORTED_MODEL))
+    descendants = sa.select(assets.c.id).where(
+        assets.c.id.in_(made.select()), is_model, assets.c.organisation == source.organisation
+    )
+    narrowed = []
+    for model_id in connection.scalars(descendants.order_by(assets.c.created)).all():  # each after its inputs
+        model = lock_asset(connection, model_id)
+        if model is None or model.erased is not None:
+            continue
+        has_followed = _follow_inputs(connection, ports, model)
+        is_withheld = withhold(connection, ports, get_asset(connection, model_id), recorded_row_values(model))
+        if has_followed or is_withheld:
+            narrowed.append(get_asset(connection, model_id))
+            pass_on(connection, ports, narrowed[-1], older=False)
+    return narrowed
+
+
+def _follow_inputs(connection: sa.Connection, ports: Ports, model: Asset) -> bool:
+    if model.access != Access.INPUTS:
+        return False
+    now = ports.clock.now()
+    visibility = default_visibility(connection, model.id, model.organisation, now)
+    if not model.visibility.exceeds(visibility):
+        return False
+    change = VisibilitySet(at=now, visibility=visibility, access=Access.INPUTS)
+    if model.record is None:
+        change.apply(connection, model)  # its registration will have it
+    else:
+        note(connection, REGISTRY, "visibility", model, now, detail={"visibility": visibility})
+        journal.record(connection, ports, model, change)
+    return True

@@ -1,0 +1,117 @@
+"""Compares the readers of a model with those of its data.
+
+Its data are its inputs and those of the trainings that it resumes, without packages. Erased data have no readers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import NamedTuple
+
+import sqlalchemy as sa
+
+from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.tables import grants, parents
+from polyshare.context import Ports
+from polyshare.domain import row_values
+from polyshare.domain.assets import ANONYMOUS, Caller, Kind, Role, Visibility
+from polyshare.domain.channels import PACKAGES
+from polyshare.domain.metadata import Metadata
+from polyshare.domain.row_values import Finding
+from polyshare.domain.saved import RESUMED
+from polyshare.operations import journal
+from polyshare.operations.access import readable_among
+from polyshare.operations.audit import REGISTRY, note
+from polyshare.operations.journal.changes import ReadersWithheld
+from polyshare.operations.rule import NOT_ERASED, READABLE, caller_values, meets
+
+_links = parents.alias("resumed")
+_TRAININGS = sa.select(sa.cast(sa.bindparam("model"), parents.c.parent.type).label("id")).cte(recursive=True)
+_TRAININGS = _TRAININGS.union(
+    sa.select(_links.c.parent).where(_links.c.asset == _TRAININGS.c.id, _links.c.role == RESUMED)
+)
+_HIDDEN_DATA = sa.select(parents.c.parent).where(
+    parents.c.asset.in_(_TRAININGS.select()), parents.c.role != PACKAGES, ~meets(parents.c.parent, READABLE, NOT_ERASED)
+)
+
+
+class Audience(NamedTuple):
+    """The members of an organisation, or everybody."""
+
+    organisation: str | None = None
+
+    @classmethod
+    def of(cls, visibility: Visibility, organisation: str) -> Audience:
+        """The readers that the visibility `organisation` or `public` admits."""
+        return cls(organisation) if visibility == Visibility.ORGANISATION else EVERYBODY
+
+    def __str__(self) -> str:
+        return f"members of {self.organisation}" if self.organisation else "everybody"
+
+    def reads(self, connection: sa.Connection, asset: str, now: float) -> bool:
+        return bool(readable_among(connection, self._caller, [asset], now))
+
+    def reads_data(self, connection: sa.Connection, model: str, now: float) -> bool:
+        return connection.scalar(_HIDDEN_DATA, {"model": model, **caller_values(self._caller, now)}) is None
+
+    @property
+    def _caller(self) -> Caller:
+        return Caller("", {self.organisation: Role.READER}) if self.organisation else ANONYMOUS
+
+
+EVERYBODY = Audience()
+
+
+def audiences_of(connection: sa.Connection, asset: Asset, now: float) -> list[Audience]:
+    """Those that an asset's own visibility and grants admit."""
+    found = [Audience(partner) for partner in _partners(connection, asset, now)]
+    if asset.visibility != Visibility.PRIVATE:
+        found.insert(0, Audience.of(asset.visibility, asset.organisation))
+    return list(dict.fromkeys(found))
+
+
+def default_visibility(connection: sa.Connection, model: str, organisation: str, now: float) -> Visibility:
+    """`organisation` if its members can read the data of a model whose links are stored, and otherwise `private`."""
+    members = Audience(organisation)
+    return Visibility.ORGANISATION if members.reads_data(connection, model, now) else Visibility.PRIVATE
+
+
+def recorded_row_values(model: Asset) -> list[Finding]:
+    """The findings of a model's training. Trainings before format 9 have recorded none."""
+    if model.kind != Kind.MODEL or model.result_metadata is None:
+        return []
+    return row_values.from_field(str(Metadata.from_json(model.result_metadata).values().get(row_values.FIELD, "")))
+
+
+def withhold(connection: sa.Connection, ports: Ports, model: Asset, findings: Iterable[Finding]) -> bool:
+    """Take a locked model from the readers who can't read its data, unless its owner has confirmed these findings.
+
+    Returns whether it has lost readers.
+    """
+    now = ports.clock.now()
+    unconfirmed = [finding for finding in findings if finding.kind not in (model.revealed or ())]
+    if not unconfirmed:
+        return False
+    outsiders = [one for one in audiences_of(connection, model, now) if not one.reads_data(connection, model.id, now)]
+    if not outsiders:
+        return False
+    visibility = None
+    command = f"share {model.reference} {outsiders[0].organisation}"
+    if model.visibility != Visibility.PRIVATE and Audience.of(model.visibility, model.organisation) in outsiders:
+        visibility = default_visibility(connection, model.id, model.organisation, now)
+        command = f"visibility {model.reference} {model.visibility}"
+    options = row_values.as_options(row_values.kinds_of(unconfirmed))
+    reason = (
+        f"Only readers of its data can read {model.reference}, because it contains {row_values.listed(unconfirmed)}."
+        f" To give it more readers anyway, run polyshare {command} {options}"
+    )
+    partners = [partner for partner in _partners(connection, model, now) if Audience(partner) in outsiders]
+    note(connection, REGISTRY, "withhold", model, now, detail={"from": ", ".join(map(str, outsiders))})
+    change = ReadersWithheld(at=now, visibility=visibility, partners=partners, reason=reason)
+    journal.record(connection, ports, model, change)
+    return True
+
+
+def _partners(connection: sa.Connection, asset: Asset, now: float) -> list[str]:
+    rows = connection.execute(sa.select(grants).where(grants.c.asset == asset.id).order_by(grants.c.organisation))
+    return [row.organisation for row in rows if row.expires is None or row.expires > now]
