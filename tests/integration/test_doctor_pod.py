@@ -21,7 +21,7 @@ BATCH = "/apis/batch/v1/namespaces/polyshare"
 PODS = "/api/v1/namespaces/polyshare/pods"
 DATABASE = {"what": "database", "well": True, "found": "revision 0501", "advice": "", "warning": False}
 DAMAGE = {"subject": "acme/digits@1", "problem": "a file is missing", "key": "acme/abc"}
-LEAK = {"cause": "files were taken from the working folder", "files": ["rows.joblib"]}
+LEAK = ["rows", "the training rows in model.joblib"]
 EXPOSED = {"model": "acme/m@1", "translation": None, "owner": "al", "readers": ["x"], "leaks": [LEAK], "remedy": "y"}
 CHECKED = {"well": False, "assets": 2, "objects": 3, "bytes": 40, "damage": [DAMAGE], "exposed": [EXPOSED]}
 

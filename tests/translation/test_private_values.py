@@ -158,14 +158,6 @@ def test_constants_that_the_code_computes_are_translated(trainings, tmp_path):
     np.testing.assert_allclose(answers.outputs["output"], trained.own["values"], atol=1e-4)
 
 
-@pytest.mark.parametrize(("centres", "warnings"), [("Z[:6]", 1), ("Z[:6].clone()", 0)])
-def test_saved_slice_of_the_data_gets_a_warning(trainings, tmp_path, centres, warnings):
-    program = planted.NETWORK.format(holding=f"net.register_buffer('c', {centres})", uses="(x @ self.c.T).sum()")
-    trained = trainings.train("torch", program, tmp_path, write=Planted().write)
-    assert trained.observed[0]["problem"] == ""
-    assert len(json.loads(next(tmp_path.glob("*.uses")).read_text())["warnings"]) == warnings
-
-
 def test_error_of_the_program_is_not_quoted(trainings, tmp_path):
     data = Planted()
     program = planted.NETWORK.format(holding="", uses="0 if len(x) > 9 else int(owners[0])")

@@ -35,7 +35,7 @@ class Finding(NamedTuple):
 
 def in_files(kind: Reveal, values: str, paths: Sequence[str]) -> list[Finding]:
     """A finding for these files, if there are any. `values` is a noun phrase, such as "the training rows"."""
-    return [Finding(kind, f"{values} in {printable(few(paths, 3))}")] if paths else []
+    return [Finding(kind, printable(f"{values} in {few(paths, 3)}"))] if paths else []
 
 
 def shown_by_paths(paths: Iterable[str], unrecognised: Sequence[str]) -> list[Finding]:

@@ -5,7 +5,7 @@ from polyshare.toolkit.data.cells.spelling import BY_MARK
 from polyshare.toolkit.data.decisions import TIME_UNITS, Decisions
 from polyshare.toolkit.data.names import key
 from polyshare.toolkit.data.options import PARAMETERS, Options
-from polyshare.toolkit.data.preprocessing import is_prepared, real_values, tie
+from polyshare.toolkit.data.preprocessing import is_prepared, tie
 from polyshare.toolkit.data.rules import ObservedColumn, Rules, SeriesRules, WindowRules
 
 __all__ = [
@@ -22,6 +22,5 @@ __all__ = [
     "is_prepared",
     "key",
     "preprocessing",
-    "real_values",
     "tie",
 ]

@@ -8,7 +8,7 @@ import msgspec
 
 from polyshare.domain.selection import few
 from polyshare.toolkit.programs.signature import Conversion
-from polyshare.toolkit.rules import real_values, tie
+from polyshare.toolkit.rules import tie
 from polyshare.translation.answers import Checked
 from polyshare.translation.certificate import Answers, Preprocessing, Series
 from polyshare.translation.model_search import NativeModel
@@ -72,8 +72,6 @@ class Evidence:
         found = self.preprocessing()
         lines = [f"warning: {text}" for text in found.warnings]
         lines += [*self.native.signature.warnings, found.reason, *self._remarks()]
-        if self.native.observed and self.native.observed.extremes:
-            lines.append(real_values(self.native.observed.extremes))
         return lines
 
     def likely_causes(self) -> list[str]:

@@ -43,7 +43,6 @@ class ObservedModel(msgspec.Struct, frozen=True):
     named_best: bool = False
     origin: int = 0  # equal for the checkpoints and copies of one model
     target: Target | None = None
-    extremes: list[str] = []  # the kinds of its scalers whose numbers are values of the data
 
     @property
     def merit(self) -> str:

@@ -12,6 +12,7 @@ from typing import Any
 from msgspec.structs import asdict
 
 from polyshare.api import CompleteJob, JobDocument
+from polyshare.domain import row_values
 from polyshare.domain.channels import PACKAGES
 from polyshare.domain.manifest import Entry
 from polyshare.domain.saved import INTERRUPTED, LOST_ATTEMPT, RESUMED, RESUMED_WORK
@@ -20,6 +21,7 @@ from polyshare.errors import Invalid, printable
 from polyshare.jobs import contract, files, inputs, packages, results, saved, sizing, working_state
 from polyshare.jobs.growing_log import GrowingLog
 from polyshare.jobs.remote import Fenced
+from polyshare.jobs.row_search import find_row_values
 from polyshare.jobs.steps.attempt import Attempt
 from polyshare.jobs.steps.place import log_path
 from polyshare.sandbox.run import Finished, Prepared, Run
@@ -183,7 +185,15 @@ def _publish(attempt: Attempt, finished: Finished) -> CompleteJob:
         metadata["warnings"] = "\n".join(map(printable, warnings))
     if attempt.record.resumed_from:
         metadata["resumed_from"] = attempt.record.resumed_from
-    return attempt.success("trained", entries, metadata, report)
+    return attempt.success("trained", entries, metadata | _row_values(attempt, entries), report)
+
+
+def _row_values(attempt: Attempt, entries: list[Entry]) -> dict[str, str]:
+    """The result's field with the values of rows that the model contains; no field if there are none."""
+    findings = row_values.shown_by_paths((entry.path for entry in entries), attempt.record.unrecognised)
+    findings += find_row_values(attempt.layout.model, attempt.layout.data)
+    attempt.record.is_searched_for_row_values = True
+    return {row_values.FIELD: row_values.as_field(findings)} if findings else {}
 
 
 def _publish_messages(attempt: Attempt) -> str:

@@ -61,13 +61,6 @@ def tie(names: Iterable[str]) -> str:
     )
 
 
-def real_values(scalers: Sequence[str]) -> str:
-    return (
-        f"the model contains the numbers of {' and '.join(scalers[:3])}, so its readers can see real values of the "
-        "data, such as a column's minimum, maximum or median"
-    )
-
-
 def pixel_range(steps: Sequence[Mapping[str, Any]]) -> tuple[float, float]:
     """The lowest and the highest value that the steps of polyshare.toolkit.data.image_steps can give."""
     low, high = 0.0, 255.0

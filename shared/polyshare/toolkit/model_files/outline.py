@@ -10,9 +10,11 @@ import io
 import json
 import math
 import pickle
+import struct
 import zipfile
-from collections.abc import Iterable
-from dataclasses import dataclass
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import IO, Any, Self
 
@@ -24,12 +26,31 @@ _MAX_PICKLE = 1024**3  # bytes of memory; the arrays of joblib and PyTorch are s
 _LARGEST_FRAME = 128 * 1024  # of a pickle; a longer piece is the content of one array or text
 _MEMORY_FACTOR = 32  # bytes of memory for each byte of small objects
 _OLD_TORCH = 0x1950A86A20F9469CFC6C  # the first of four pickles in a file of PyTorch before 1.6
+_FIRST_BYTES = 64 * 1024  # that are kept of an array
+_NUMBERS = {"f8": "d", "f4": "f", "i8": "q", "i4": "i", "u8": "Q", "u4": "I"}  # the codes of numpy, and of struct
+
+Unpickle = Callable[[IO[bytes]], Any]
 
 
 @dataclass(frozen=True)
 class Array:
     shape: tuple[int, ...]
     has_texts: bool = False
+    dtype: str = field(default="", compare=False)  # such as f8
+    data: Any = field(default=None, compare=False)  # its first bytes, or all its objects; None for a tensor
+    storage: tuple[str, int] | None = field(default=None, compare=False)  # of a tensor: its key, and its length
+
+    def values(self) -> list[Any]:
+        """Its objects, or its first numbers or texts. Empty if they were not read."""
+        if not isinstance(self.data, bytes | bytearray):
+            return self.data if isinstance(self.data, list) else []
+        is_text = self.dtype.startswith("U")
+        code = f"{4 * int(self.dtype[1:])}s" if is_text else _NUMBERS.get(self.dtype, "")
+        size = struct.calcsize(code)
+        if not size:
+            return []
+        items = [item for (item,) in struct.iter_unpack(code, self.data[: len(self.data) // size * size])]
+        return [item.decode("utf-32-le", "replace").rstrip("\0") for item in items] if is_text else items
 
 
 class Instance:
@@ -66,12 +87,12 @@ class Unread:
     names: tuple[str, ...] = ()
 
 
-def outline(path: Path) -> Any:
+def outline(path: Path, max_memory: int = _MAX_PICKLE) -> Any:
     """A file's content, of plain values, Array and Instance. A text that is not JSON is one string."""
     names: list[str] = []
     try:
         with path.open("rb") as file:
-            return _read(file, format_of(path), names)
+            return _read(file, format_of(path), partial(_unpickled, names=names, max_memory=max_memory))
     except Exception:  # a damaged pickle can raise anything
         return Unread(tuple(names))
 
@@ -82,39 +103,42 @@ def unwrapped(value: Instance) -> Any:
         case "_reconstruct", _, (_, shape, _, _, list(objects)) if len(shape) < 2:
             return objects
         case (
-            ("_reconstruct", _, (_, shape, dtype, *_))
-            | ("_reconstruct_array", (_, _, (_, shape, dtype, *_), _), _)
-            | ("_frombuffer", (_, dtype, shape, *_), _)
-            | ("NumpyArrayWrapper", _, {"shape": shape, "dtype": dtype})
+            ("_reconstruct", _, (_, shape, dtype, _, data))
+            | ("_reconstruct_array", (_, _, (_, shape, dtype, _, data), _), _)
+            | ("_frombuffer", (data, dtype, shape, *_), _)
+            | ("NumpyArrayWrapper", _, {"shape": shape, "dtype": dtype, "data": data})
         ):
-            return _array(shape, _code_of(dtype))
-        case "_rebuild_tensor_v2" | "_rebuild_tensor_v3", (_, _, shape, *_), _:
-            return Array(tuple(shape))
+            return _array(shape, _code_of(dtype), data)
+        case "_rebuild_tensor_v2" | "_rebuild_tensor_v3", (("storage", _, key, _, length, *_), _, shape, *_), _:
+            return Array(tuple(shape), storage=(key, length))
         case "_rebuild_parameter", (tensor, *_), _:
             return unwrapped(tensor)
-        case "scalar", (Instance(arguments=(str(dtype), *_)), _), _:
-            return {"f": 0.0, "U": ""}.get(dtype[0], 0)
+        case "scalar", (Instance(arguments=(str(), *_)) as dtype, data), _:
+            return next(iter(_array((), _code_of(dtype), data).values()), 0)
     return value
 
 
-def _read(file: IO[bytes], saved_as: Format | None, names: list[str]) -> Any:
+def _read(file: IO[bytes], saved_as: Format | None, unpickle: Unpickle) -> Any:
     match saved_as:
         case Format.PICKLE:
             unpacked = content.unpacked(file)
-            first = _unpickled(unpacked, names)
-            return [_unpickled(unpacked, names) for _ in range(3)][-1] if first == _OLD_TORCH else first
+            first = unpickle(unpacked)
+            return [unpickle(unpacked) for _ in range(3)][-1] if first == _OLD_TORCH else first
         case Format.TORCH_SAVE:
             archive = zipfile.ZipFile(file)
             member = next(name for name in archive.namelist() if name.endswith("data.pkl"))
-            return _unpickled(archive.open(member), names)
+            return unpickle(archive.open(member))
+        case Format.SKOPS:
+            archive = zipfile.ZipFile(file)
+            return _of_skops(json.loads(archive.read("schema.json")), archive, unpickle)
         case Format.SAFETENSORS:
             header = json.loads(file.read(int.from_bytes(file.read(8), "little")))
             return {name: Array(tuple(one["shape"])) for name, one in header.items() if name != "__metadata__"}
         case Format.NPZ:
             archive = zipfile.ZipFile(file)
-            return {name.removesuffix(".npy"): _of_npy(archive.open(name), names) for name in archive.namelist()}
+            return {name.removesuffix(".npy"): _of_npy(archive.open(name), unpickle) for name in archive.namelist()}
         case Format.NPY:
-            return _of_npy(file, names)
+            return _of_npy(file, unpickle)
     return _of_text(content.unpacked(file).read(_MAX_TEXT))
 
 
@@ -125,13 +149,33 @@ def _of_text(data: bytes) -> Any:
         return Unread() if b"\0" in data else data.decode("utf-8-sig")
 
 
-def _of_npy(file: IO[bytes], names: list[str]) -> Any:
+def _of_skops(node: dict[str, Any], archive: zipfile.ZipFile, unpickle: Unpickle) -> Any:
+    """A node of the schema."""
+    inner = partial(_of_skops, archive=archive, unpickle=unpickle)
+    match node:
+        case {"is_json": True, "content": text}:
+            return json.loads(text)
+        case {"__loader__": "NdArrayNode", "file": member}:
+            return _of_npy(archive.open(member), unpickle)
+        case {"__loader__": "DictNode", "content": mapping}:
+            return {name: inner(part) for name, part in mapping.items()}
+        case {"content": [*parts]}:
+            return list(map(inner, parts))
+    instance = Instance()
+    instance.name = f"{node['__module__']}.{node['__class__']}"
+    if "__loader__" in node.get("content", ()) and isinstance(node["content"], dict):
+        instance.state = inner(node["content"])
+    return instance
+
+
+def _of_npy(file: IO[bytes], unpickle: Unpickle) -> Any:
     version = file.read(8)[6]
     length = int.from_bytes(file.read(2 if version == 1 else 4), "little")
     header = ast.literal_eval(file.read(length).decode())
     if header["descr"] == "|O":
-        return _unpickled(file, names)
-    return _array(header["shape"], header["descr"][1:] if isinstance(header["descr"], str) else "V")
+        return unpickle(file)
+    dtype = header["descr"][1:] if isinstance(header["descr"], str) else "V"
+    return _array(header["shape"], dtype, file.read(_FIRST_BYTES))
 
 
 def _code_of(dtype: Instance) -> str:
@@ -140,48 +184,56 @@ def _code_of(dtype: Instance) -> str:
     return code if isinstance(code, str) else f"V{dtype.state[5]}"
 
 
-def _array(shape: Iterable[int], dtype: str) -> Array:
+def _array(shape: Iterable[int], dtype: str, data: Any) -> Array:
+    match data:
+        case Instance(name="_codecs.encode", arguments=(str(text), _)):  # bytes in protocol 2
+            data = text[:_FIRST_BYTES].encode("latin-1")
+        case bytes() | bytearray() | memoryview():
+            data = bytes(data[:_FIRST_BYTES])
     has_fields = dtype.startswith("V")  # they count as a further axis
-    return Array((*shape, 2) if has_fields else tuple(shape), has_texts=dtype[0] in "USO")
+    return Array((*shape, 2) if has_fields else tuple(shape), dtype[0] in "USO", dtype, data)
 
 
-def _unpickled(file: IO[bytes], names: list[str]) -> Any:
+def _unpickled(file: IO[bytes], names: list[str], max_memory: int) -> Any:
     class JoblibArray(Instance):
         def __setstate__(self, state: dict[str, Any]) -> None:
-            self.state = state
-            _skip_array(file, state, names)
+            data = _read_array(file, state, partial(_unpickled, names=names, max_memory=max_memory))
+            self.state = {**state, "data": data}
 
     class Unpickler(pickle.Unpickler):
         def find_class(self, module: str, name: str) -> type:
             names.append(f"{module}.{name}")
             return type(name, (JoblibArray if name == "NumpyArrayWrapper" else Instance,), {"name": names[-1]})
 
-        def persistent_load(self, _: object) -> None:
+        def persistent_load(self, storage: object) -> object:
             """The numbers of PyTorch's tensors are outside the pickle."""
+            return storage
 
-    return Unpickler(_Limited(file)).load()
+    return Unpickler(_Limited(file, max_memory)).load()
 
 
-def _skip_array(file: IO[bytes], wrapper: dict[str, Any], names: list[str]) -> None:
-    """joblib writes an array's content into the middle of the pickle."""
+def _read_array(file: IO[bytes], wrapper: dict[str, Any], unpickle: Unpickle) -> Any:
+    """joblib writes an array's content into the middle of the pickle. Returns its objects, or its first bytes."""
     dtype = _code_of(wrapper["dtype"])
     if dtype.startswith("O"):
-        _unpickled(file, names)
-        return
+        return unpickle(file).state[-1]
     if wrapper.get("numpy_array_alignment_bytes"):
         file.read(file.read(1)[0])
     item_size = int(dtype[1:]) * (4 if dtype.startswith("U") else 1)
-    left = item_size * math.prod(wrapper["shape"])
+    size = item_size * math.prod(wrapper["shape"])
+    first = file.read(min(size, _FIRST_BYTES))
+    left = size - len(first)
     while left and (piece := file.read(min(left, content.HEAD))):
         left -= len(piece)
+    return first
 
 
 class _Limited(io.RawIOBase):
     """It has no `peek`, so an unpickler doesn't read ahead."""
 
-    def __init__(self, file: IO[bytes]) -> None:
+    def __init__(self, file: IO[bytes], max_memory: int) -> None:
         self._file = file
-        self._left = _MAX_PICKLE
+        self._left = max_memory
 
     def readinto(self, buffer: Any) -> int:
         self._left -= len(buffer) * (_MEMORY_FACTOR if len(buffer) <= _LARGEST_FRAME else 1)

@@ -29,7 +29,6 @@ def main(notes_folder: Path, model_folder: Path) -> None:
     if not models:
         (out / "models.json").unlink(missing_ok=True)  # copied with a base model, and so about another training
         return
-    from polyshare.toolkit.data.preprocessing import real_values
     from polyshare.toolkit.observer.check.description import Describer  # late: it loads Arrow
 
     notes.transformers = [
@@ -41,8 +40,6 @@ def main(notes_folder: Path, model_folder: Path) -> None:
     out.mkdir(exist_ok=True)
     origins = [model.received.origin for model in models]
     entries = [_entry(model, describer.describe(model), origins.index(model.received.origin), out) for model in models]
-    if scalers := sorted({kind for entry in entries for kind in entry["extremes"]}):
-        print(f"polyshare: {real_values(scalers)}")
     document = {"models": entries, "failures": sorted(failures.found)}
     (out / "models.json").write_text(json.dumps(document, ensure_ascii=False, allow_nan=False), "utf-8")
 

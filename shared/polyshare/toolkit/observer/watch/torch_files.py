@@ -27,7 +27,6 @@ from polyshare.toolkit.pickles import torch_weights
 from polyshare.toolkit.pickles.nested import walk
 
 _MAX_FILES = 32
-_VIEW = "{} contains the whole tensor that a weight was sliced from, which may be private data: save a .clone()"
 _CONFIGURATIONS = ("config.json", "adapter_config.json")
 
 _onnx_files: list[tuple[Place, int, torch.nn.Module]] = []  # only the newest, with its order
@@ -139,22 +138,11 @@ def _of_weights(place: Place, described: dict[object, Model]) -> Iterator[Model]
             module, order = torch_modules.owner(state)
         except Undescribed:  # such as the state of an optimiser
             continue
-        if format_of(place.path) is Format.TORCH_SAVE and _has_partial_view(state):
-            session.notes.warnings.append(_VIEW.format(place.path.name))
         kind = (module, tuple(state))
         own_place = replace(place, key=key)
         if kind not in described:
             described[kind] = _with_blueprint(own_place, module, state)
         yield replace(described[kind], place=own_place, order=order, is_best=_is_best(content, place.path))
-
-
-def _has_partial_view(state: torch_weights.State) -> bool:
-    """For a slice such as X[:6], torch.save writes all of X."""
-    dense = [one for one in state.values() if one.layout == torch.strided]
-    storages = {one.untyped_storage().data_ptr(): one.untyped_storage().nbytes() for one in dense}
-    for tensor in dense:
-        storages[tensor.untyped_storage().data_ptr()] -= tensor.nbytes
-    return any(unused > 0 for unused in storages.values())
 
 
 def _with_blueprint(place: Place, module: torch.nn.Module, state: torch_weights.State) -> Model:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import ast
 import json
+import math
 import os
 import sys
 from collections.abc import Callable, Iterator
@@ -18,6 +19,7 @@ import numpy as np
 from polyshare.toolkit.data.options import PARAMETERS
 from polyshare.toolkit.data.report import MESSAGES, Line, ReadingReport, Topic, Unreadable
 from polyshare.toolkit.data.training.dataset import Dataset
+from polyshare.toolkit.data.training.ranges import rounded_bounds
 from polyshare.toolkit.data.training.rows import Encoded
 from polyshare.toolkit.programs import exchange, paths
 
@@ -25,6 +27,7 @@ ROOT = paths.ROOT
 BASE = ROOT / "input/data/base"
 LARGEST_FLOAT32 = float(np.finfo(np.float32).max)
 LARGEST_SQUARED = 1e154  # a larger number has no square in float64
+_ROWS_FOR_RANGES = 10_000
 _UNREADABLE = "the data can't be used with these parameters"
 
 
@@ -160,11 +163,25 @@ def _save_report(report: ReadingReport) -> None:
 
 
 def _public_ranges(rows: Encoded) -> Any:
-    """The range of each feature for the model's readers. Its bounds, if it has any, hide its extreme values."""
-    found = _ranges(rows.train.x)
-    for at, feature in enumerate(rows.rules.get("encoding", ())):
-        found[at] = feature.get("bounds", found[at])
+    """The range of each feature for the model's readers, without the exact extremes of numbers and dates."""
+    x = rows.train.x
+    found = _ranges(x)
+    if x.ndim > 2:
+        return found
+    sample = x[:: x.shape[0] // _ROWS_FOR_RANGES + 1]
+    for at, feature in enumerate(rows.rules.get("encoding") or [{}] * x.shape[1]):
+        if "bounds" in feature:
+            found[at] = feature["bounds"]
+        elif not feature.keys() & {"equals", "word", "wave"}:
+            column = sample[:, at] if isinstance(sample, np.ndarray) else sample[:, [at]].toarray()[:, 0]
+            found[at] = rounded_bounds(column[np.isfinite(column)]) or _order_of_magnitude(*found[at])
     return found
+
+
+def _order_of_magnitude(low: float, high: float) -> list[float]:
+    """The range of a column that has too few values for bounds."""
+    size = 10.0 ** min(math.ceil(math.log10(max(-low, high) or 1)), sys.float_info.max_10_exp)
+    return [-size if low < 0 else 0.0, size]
 
 
 def _ranges(x: Any) -> Any:

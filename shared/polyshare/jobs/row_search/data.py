@@ -1,0 +1,158 @@
+"""A training's data: the number of rows that have a value, and the copies of its files."""
+
+from __future__ import annotations
+
+import csv
+import hashlib
+import io
+import itertools
+import mimetypes
+import re
+import zipfile
+from array import array
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
+from pathlib import Path, PurePath
+from typing import IO, Any, NamedTuple
+
+from polyshare.domain.channels import PACKAGES
+from polyshare.toolkit.model_files import content
+from polyshare.toolkit.model_files.formats import PRETRAINED_WEIGHTS
+
+_BRIEF_READ, _LONG_READ = 4_000_000, 64_000_000  # characters
+_BATCH = 1000  # rows
+_LARGEST_TABLE = 128 * 1024**2  # bytes, of a format that is read whole
+_DELIMITED = re.compile(r"(\.(csv|tsv|tab|psv|txt|data?|train|test|md)|^[^.]*)(\.(gz|bz2|xz))?$", re.IGNORECASE)
+_TABLE = re.compile(r"\.(csv|tsv|parquet|jsonl|xlsx)(\.\w+)?$", re.IGNORECASE)
+_WITHOUT_CELLS = ("image/", "audio/", "video/", "application/zip")  # an archive's members are listed too
+_MODEL_MARKS = ("signature.json", "tokenizer_config.json", "modules.json")
+_WORD = re.compile(r"[^\W_]+")
+
+
+class Word(NamedTuple):
+    """A word of a cell, unlike a whole cell."""
+
+    text: str
+
+
+Value = str | float | Word
+
+
+class _File(NamedTuple):
+    name: str
+    size: int
+    open: Callable[[], IO[bytes]]
+
+
+class Data:
+    """The inputs in the folder `channels`, without packages and base models."""
+
+    def __init__(self, channels: Path) -> None:
+        self._files = [file for path in _data_paths(channels) for file in _with_members(path)]
+        self.rows: Counter[Value] = Counter()
+        self.names: set[Value] = set()  # the cells and words of each table's first row
+        self.width = 0
+        self.is_complete = True  # whether all rows were counted
+
+    def count(self, values: set[Value], needed: set[Value], enough: int) -> None:
+        """Count the rows with these values, in the data's beginning. Read on while `needed` ones have too few."""
+        if not values:
+            return
+        has_words = any(isinstance(value, Word) for value in values)
+        rows = self._rows()
+        size = 0
+        while batch := list(itertools.islice(rows, _BATCH)):
+            for cell, count in Counter(itertools.chain.from_iterable(map(set, batch))).items():
+                if (value := value_of(cell)) in values:
+                    self.rows[value] += count
+            if has_words:
+                words = Counter(itertools.chain.from_iterable(map(words_of, batch)))
+                self.rows.update({Word(word): count for word, count in words.items() if Word(word) in values})
+            size += sum(len(",".join(row)) + 1 for row in batch)
+            is_settled = size > _BRIEF_READ and all(self.rows[value] >= enough for value in needed)
+            if is_settled or size > _LONG_READ:
+                self.is_complete = False
+                return
+
+    def copies_among(self, files: Iterable[Path]) -> list[Path]:
+        """Those that have the bytes of an input's file, and are not empty."""
+        sizes = {file: size for file in files if (size := file.stat().st_size)}
+        shared = set(sizes.values()).intersection(file.size for file in self._files)
+        digests = {_digest(file.open) for file in self._files if file.size in shared}
+        return [
+            file for file, size in sizes.items() if size in shared and _digest(partial(open, file, "rb")) in digests
+        ]
+
+    def _rows(self) -> Iterator[Sequence[str]]:
+        for file in self._files:
+            if (mimetypes.guess_type(file.name)[0] or "").startswith(_WITHOUT_CELLS):
+                continue
+            try:
+                for number, row in enumerate(_rows_of(file)):
+                    if number == 0 and len(row) > 1:
+                        self.names.update(map(value_of, row), map(Word, words_of(row)))
+                    self.width = max(self.width, len(row))
+                    yield row
+            except Exception:  # a file of any format, or a runner without the reader of tables
+                self.is_complete = False
+
+
+def value_of(cell: str | float) -> str | float:
+    """The form in which values are compared: a number in float32, or a text without its letter case."""
+    try:
+        return array("f", [float(cell)])[0]
+    except (ValueError, OverflowError):
+        return str(cell).strip().casefold()
+
+
+def words_of(texts: Iterable[str]) -> set[str]:
+    return set(_WORD.findall(" ".join(texts).casefold()))
+
+
+def regular_files(folder: Path) -> list[Path]:
+    return sorted(filter(content.is_file, folder.rglob("*")))
+
+
+def _data_paths(channels: Path) -> list[Path]:
+    """A model's tokenizer and configuration have no rows. A table in its folder has."""
+    paths = regular_files(channels)
+    models = {path.parent for path in paths if path.name in _MODEL_MARKS or PRETRAINED_WEIGHTS.fullmatch(path.name)}
+    models |= {channels / "base", channels / PACKAGES}
+    models -= {channels / "train", channels / "test"}
+    return [path for path in paths if _TABLE.search(path.name) or models.isdisjoint(path.parents)]
+
+
+def _with_members(path: Path) -> list[_File]:
+    whole = _File(path.name, path.stat().st_size, lambda: path.open("rb"))
+    if path.suffix.lower() != ".zip" or not content.members(path):
+        return [whole]
+    archive = zipfile.ZipFile(path)  # open until the process ends
+    members = [member for member in archive.infolist() if not member.is_dir()]
+    return [whole, *(_File(PurePath(one.filename).name, one.file_size, partial(archive.open, one)) for one in members)]
+
+
+def _rows_of(file: _File) -> Iterator[Sequence[str]]:
+    """A cluster's runner has no Arrow, so the standard library reads the usual tables."""
+    with file.open() as opened:
+        if not _DELIMITED.search(file.name):
+            from polyshare.toolkit.data import text_rows
+
+            yield from text_rows.read(file.name, _whole(opened))
+            return
+        lines = io.TextIOWrapper(content.unpacked(opened), "utf-8-sig", newline="")
+        first = lines.readline()
+        separator = max(",;\t|", key=first.count)
+        yield from csv.reader(itertools.chain([first], lines), delimiter=separator if separator in first else " ")
+
+
+def _whole(file: IO[bytes]) -> bytes:
+    data = file.read(_LARGEST_TABLE + 1)
+    if len(data) > _LARGEST_TABLE:
+        raise ValueError("the table is too large")
+    return data
+
+
+def _digest(opener: Callable[[], Any]) -> bytes:
+    with opener() as file:
+        return hashlib.file_digest(file, "sha256").digest()

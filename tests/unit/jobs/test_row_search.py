@@ -1,0 +1,127 @@
+"""The search for values of rows, on files that need no framework. See also tests/translation/test_row_values.py."""
+
+import gzip
+import json
+import pickle
+import zipfile
+
+import pytest
+
+from polyshare.domain.metadata import check_fields
+from polyshare.domain.row_values import FIELD, Finding, Reveal, as_field, from_field, shown_by_paths
+from polyshare.jobs.row_search import find_row_values
+from tests.support.samples.staff import staff
+
+TABLE = staff().to_csv(index=False).encode()
+NAMES = json.dumps(staff().name.tolist()).encode()
+
+
+@pytest.fixture
+def search(tmp_path):
+    def found(model, inputs):
+        for folder, files in (("model", model), ("data", inputs)):
+            for path, data in files.items():
+                (tmp_path / folder / path).parent.mkdir(parents=True, exist_ok=True)
+                (tmp_path / folder / path).write_bytes(data)
+        return list(map(str, find_row_values(tmp_path / "model", tmp_path / "data")))
+
+    return found
+
+
+def encoding(*categories):
+    return json.dumps({"encoding": [{"column": "town", "equals": category} for category in categories]}).encode()
+
+
+def zipped(folder, name, data):
+    with zipfile.ZipFile(folder / "archive.zip", "w") as archive:
+        archive.writestr(name, data)
+    return (folder / "archive.zip").read_bytes()
+
+
+def test_copies_of_the_data_count_unless_they_are_empty(search, tmp_path):
+    inputs = {"train/staff.csv": TABLE, "train/done": b"", "test/scans.zip": zipped(tmp_path, "a/1.png", b"pixels")}
+    model = {"lookup.bin": TABLE, "scan": b"pixels", "done": b"", "other": b"voxels"}
+    assert search(model, inputs) == ["rows: the copy of an input's file in lookup.bin, scan"]
+
+
+def test_files_of_a_base_model_are_no_rows(search):
+    vocabulary = "\n".join(f"word{number}" for number in range(50)).encode()
+    base = {"config.json": b'{"layers": 2}', "vocab.txt": vocabulary, "model.safetensors": b"weights"}
+    inputs = {"train/staff.csv": TABLE, "weights/staff.csv": b"a,b\n1,2\n"}
+    inputs |= {f"weights/{path}": data for path, data in base.items()}
+    assert search(base, inputs) == []
+    assert search({"rows": b"a,b\n1,2\n"}, {}) == ["rows: the copy of an input's file in rows"]
+
+
+@pytest.mark.parametrize("form", ["csv", "tsv.gz", "zip", "parquet", "jsonl", "xlsx"])
+def test_categories_are_counted_in_each_format(search, tmp_path, form):
+    table, path = staff(), tmp_path / f"staff.{form}"
+    writers = {
+        "csv": lambda: path.write_bytes(TABLE),
+        "tsv.gz": lambda: path.write_bytes(gzip.compress(table.to_csv(sep="\t").encode())),
+        "zip": lambda: path.write_bytes(zipped(tmp_path, "staff.csv", TABLE)),
+        "parquet": lambda: table.to_parquet(path),
+        "jsonl": lambda: table.to_json(path, orient="records", lines=True),
+        "xlsx": lambda: table.to_excel(path, index=False),
+    }
+    writers[form]()
+    model = {"common/signature.json": encoding("Bonn", "Kiel", "a filler"), "rare/signature.json": encoding("Ulm")}
+    findings = search(model, {f"train/{path.name}": path.read_bytes()})
+    assert findings == ["categories: categories that may be rare in rare/signature.json"]
+
+
+@pytest.mark.parametrize(("rows", "is_rare"), [(9, True), (10, False)])
+def test_value_of_ten_rows_is_common(search, rows, is_rare):
+    assert (
+        bool(search({"signature.json": encoding("Ulm")}, {"train/a.csv": b"town,x\n" + b"Ulm,1\n" * rows})) == is_rare
+    )
+
+
+def test_category_that_cannot_be_counted_may_be_rare(search):
+    assert search({"signature.json": encoding("Bonn")}, {"train/staff.sqlite": b"\0"})
+
+
+def test_lists_of_the_program_count_only_if_they_come_from_the_data(search):
+    model = {
+        "people.json": NAMES,
+        "vocab.txt": "\n".join(f"colleague{number}" for number in range(40)).encode(),
+        "columns.json": json.dumps(list(staff())).encode(),
+        "history.json": json.dumps([{"epoch": epoch, "loss": 1 / (epoch + 3)} for epoch in range(50)]).encode(),
+    }
+    assert search(model, {"train/staff.csv": TABLE}) == ["categories: rare texts of the data in people.json, vocab.txt"]
+
+
+def test_vocabulary_of_keras_counts(search, tmp_path):
+    with zipfile.ZipFile(tmp_path / "net.keras", "w") as archive:
+        archive.writestr("model.weights.h5", b"")
+        archive.writestr("assets/layers/string_lookup/vocabulary.txt", "\n".join(["[UNK]", *staff().name]))
+    assert search({"net.keras": (tmp_path / "net.keras").read_bytes()}, {"train/staff.csv": TABLE})
+
+
+def test_hostile_pickle_does_not_run_and_hides_nothing(search, tmp_path):
+    class Hostile:
+        def __reduce__(self):
+            return open, (str(tmp_path / "ran"), "w")
+
+    circular = []
+    circular.append(circular)
+    model = {"code": pickle.dumps([Hostile(), circular]), "cut\n": pickle.dumps(NAMES)[:-9], "people.json": NAMES}
+    assert search(model, {"train/staff.csv": TABLE}) == [
+        "rows: any values that polyshare could not read in cut\\n",
+        "categories: rare texts of the data in people.json",
+    ]
+    assert not (tmp_path / "ran").exists()
+
+
+def test_examples_and_unrecognised_files_need_no_content():
+    findings = shown_by_paths(["model.pkl", "polyshare-examples.csv", "a/polyshare-examples/1.png"], ["weights.npy"])
+    assert [finding.text.rpartition(" in ")[2] for finding in findings] == [
+        "polyshare-examples.csv, a/polyshare-examples/1.png",
+        "weights.npy",
+    ]
+
+
+def test_field_is_bounded_and_keeps_every_kind():
+    findings = [Finding(kind, f"{number} {'𝄞' * 999}") for kind in Reveal for number in range(99)]
+    field = check_fields({FIELD: as_field(findings)})[FIELD]
+    assert {finding.kind for finding in from_field(field)} == set(Reveal)
