@@ -5,7 +5,7 @@ Its data are its inputs and those of the trainings that it resumes, without pack
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 from typing import NamedTuple
 
 import sqlalchemy as sa
@@ -83,7 +83,7 @@ def recorded_row_values(model: Asset) -> list[Finding]:
     return row_values.from_field(str(Metadata.from_json(model.result_metadata).values().get(row_values.FIELD, "")))
 
 
-def withhold(connection: sa.Connection, ports: Ports, model: Asset, findings: Iterable[Finding]) -> bool:
+def withhold(connection: sa.Connection, ports: Ports, model: Asset, findings: Sequence[Finding]) -> bool:
     """Take a locked model from the readers who can't read its data, unless its owner has confirmed these findings.
 
     Returns whether it has lost readers.
@@ -100,7 +100,7 @@ def withhold(connection: sa.Connection, ports: Ports, model: Asset, findings: It
     if model.visibility != Visibility.PRIVATE and Audience.of(model.visibility, model.organisation) in outsiders:
         visibility = default_visibility(connection, model.id, model.organisation, now)
         command = f"visibility {model.reference} {model.visibility}"
-    options = row_values.as_options(row_values.kinds_of(unconfirmed))
+    options = row_values.as_options(row_values.kinds_of(findings))
     reason = (
         f"Only readers of its data can read {model.reference}, because it contains {row_values.listed(unconfirmed)}."
         f" To give it more readers anyway, run polyshare {command} {options}"

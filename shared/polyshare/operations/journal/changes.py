@@ -237,7 +237,7 @@ class Revoked(Change, frozen=True, kw_only=True, tag="revoke"):
         revoke_asset(connection, asset.id, self.reason, self.time)
 
 
-class ErasureBegun(Change, frozen=True, kw_only=True, tag="erase"):
+class ErasureBegun(Change, frozen=True, kw_only=True, omit_defaults=True, tag="erase"):
     """The catalogue forgets the asset's metadata. `governance.erasure` then deletes its files."""
 
     time: float

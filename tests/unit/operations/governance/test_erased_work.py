@@ -1,4 +1,4 @@
-"""An erasure deletes the work files that nobody can read after it, and nothing else."""
+"""An erasure deletes the work files, logs and reports that nobody can read after it, and nothing else."""
 
 from contextlib import suppress
 from hashlib import sha256
@@ -12,8 +12,9 @@ from polyshare.catalogue.tables import assets, files
 from polyshare.cli import main
 from polyshare.disk.progress import Silent
 from polyshare.domain.hashing import SMALLEST_PART
-from polyshare.errors import Conflict, Unavailable
+from polyshare.errors import Conflict, Forbidden, Unavailable
 from polyshare.operations import journal
+from polyshare.operations.governance.exposure import LeftReport, left_reports
 from polyshare.operations.jobs.cancel import cancel
 from polyshare.operations.journal.changes import ErasureBegun
 from polyshare.operations.reading.fetch_asset import read_file
@@ -27,6 +28,7 @@ from tests.support.worlds.world import ADMIN, ALICE, BOB, World
 
 MODEL = {"model.bin": b"weights"}
 WORK = {"zebedee-7.csv": b"zebedee rows", "polyshare-examples.csv": b"zebedee examples", "same.bin": b"weights"}
+REPORT = {"run.log": b"zebedee is ill", "saved/output/zebedee.csv": b"1", "saved/checkpoints/last.pt": b"zebedee"}
 OTHER_WORK = {"notes.txt": b"harmless"}
 CODE = {"source": {"train.py": b"1"}, "image": "uv:sklearn", "translate": False}
 SETTLING_SECONDS = 3600
@@ -59,6 +61,14 @@ def start(world, data, **more):
 def train(world, data, work=WORK, **more):
     model, job = start(world, data, **more)
     job.complete(MODEL, work=work)
+    return model
+
+
+def train_with_report(world, data, report=REPORT, **more):
+    model, job = start(world, data, **more)
+    job._post("progress", attempt=1, stage="running", log_tail="zebedee is ill")
+    job._post("log", attempt=1, start=0, data=b"zebedee is ill", mark="")
+    job.complete(MODEL, report, metadata={"metric_f1": 0.9})
     return model
 
 
@@ -132,15 +142,49 @@ def test_any_input_counts(world, channel):
 
 def test_readable_work_files_of_descendants_stay(world):
     data, other = add_data(world, visibility="private"), add_data(world, "other")
-    first, job = start(world, data)
-    job.complete(MODEL, {"saved/checkpoints/last.pt": b"2"}, WORK)
-    tuned = train(world, other, OTHER_WORK, inputs={"base": first})
-    from_checkpoints = train(world, other, OTHER_WORK, resume=first, caller=BOB)
+    tuned = train(world, other, OTHER_WORK, inputs={"base": train(world, data)})
     erase(world, data)
     assert is_complete(world, data)
     assert traces(world) == []
-    for model in (tuned, from_checkpoints):
-        assert read_file(world.ports, ALICE, model, "notes.txt", part="work", limit=100) == b"harmless"
+    assert read_file(world.ports, ALICE, tuned, "notes.txt", part="work", limit=100) == b"harmless"
+
+
+def test_the_erasure_deletes_logs_and_reports_and_keeps_the_records(database):
+    world = World(settings={"database": database})
+    data = add_data(world)
+    first = train_with_report(world, data, name="m")
+    models = [first, train_with_report(world, add_data(world, "other"), resume=first)]
+    models.append(train_with_report(world, data, {}))  # its log is only in the catalogue
+    results = [world.get("fetch_asset", f"/{model}").result for model in models]
+    assert len(world.get("govern", f"/{data}/impact").work.trainings) == 3
+    erase(world, data)
+    assert traces(world) == []
+    assert is_complete(world, data)
+    assert damage(world) == []
+    assert traces(rebuilt(world)) == []
+    assert [world.get("fetch_asset", f"/{model}").result for model in models] == results
+    assert damage(world) == []
+    with pytest.raises(Forbidden, match="or it was erased"):
+        world.get("fetch_asset", f"/{first}/log")
+
+
+def test_an_earlier_erasure_leaves_the_report_to_the_owner_until_it_is_repeated(world):
+    data = add_data(world)
+    model = train_with_report(world, data, name="m")
+    with world.catalogue.transaction() as connection:
+        now = world.clock.now()
+        journal.record(connection, world.ports, get_asset(connection, data), ErasureBegun(at=now, time=now))
+    assert is_complete(world, data)
+    assert is_complete(rebuilt(world), data)
+    assert left_reports(world.ports) == [LeftReport("acme/m@1", "alice", data, sorted(REPORT))]
+    assert world.get("fetch_asset", f"/{model}/log").data == REPORT["run.log"]
+    with pytest.raises(Forbidden):
+        world.get("fetch_asset", f"/{model}/log", BOB)
+    erase(world, data)
+    assert traces(world) == []
+    assert left_reports(rebuilt(world).ports) == []
+    assert is_complete(world, data)
+    assert damage(world) == []
 
 
 @pytest.mark.parametrize("ending", ["trained", "failed", "cancelled"])
@@ -210,7 +254,8 @@ def test_sweep_continues_after_a_failure_at_any_step(method, loses_database, tmp
     for step in range(1, 100):
         world = world_in(tmp_path / str(step))
         data = add_data(world)
-        model = train(world, data)
+        model, job = start(world, data)
+        job.complete(MODEL, REPORT, WORK)
         calls = fail_once(world.store, method, step)
         with suppress(Unavailable):
             erase(world, data)

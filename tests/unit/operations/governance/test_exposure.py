@@ -1,16 +1,12 @@
-"""`check` lists the models of earlier releases that may reveal their data, and sharing one warns first."""
+"""`check` lists the models that have more readers than their data, with the row values of earlier releases."""
 
-import io
 import json
-import sys
-import warnings
 
 import pytest
 
 from polyshare.catalogue.tables import assets
-from polyshare.cli import main
-from polyshare.client import Client
 from polyshare.disk.progress import Silent
+from polyshare.errors import Conflict
 from polyshare.operations.governance.exposure import exposures
 from polyshare.operations.jobs.cancel import cancel
 from polyshare.operations.recovery.check import CheckTally, check
@@ -25,6 +21,7 @@ DESCRIPTION = "polyshare-observed/models.json"
 LEAKING = {PICKLE: b"rows"}
 KEPT = {"run.log": b"polyshare: kept from the working folder as the model: model.onnx\n"}
 BUNDLE = {"warnings": "first; model.onnx has a list beside its model, which may be private data"}
+ROWS = {"reveal": ["rows"]}
 CUT = {"warnings": "é" * 250}
 
 
@@ -79,9 +76,9 @@ def readers(world):
 def test_each_cause_is_listed_with_its_files(world, files, more, cause, path):
     train(world, files, **more)
     (exposure,) = exposures(world.ports)
-    (leak,) = exposure.leaks
-    assert cause in leak.text
-    assert leak.text.endswith(f" in {path}")
+    (values,) = exposure.unconfirmed
+    assert cause in values
+    assert values.endswith(f" in {path}")
 
 
 @pytest.mark.parametrize(
@@ -102,9 +99,9 @@ def test_each_cause_is_listed_with_its_files(world, files, more, cause, path):
         ({}, {"metadata": CUT, "report": {"run.log": b"done"}}),
     ],
 )
-def test_unaffected_models_get_no_entry_and_no_warning(world, files, more):
+def test_unaffected_models_are_listed_without_values(world, files, more):
     model = train(world, files, **more)
-    assert readers(world) == {}
+    assert [exposure.unconfirmed for exposure in exposures(world.ports)] == [[]]
     assert world.get("govern", f"/{model}/grants").warnings == []
 
 
@@ -112,19 +109,20 @@ def test_only_readers_without_the_data_count(database):
     world = World(settings={"database": database})
     model = train(world, visibility="private")
     assert readers(world) == {}
-    world.govern("share", model, {"organisation": "other"})
-    world.govern("share", model, {"organisation": "third", "expires": world.clock.now() + 60})
+    world.govern("share", model, {"organisation": "other", **ROWS})
+    world.govern("share", model, {"organisation": "third", "expires": world.clock.now() + 60, **ROWS})
     world.govern("share", "acme/data", {"organisation": "other", "evaluate_only": {"evaluations": 1}})
     assert readers(world) == {"model": ["members of other", "members of third"]}
     world.clock.time += 61
     world.govern("share", "acme/data", {"organisation": "other"})
-    world.govern("visibility", model, {"visibility": "organisation"})
+    world.govern("visibility", model, {"visibility": "organisation", **ROWS})
     assert readers(world) == {"model": ["members of acme"]}
+    assert next(exposures(world.ports)).unconfirmed == []
     world.govern("visibility", "acme/data", {"visibility": "public"})
     assert readers(world) == {}
     assert world.govern("visibility", model, {"visibility": "private"}).warnings == []
     world.govern("erase", "acme/data", {"confirm": world.get("fetch_asset", "/acme/data").id})
-    assert readers(world) == {"model": ["members of other", "the user alice"]}
+    assert readers(world) == {"model": ["members of other"]}
     world.govern("erase", model, {"confirm": model})
     assert readers(world) == {}
 
@@ -136,16 +134,17 @@ def test_added_files_are_named_before_a_model_gets_more_readers_than_its_data(wo
     world.govern("share", "acme/data", {"organisation": "other"})
     for query, warns in {"": 1, "?partner=third": 1, "?partner=other": 0, "?visibility=organisation": 0}.items():
         assert len(world.get("govern", f"/{model}/grants{query}").warnings) == warns
-    assert world.govern("share", model, {"organisation": "other"}).warnings == []
-    assert world.govern("visibility", model, {"visibility": "organisation"}).warnings == []
-    assert "may be rows, in vocab.txt" in world.govern("visibility", model, {"visibility": "public"}).warnings[0]
+    world.govern("share", model, {"organisation": "other"})
+    world.govern("visibility", model, {"visibility": "organisation"})
+    with pytest.raises(Conflict, match=r"may be rows, in vocab\.txt"):
+        world.govern("visibility", model, {"visibility": "public"})
 
 
 def test_translation_is_listed_for_its_own_readers(world):
     model = train(world, visibility="organisation", metadata={"framework": "onnx"})
     translation = world.post("translate", "/", {"model": model}).id
     assert readers(world) == {"model": ["members of acme"]}
-    assert PICKLE in world.govern("visibility", translation, {"visibility": "public"}).warnings[0]
+    world.govern("visibility", translation, {"visibility": "public", **ROWS})
     world.govern("visibility", model, {"visibility": "private"})
     assert readers(world) == {translation: ["everybody"]}
     assert PICKLE not in world.get("govern", f"/{model}/grants", ADMIN).warnings[0]
@@ -160,15 +159,14 @@ def test_certificate_that_quotes_the_reader_is_listed(world, summary, is_listed)
     world.post("translate", "/", {"model": model})
     certificate = json.dumps({"inputs": {"test_data": summary}}).encode()
     ManualJob(world).complete({}, {"certificate.json": certificate}, outcome="failed", reason="they differ")
-    assert ["certificate.json" in leak.text for one in exposures(world.ports) for leak in one.leaks] == [
-        True
-    ] * is_listed
+    assert ("certificate.json" in str(next(exposures(world.ports)).unconfirmed)) == is_listed
 
 
 def test_unreadable_file_does_not_stop_the_remedy(world):
     model = train(world, described())
     world.store.get_range = unavailable
-    assert "unreadable" in world.govern("visibility", model, {"visibility": "private"}).warnings[0]
+    world.govern("visibility", model, {"visibility": "organisation"})
+    assert readers(world) == {"model": ["members of acme"]}
 
 
 def test_check_and_page_show_it(tmp_path):
@@ -177,30 +175,4 @@ def test_check_and_page_show_it(tmp_path):
     checked = CheckTally()
     check(http.world.ports, checked, Silent())
     assert [exposure.model for exposure in checked.exposed] == ["acme/m@1"]
-    assert "may reveal its data" in tab(http, model, "settings")
-
-
-def test_clients_warn_before_the_change(late, capsys, monkeypatch):
-    with late.server.lock:
-        model = train(late.world, visibility="private")
-    with Client() as client, warnings.catch_warnings(action="error", category=UserWarning):
-        with pytest.raises(UserWarning, match="may reveal"):
-            client.share(model, "other")
-        with pytest.raises(UserWarning, match="may reveal"):
-            client.set_visibility(model, "public")
-        assert readers(late.world) == {}
-        client.set_visibility(model, "private")
-
-    assert main(["share", model, "other", "--json"]) == 0
-    printed = capsys.readouterr()
-    assert printed.err.count("may reveal") == 1
-    assert json.loads(printed.out)["warnings"]
-    assert main(["visibility", model, "organisation"]) == 0
-
-    monkeypatch.setattr(sys, "stdin", io.StringIO("n\n"))
-    for stream in (sys.stdin, sys.stderr):
-        monkeypatch.setattr(stream, "isatty", lambda: True)
-    assert main(["visibility", model, "public"]) != 0
-    assert readers(late.world) == {"model": ["members of acme", "members of other"]}
-    assert main(["visibility", model, "public", "--yes"]) == 0
-    assert readers(late.world) == {"model": ["everybody"]}
+    assert PICKLE in tab(http, model, "settings")

@@ -36,7 +36,11 @@ STORED = [  # as releases wrote them, apart from `schema` and `at`
     {"change": "revoke", "reason": "wrong", "time": 7},
     {"change": "prune work"},
     {"change": "prune work", "with_examples": True},
+    {"change": "prune work", "with_examples": True, "with_report": True},
     {"change": "erase", "time": 7.5},
+    {"change": "erase", "time": 7.5, "with_reports": True},
+    {"change": "withhold", "visibility": "private", "partners": ["other"], "reason": "it contains rows"},
+    {"change": "reveal", "kinds": ["rows", "extremes"]},
     {"change": "result", "outcome": 2, "reason": "failed", "salt": "00", "content_root": "01", "metadata": {}}
     | {"run": {}, "provenance": "02", "files": []},
 ]
@@ -81,8 +85,9 @@ def test_a_rebuild_stops_at_a_malformed_change(world):
 
 def make_every_change(world):
     dataset, model, other = add_rows(world), add_model(world), world.dataset({"a": b"1"}, name="other")
-    trained = world.model(other.id, name="long", translate=False).id
-    ManualJob(world).complete({"model.bin": b"1"}, work={"last.pt": b"2"})
+    trained = world.model(other.id, name="long", visibility="public", translate=False).id
+    ManualJob(world).complete({"model.bin": b"1"}, work={"last.pt": b"2"}, metadata={"row_values": "rows: all rows"})
+    world.govern("share", trained, {"organisation": "third", "reveal": ["rows"]})
     world.govern("prune", "acme/long", {"work": True, "confirm": [trained]})
     world.model(other.id, parameters={"fail": "it did not converge"})
     world.govern("share", dataset.id, {"organisation": "other"})
