@@ -62,12 +62,14 @@ ESTIMATORS = {
     "landmarks": ("piped(Nystroem(n_components=5), ['years'])", "rows"),
     "frame": ("{'model': linear, 'errors': table.head(3)}", "rows"),
     "scaled rows": ("(linear, StandardScaler().fit_transform(X))", "rows"),
+    "sparse rows": ("(linear, OneHotEncoder().fit_transform(table[['team']]))", "rows"),
     "records": ("{'model': linear, 'seen': X.assign(score=0.123).to_dict('records')}", "rows"),
     "min and max": ("piped(MinMaxScaler(), ['salary'])", "extremes"),
     "after a step": ("make_pipeline(StandardScaler(), MaxAbsScaler()).fit(X)", "extremes"),
     "robust": ("RobustScaler().fit(X)", "extremes"),
     "quantiles": ("QuantileTransformer(n_quantiles=9).fit(X)", "extremes"),
     "bins": ("KBinsDiscretizer(strategy='uniform').fit(X)", "extremes"),
+    "splines": ("SplineTransformer().fit(X)", "extremes"),
     "own extremes": ("{'model': linear, 'high': X.max().to_numpy()}", "extremes"),
     "names": ("piped(OneHotEncoder(), ['name'])", "categories"),
     "labels": ("LabelEncoder().fit(table.name)", "categories"),
@@ -145,6 +147,7 @@ for epoch in range(30):
     optimiser.zero_grad(); loss.backward(); optimiser.step()
     history.append(dict(epoch=epoch, loss=loss.item()))
 checkpoint = dict(model=net.state_dict(), optimiser=optimiser.state_dict(), history=history)
+checkpoint["mean"] = raw.mean(0, keepdim=True)
 """
 )
 TORCH_FILES = """

@@ -91,11 +91,13 @@ def test_lists_of_the_program_count_only_if_they_come_from_the_data(search):
     assert search(model, {"train/staff.csv": TABLE}) == ["categories: rare texts of the data in people.json, vocab.txt"]
 
 
-def test_vocabulary_of_keras_counts(search, tmp_path):
+@pytest.mark.parametrize(("column", "has_rare"), [("town", True), ("team", False)])
+def test_vocabulary_of_keras_is_counted(search, tmp_path, column, has_rare):
     with zipfile.ZipFile(tmp_path / "net.keras", "w") as archive:
         archive.writestr("model.weights.h5", b"")
-        archive.writestr("assets/layers/string_lookup/vocabulary.txt", "\n".join(["[UNK]", *staff().name]))
-    assert search({"net.keras": (tmp_path / "net.keras").read_bytes()}, {"train/staff.csv": TABLE})
+        archive.writestr("assets/layers/string_lookup/vocabulary.txt", "\n".join(["[UNK]", *staff()[column].unique()]))
+    findings = search({"net.keras": (tmp_path / "net.keras").read_bytes()}, {"train/staff.csv": TABLE})
+    assert findings == ["categories: words that may be rare in net.keras"] * has_rare
 
 
 def test_hostile_pickle_does_not_run_and_hides_nothing(search, tmp_path):

@@ -8,8 +8,9 @@ from collections import defaultdict
 from pathlib import Path
 
 from polyshare.domain.row_values import Finding, Reveal, as_field, in_files
-from polyshare.jobs.row_search.data import Data, regular_files
+from polyshare.jobs.row_search.data import Data
 from polyshare.jobs.row_search.suspects import Origin, Suspect, suspects_in
+from polyshare.toolkit.model_files import content
 
 _LIMITS = {resource.RLIMIT_CPU: 120, resource.RLIMIT_DATA: 1024**3, resource.RLIMIT_CORE: 0}
 _COMMON_ROWS = 10  # a value that so many rows share identifies nobody
@@ -18,7 +19,7 @@ _LEAST_FOUND = 0.9  # the share of a collection's values that the data must have
 
 def search(model: Path, channels: Path) -> list[Finding]:
     data = Data(channels)
-    files = {file: file.relative_to(model).as_posix() for file in regular_files(model)}
+    files = {file: file.relative_to(model).as_posix() for file in sorted(model.rglob("*")) if content.is_file(file)}
     suspects = [(path, suspect) for file, path in files.items() for suspect in suspects_in(file, path)]
     values = {value for _, suspect in suspects for value in suspect.values}
     needed = {value for _, suspect in suspects if suspect.origin is not Origin.UNKNOWN for value in suspect.values}
@@ -38,7 +39,7 @@ def _reveals(suspect: Suspect, data: Data) -> bool:
     are_common = all(count >= _COMMON_ROWS for count in counts)
     has_rare = any(0 < count < _COMMON_ROWS for count in counts)
     match suspect.origin:
-        case Origin.ROWS:
+        case Origin.CERTAIN:
             return True
         case Origin.EXTREMES:  # the data lack them if an earlier step has changed the column
             return not are_common

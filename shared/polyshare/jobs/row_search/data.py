@@ -7,6 +7,7 @@ import hashlib
 import io
 import itertools
 import mimetypes
+import os
 import re
 import zipfile
 from array import array
@@ -49,7 +50,10 @@ class Data:
     """The inputs in the folder `channels`, without packages and base models."""
 
     def __init__(self, channels: Path) -> None:
-        self._files = [file for path in _data_paths(channels) for file in _with_members(path)]
+        self._files: list[_File] = []
+        for channel in sorted(channels.iterdir()):
+            is_model = channel.name not in ("train", "test") and _has_model(str(channel))
+            self._files += _data_files(str(channel), is_of_model=is_model or channel.name in ("base", PACKAGES))
         self.rows: Counter[Value] = Counter()
         self.names: set[Value] = set()  # the cells and words of each table's first row
         self.width = 0
@@ -80,9 +84,7 @@ class Data:
         sizes = {file: size for file in files if (size := file.stat().st_size)}
         shared = set(sizes.values()).intersection(file.size for file in self._files)
         digests = {_digest(file.open) for file in self._files if file.size in shared}
-        return [
-            file for file, size in sizes.items() if size in shared and _digest(partial(open, file, "rb")) in digests
-        ]
+        return [file for file, size in sizes.items() if size in shared and _digest(partial(_open, file)) in digests]
 
     def _rows(self) -> Iterator[Sequence[str]]:
         for file in self._files:
@@ -110,26 +112,26 @@ def words_of(texts: Iterable[str]) -> set[str]:
     return set(_WORD.findall(" ".join(texts).casefold()))
 
 
-def regular_files(folder: Path) -> list[Path]:
-    return sorted(filter(content.is_file, folder.rglob("*")))
+def _data_files(folder: str, *, is_of_model: bool) -> Iterator[_File]:
+    """A model's tokenizer and configuration have no rows, but a table in its folder has. There can be millions."""
+    for entry in sorted(os.scandir(folder), key=lambda entry: entry.name):
+        if entry.is_dir(follow_symlinks=False):
+            yield from _data_files(entry.path, is_of_model=is_of_model or _has_model(entry.path))
+        elif not is_of_model or _TABLE.search(entry.name):
+            yield _File(entry.name, entry.stat().st_size, partial(_open, entry.path))
+            if entry.name.lower().endswith(".zip"):
+                yield from _members(Path(entry.path))
 
 
-def _data_paths(channels: Path) -> list[Path]:
-    """A model's tokenizer and configuration have no rows. A table in its folder has."""
-    paths = regular_files(channels)
-    models = {path.parent for path in paths if path.name in _MODEL_MARKS or PRETRAINED_WEIGHTS.fullmatch(path.name)}
-    models |= {channels / "base", channels / PACKAGES}
-    models -= {channels / "train", channels / "test"}
-    return [path for path in paths if _TABLE.search(path.name) or models.isdisjoint(path.parents)]
+def _has_model(folder: str) -> bool:
+    return any(name in _MODEL_MARKS or PRETRAINED_WEIGHTS.fullmatch(name) for name in os.listdir(folder))
 
 
-def _with_members(path: Path) -> list[_File]:
-    whole = _File(path.name, path.stat().st_size, lambda: path.open("rb"))
-    if path.suffix.lower() != ".zip" or not content.members(path):
-        return [whole]
-    archive = zipfile.ZipFile(path)  # open until the process ends
-    members = [member for member in archive.infolist() if not member.is_dir()]
-    return [whole, *(_File(PurePath(one.filename).name, one.file_size, partial(archive.open, one)) for one in members)]
+def _members(path: Path) -> Iterator[_File]:
+    if content.members(path):
+        archive = zipfile.ZipFile(path)  # open until the process ends
+        for member in archive.infolist():
+            yield _File(PurePath(member.filename).name, member.file_size, partial(archive.open, member))
 
 
 def _rows_of(file: _File) -> Iterator[Sequence[str]]:
@@ -151,6 +153,10 @@ def _whole(file: IO[bytes]) -> bytes:
     if len(data) > _LARGEST_TABLE:
         raise ValueError("the table is too large")
     return data
+
+
+def _open(path: str | Path) -> IO[bytes]:
+    return open(path, "rb")
 
 
 def _digest(opener: Callable[[], Any]) -> bytes:

@@ -34,18 +34,17 @@ _TABLE = re.compile(r".*\.\w*(DataFrame|Dataset|DataLoader|Subset|Pool)$|pyarrow
 _SEARCH_TREE = re.compile(r"sklearn\.neighbors\._(kd|ball)_tree\.")
 _WEIGHT = re.compile(r"(^|\.)(weight|bias)(_\w+)?$")
 _OUTLINED = (Format.PICKLE, Format.SKOPS, Format.TORCH_SAVE, Format.NPY, Format.NPZ, Format.LIGHTGBM)
-_MAX_MEMBER = 32 * 1024**2  # bytes
 _LEAST_CODE = 1000  # a smaller whole number equals some cell by chance, such as a row's number
 _LEAST_DIGITS = 3  # likewise for a number with fewer significant digits
 _MANY = 20  # items of a collection that may be a vocabulary, or a list of records
 _DECIMALS = 9  # so that the rounding error of a sum doesn't hide a zero
-_SAMPLED = 256  # numbers of a collection
+_SAMPLED = 1000  # items from all over a longer collection
 
 
 class Origin(enum.Enum):
     """What is known of some values before they are counted in the data."""
 
-    ROWS = enum.auto()  # they count, whatever the data have
+    CERTAIN = enum.auto()  # they count, whatever the data have
     EXTREMES = enum.auto()  # they are a column's extremes
     LEARNT = enum.auto()  # they are a column's categories or words, apart from those that the program has added
     UNKNOWN = enum.auto()
@@ -54,14 +53,14 @@ class Origin(enum.Enum):
 class Suspect(NamedTuple):
     kind: Reveal
     text: str
-    origin: Origin = Origin.ROWS
+    origin: Origin = Origin.CERTAIN
     values: frozenset[Value] = frozenset()
 
 
 def suspects_in(file: Path, path: str) -> set[Suspect]:
     """`path` is the file's place in the model."""
     try:
-        return {one for one in _of_file(file, path) if one.values or one.origin is Origin.ROWS}
+        return {one for one in _of_file(file, path) if one.values or one.origin is Origin.CERTAIN}
     except Exception:  # a file can have any structure
         return {Suspect(Reveal.ROWS, "any values that polyshare could not read")}
 
@@ -72,9 +71,7 @@ def _of_file(file: Path, path: str) -> Iterator[Suspect]:
     if saved_as is Format.TORCH_EXPORT and _has_example(file):
         yield Suspect(Reveal.ROWS, "the example input, which may be rows,")
     if saved_as is Format.KERAS:
-        with zipfile.ZipFile(file) as archive:
-            for name in filter(re.compile(r"/vocabulary\.txt$").search, archive.namelist()):
-                yield from _Walk().through(archive.open(name).read(_MAX_MEMBER).decode().splitlines())
+        yield from _of_keras(file)
     if saved_as not in _OUTLINED and not is_text:
         return
     match outline(file, sys.maxsize):  # this process has a limit of its own
@@ -91,6 +88,16 @@ def _of_file(file: Path, path: str) -> Iterator[Suspect]:
             yield from _Walk().through(text.splitlines())
         case outlined:
             yield from _Walk().through(outlined)
+
+
+def _of_keras(file: Path) -> Iterator[Suspect]:
+    """A vocabulary that the program has stated is in the configuration, and an adapted one has a file."""
+    with zipfile.ZipFile(file) as archive:
+        for name in archive.namelist():
+            if name == "config.json":
+                yield from _Walk().through(json.loads(archive.read(name)))
+            elif name.endswith("/vocabulary.txt"):
+                yield _words(set(archive.read(name).decode().splitlines()) - {"[UNK]"})
 
 
 def _has_example(file: Path) -> bool:
@@ -149,7 +156,8 @@ class _Walk:
     def through(self, outlined: Any) -> Iterator[Suspect]:
         yield from self._visit(outlined, is_loose=True)
         for shape in self._loose - self._weights:  # an optimiser's state has the shapes of the weights
-            if len(set(shape)) > 1 and self._widths & {shape[1], shape[-1]}:
+            has_rows = len(set(shape)) > 1 and shape[0] > 1  # a square one is usually a confusion matrix
+            if has_rows and self._widths & {shape[1], shape[-1]}:
                 yield Suspect(Reveal.ROWS, "a table beside the model")
 
     def _visit(self, value: Any, *, is_loose: bool) -> Iterator[Suspect]:
@@ -161,7 +169,7 @@ class _Walk:
         match value:
             case str() if value.startswith("tree\nversion="):
                 yield from _of_lightgbm(value)
-            case Instance() if _TABLE.match(value.name):
+            case Instance() if _TABLE.match(value.name) or (is_loose and value.name.startswith("scipy.sparse.")):
                 yield Suspect(Reveal.ROWS, "a table")
             case Instance():
                 yield from self._of_instance(value)
@@ -171,13 +179,14 @@ class _Walk:
                 parts = [value.values()]
             case Array() if is_loose:
                 self._loose.add(value.shape)
-                yield from _of_collection(value.values())
+                yield from _of_collection(_sample(value.values()))
             case dict() if _are_weights(value):
                 yield from self._of_weights(value)
+                parts = [part for part in map(_plain, value.values()) if not isinstance(part, Array)]
             case dict():
                 parts = [list(value), list(value.values())]
             case list() | tuple() | set() | frozenset():
-                parts = list(map(_plain, value))
+                parts = list(map(_plain, _sample(list(value))))
                 if is_loose:
                     for column in _columns(parts):
                         yield from _of_collection(column)
@@ -196,9 +205,9 @@ class _Walk:
         ends = set(_leaves([state.get(name) for name in _EXTREMES])) - set(_leaves(state.get("feature_range")))
         yield _extremes(instance.name.rpartition(".")[2], ends)
         yield _categories(_leaves([state.get(name) for name in _CATEGORIES]))
-        yield _words(
-            _leaves([list(state.get(name, ())) for name in _VOCABULARIES if isinstance(state.get(name), dict)])
-        )
+        yield from (_words(state[name]) for name in _VOCABULARIES if isinstance(state.get(name), dict))
+        if "bsplines_" in state:
+            yield Suspect(Reveal.EXTREMES, "the exact extremes, as knots of splines,")
         yield _classes(_leaves(state.get("classes_")))
         yield from _of_dummy_columns(_leaves(state.get("feature_names_in_")))
 
@@ -234,7 +243,7 @@ def _of_dummy_columns(names: Iterable[Any]) -> Iterator[Suspect]:
 def _of_collection(cells: Sequence[Any]) -> Iterator[Suspect]:
     """The program's own list or array. Only the data can show where their values come from."""
     texts = {cell for cell in cells if isinstance(cell, str)}
-    numbers = [cell for cell in cells[:_SAMPLED] if isinstance(cell, float) and _has_many_digits(cell)]
+    numbers = [cell for cell in cells if isinstance(cell, float) and _has_many_digits(cell)]
     if len(texts) > 1:
         yield Suspect(Reveal.CATEGORIES, "rare texts of the data", Origin.UNKNOWN, _telling(texts))
         yield from _of_dummy_columns(texts)
@@ -247,7 +256,7 @@ def _of_collection(cells: Sequence[Any]) -> Iterator[Suspect]:
 
 def _extremes(owner: str, numbers: Iterable[Any]) -> Suspect:
     values = frozenset(map(value_of, numbers)) - {0.0}
-    return Suspect(Reveal.EXTREMES, f"the exact extremes or quantiles of {owner[:60]}", Origin.EXTREMES, values)
+    return Suspect(Reveal.EXTREMES, f"the exact extremes or quantiles that {owner[:60]} keeps", Origin.EXTREMES, values)
 
 
 def _categories(categories: Iterable[Any]) -> Suspect:
@@ -275,8 +284,12 @@ def _has_many_digits(number: float) -> bool:
 
 def _are_weights(mapping: dict[Any, Any]) -> bool:
     """Whether this is the state of a module of PyTorch."""
-    named = (_plain(value) for name, value in mapping.items() if _WEIGHT.search(str(name)))
+    named = (_plain(part) for name, part in mapping.items() if isinstance(part, Instance) and _WEIGHT.search(str(name)))
     return any(isinstance(tensor, Array) and tensor.storage for tensor in named)
+
+
+def _sample(items: list[Any]) -> list[Any]:
+    return items[:: len(items) // _SAMPLED + 1]
 
 
 def _is_record(item: Any) -> bool:
