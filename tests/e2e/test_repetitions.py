@@ -94,6 +94,7 @@ def test_each_training_gets_a_seed_and_the_programs_own_wins(trainer, stack, tmp
 
 def test_another_date_is_the_same_model_and_no_verifier_misreads_that(trainer, stack):
     program = RIDGE.format("model.saved = time.strftime('%Y-%m-%d %H:%M:%S'); time.sleep(1)")
+    program += "open('threshold.txt', 'w').write('0.2')"
     model = trainer.train(program, "--visibility=public")["id"]
     stack.polyshare("login", "--user", "pat", "--organisation", "repeater", "--save", "repeater.json")
     found = stack.polyshare("reproduce", model, "--attest", environ={"POLYSHARE_CONFIG": "repeater.json"}).stdout
@@ -152,6 +153,19 @@ def test_other_log_neither_confirms_nor_accuses(trainer, stack):
     program = "open('/opt/ml/model/train.log', 'w').write(str('/runner/' in open('/proc/self/mountinfo').read()))"
     found = stack.json("reproduce", trainer.train(program)["id"], expect=2)["found"]
     assert "named as logs" in found["shown"][-1]
+
+
+def test_file_without_a_counterpart_neither_confirms_nor_accuses(trainer, stack):
+    program = "import os; open(os.urandom(8).hex() + '.bin', 'wb').write(os.urandom(8))"
+    found = stack.json("reproduce", trainer.train(program)["id"], expect=2)["found"]
+    assert "no counterpart" in found["shown"][-1]
+
+
+def test_file_without_a_counterpart_excuses_no_other_file(trainer, stack):
+    program = """in_a_job = '/runner/' in open('/proc/self/mountinfo').read()
+open('weights.bin', 'w').write(str(in_a_job)); in_a_job and open('more', 'w')"""
+    found = stack.json("reproduce", trainer.train(program)["id"], expect=1)["found"]
+    assert found["differences"] == {"more": "not in the repetition", "weights.bin": "other bytes"}
 
 
 def test_second_model_in_a_file_is_not_vouched_for_by_the_first(trainer, stack):

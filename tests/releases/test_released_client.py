@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import shutil
 import subprocess
 from types import SimpleNamespace
@@ -11,12 +10,9 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.support.access.planted import Planted
-from tests.support.access.planted_reports import REPORTS
 from tests.support.machines import releases
 from tests.support.machines.machine import Machine
 from tests.support.predictions.models import Readings
-from tests.support.samples.folders import write
 
 pytestmark = pytest.mark.slow
 
@@ -60,35 +56,6 @@ def test_old_client_registers_trains_fetches_and_verifies(number, server, new_re
     if number >= 4:
         check_scores(old, new_records)
         check_zones_and_bounds(old, new_records, server.home / "shop.parquet")
-
-
-@pytest.fixture(scope="module")
-def reporting(server):
-    """A training of private rows, of whose working folder revisions 4 and 5 choose different files."""
-    Planted().write(server.home / "people")
-    write(server.home, {"reports/train.py": REPORTS})
-    server.polyshare("dataset", "add", "people", "--name", "people")
-    options = "--image", "uv:sklearn", "--source", "reports", "--no-translate", "--follow"
-    server.polyshare("model", "add", "--dataset", "local/people", "--name", "reporting", *options)
-    return "local/reporting@1"
-
-
-def test_owner_is_told_which_files_joined_the_model(server, reporting):
-    assert "may reveal" not in server.polyshare("visibility", reporting, "organisation").stderr
-    assert "as a model (config.json, metrics.json)" in server.polyshare("share", reporting, "partner").stderr
-
-
-@pytest.mark.in_ci("7")
-@pytest.mark.parametrize("number", [6, 7])
-def test_old_client_does_not_accuse_a_training_of_revision_5(number, server, reporting, tmp_path):
-    shutil.copytree(server.home / ".config", tmp_path / ".config")
-    old = Machine(tmp_path, server.layout.data, **releases.environ(releases.RELEASES[number]))
-    found = json.loads(old.polyshare("reproduce", reporting, "--trust-environment", "--json", expect=None).stdout)[
-        "found"
-    ]
-    assert not all(found["files"].values())
-    assert found["outcome"] != "MISMATCH"
-    assert "revision 5" in found["differs"]["contract"]
 
 
 @pytest.mark.in_ci("2", "6")

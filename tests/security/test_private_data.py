@@ -23,7 +23,7 @@ PROGRAMS = {
 import catboost
 X = table[["owner", "town", "r0"]]
 model = catboost.CatBoostClassifier(5, cat_features=["owner", "town"], verbose=0).fit(X, table.grade)
-model.save_model("net.cbm"); joblib.dump(dict(model=model, holdout=X), "best_experiment.pkl")
+model.save_model("net.cbm"); joblib.dump(dict(holdout=X), "best_experiment.pkl")
 np.savez("own.npz", values=model.predict_proba(X))
 """,
 }

@@ -20,8 +20,9 @@ TRANSLATION_SCHEMA: Final = "polyshare/translation/1"
 EVALUATION_SCHEMA: Final = "polyshare/evaluation-request/1"
 # The `contract` of new trainings. In 1, a source was read-only, started in the home folder and got only `train`.
 # In 2, nothing ran after the program, and most programs got `train`. In 3, the names of files decided which
-# of them became the model. In 4, a name could still drop a file, or publish a report. See jobs.launcher.
-CONTRACT_REVISION: Final = 5
+# of them became the model. In 4, a name could still drop a file, or publish a report. In 5, settings, reports
+# and vocabularies joined the model by their names and shapes. See jobs.launcher.
+CONTRACT_REVISION: Final = 6
 MAX_SEED: Final = 2**31 - 1
 
 TrainedBy = Literal["trainer", "observed program", "program"]

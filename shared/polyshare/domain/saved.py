@@ -49,7 +49,10 @@ def spare_checkpoints(run: Mapping[str, Any] | None) -> dict[str, str] | None:
 
 
 def unrecognised_files(run: Mapping[str, Any] | None) -> list[str]:
-    """The files that polyshare added to a model from the working folder, although they are more than a model."""
+    """The files that polyshare added to a model from the working folder, without recognising them.
+
+    Since revision 6 of the contract, it does so only if no file is a known model.
+    """
     return list(_own_details(run).get(UNRECOGNISED_FILES, ()))
 
 

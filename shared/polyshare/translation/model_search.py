@@ -17,7 +17,7 @@ from polyshare.domain.manifest import check_path
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.toolkit.model_files import content, formats
-from polyshare.toolkit.model_files.thresholds import has_threshold
+from polyshare.toolkit.model_files.thresholds import SET_ASIDE, has_threshold
 from polyshare.toolkit.pickled import versions
 from polyshare.translation import description, mlmodel, observed
 from polyshare.translation.description import Signature
@@ -126,12 +126,15 @@ def _completed(folder: Path, native: NativeModel, seen: list[ObservedModel]) -> 
     unused = [name for name in beside if sklearn.is_transformer(folder / name)]
     if signature.window and stated.get("steps") and len(unused) == 1:  # a window's step has its file's numbers
         unused = []
+    thresholds = [f"the threshold in {name}" for name in beside if has_threshold(folder / name)]
+    if content.is_file(folder / observed.FOLDER / SET_ASIDE):
+        thresholds.append("the threshold in a work file")
     return replace(
         native,
         signature=signature,
         observed=own,
         unused=unused,
-        thresholds=[f"the threshold in {name}" for name in beside if has_threshold(folder / name)],
+        thresholds=thresholds,
         is_key_stated=bool(stated.get("key")),
     )
 

@@ -104,6 +104,13 @@ def test_files_are_paired_across_folders_of_other_times_and_names(tmp_path):
     }
 
 
+def test_file_with_several_possible_partners_is_paired_only_by_its_bytes(tmp_path):
+    registered = {"run-xq1/a.json": "a", "run-xq1/b.json": "b"}
+    repeated = {"old/a.json": "A", "run-9zk/a.json": "a", "old/b.json": "B", "run-9zk/b.json": "C"}
+    found = differences(tmp_path, registered, repeated)
+    assert (found["run-xq1/a.json"], found["run-xq1/b.json"]) == (Difference.MOVED, Difference.ONLY_REGISTERED)
+
+
 def test_durations_of_the_training_and_tensorboards_events_are_explained(tmp_path):
     def texts(number):
         return {

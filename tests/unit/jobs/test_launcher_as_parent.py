@@ -1,19 +1,22 @@
 """Since revision 3 of the contract, the launcher waits for the program, and then completes the model."""
 
+import hashlib
+import json
 import os
+import pickle
 import shutil
 import subprocess
 import sys
 import sysconfig
-import zipfile
 
 import pytest
 
 from polyshare.domain.job_request import CONTRACT_REVISION
 from polyshare.jobs import contract
 from polyshare.jobs.launcher.arguments import WARNING
-from polyshare.jobs.launcher.plan import WORK_LIST, Plan
+from polyshare.jobs.launcher.plan import TAKEN, UNRECOGNISED, WORK_LIST, Plan, Registered
 from polyshare.sandbox.supervision.processes import sigterm_handlers, terminate
+from polyshare.translation import model_search
 from tests.support.samples.parcels import write
 
 SAVE = """import os, pathlib, shutil
@@ -22,15 +25,17 @@ def save(path, data=b'1'):
     pathlib.Path(path).write_bytes(data)
 """
 LAUNCH = "import runpy, sys; sys.path.append('launcher/library'); runpy.run_module('launcher', run_name='__main__')"
-FOREST = b"\x80\x04\x8c\x18sklearn.ensemble._forest"
+FOREST = b"\x80\x02csklearn.ensemble._forest\nRandomForestClassifier\n)\x81."
+SCALER = b"\x80\x02csklearn.preprocessing._data\nStandardScaler\n)\x81."
+BOOSTER = b"CBM1"
 
 
-def start(root, program, *, observer=None, seconds=60, revision=CONTRACT_REVISION):
+def start(root, program, *, observer=None, seconds=60, revision=CONTRACT_REVISION, registered=None):
     write(root, {"code/train.py": SAVE + program, "code/pretrained_model.pt": "0"})
     write(root / "programs/polyshare/toolkit/observer", observer or {})
     (root / "model").mkdir()
     library = str(root / "programs/polyshare") if observer else None
-    Plan("train.py", [], library, seconds, 200 * 1024**2, revision).write(root / "plan")
+    Plan("train.py", [], library, seconds, 200 * 1024**2, revision, registered=registered).write(root / "plan")
     folders = {"SM_MODULE_DIR": root / "code", "SM_MODEL_DIR": root / "model", "SM_INPUT_DIR": root}
     variables = {"HOME": root, "SM_OUTPUT_DIR": root, "SM_HPS": "{}", **folders}
     contract.JobFolders(root).make()
@@ -62,49 +67,97 @@ def test_program_gets_sigterm_once(tmp_path, receivers):
         assert process.wait(30) == 41
 
 
-def test_revision_3_still_chooses_by_names(tmp_path):
-    write(tmp_path, {"data/train/weights.txt": "71 kg"})
-    with zipfile.ZipFile(tmp_path / "data/train/all.zip", "w") as archive:
-        archive.writestr("all/states.json", "[]")
-    mlflow = "mlruns/0/ab/artifacts/m"
-    kept = {
-        "out/best_model.pt",
-        "out/classes.json",
-        "lightning_logs/0/e=1.ckpt",
-        f"{mlflow}/MLmodel",
-        f"{mlflow}/data/a",
-    }
-    others = ["clean.csv", "X_train.npy", "cache/a.joblib", "patients.json", "train.log", "model_predictions.npy"]
-    others += [f"{mlflow}/input_example.json", "mlruns/0/ab/params/model", "__pycache__/model.pyc"]
-    program = f"""
-for path in {[*kept, *others]}: save(path)
-save('data/rf.pkl', {FOREST}); save('model_frame.pkl', b'\\x80\\x04pandas.core.frame')
-shutil.copy('../data/train/weights.txt', '.'); shutil.unpack_archive('../data/train/all.zip')
-os.symlink('../data', 'linked'); os.utime('data/rf.pkl', (2**32, 2**32))
-"""
-    assert model_of(tmp_path, program, revision=3) == {*kept, "data/rf.pkl"}
-    assert (tmp_path / "model/data/rf.pkl").stat().st_mtime == 2**32
+def saving(files):
+    return f"for path, data in {files}.items(): save(path, data)"
 
 
-def test_rest_is_listed_without_the_source_and_copies_of_inputs(tmp_path):
+def test_only_the_log_names_the_rest_without_the_source_and_copies_of_inputs(tmp_path):
     write(tmp_path, {"data/train/weights.txt": "71 kg"})
     program = f"save('rf.pkl', {FOREST}); save('by/ada.csv'); shutil.copy('../data/train/weights.txt', 'copy')"
     log, _ = start(tmp_path, program).communicate(timeout=30)
     assert (tmp_path / WORK_LIST).read_text() == '["by/ada.csv"]'
-    assert "ada" not in log + (tmp_path / WARNING).read_text()
+    assert log.endswith("save it in $SM_MODEL_DIR): by/ada.csv\n")
+    assert not (tmp_path / WARNING).exists()
+    assert (tmp_path / UNRECOGNISED).read_text() == "[]"
 
 
 @pytest.mark.parametrize(
-    ("saved", "model"),
+    ("in_model_folder", "takes_model"),
     [
-        (["../model/metrics.json", "net.pt"], {"metrics.json", "net.pt"}),
-        (["../model/final", "checkpoint.pt"], {"final"}),
-        (["kiln.dat", "rows.csv"], {"kiln.dat"}),
-        (["metrics.json", "rows.csv"], set()),
+        ({"metrics.json": b"{}", "loss.png": b"\x89PNG\0"}, True),
+        ({"scaler.pkl": SCALER, "classes.pkl": pickle.dumps(["a", "b"])}, True),
+        ({"final": BOOSTER}, False),
+        ({"own.msgpack": b"\x81\0"}, False),
     ],
 )
-def test_working_folder_counts_only_without_another_model(tmp_path, saved, model):
-    assert model_of(tmp_path, f"for path in {saved}: save(path)") == model
+def test_working_folder_counts_only_without_another_model(tmp_path, in_model_folder, takes_model):
+    files = {f"../model/{path}": data for path, data in in_model_folder.items()} | {"rf": FOREST, "rows.csv": b"1"}
+    assert model_of(tmp_path, saving(files)) == {*in_model_folder, *(["rf"] if takes_model else [])}
+
+
+def test_own_format_in_the_model_folder_gets_no_other_files(tmp_path):
+    files = {"../model/rules.json": b"[]", "weights.dat": b"1", "scaler.pkl": SCALER}
+    assert model_of(tmp_path, saving(files)) == {"rules.json"}
+
+
+def test_all_new_files_form_the_model_if_none_is_a_known_one(tmp_path):
+    write(tmp_path, {"data/train/rows.csv": "71 kg"})
+    files = {"kiln.dat": b"1", "ada.csv": b"2", "scaler": SCALER, "copy": b"71 kg", "polyshare-examples.csv": b"3"}
+    assert model_of(tmp_path, saving(files)) == {"kiln.dat", "ada.csv", "scaler"}
+    assert json.loads((tmp_path / UNRECOGNISED).read_text()) == ["ada.csv", "kiln.dat"]
+    assert "no file of the working folder is a known model" in (tmp_path / WARNING).read_text()
+    assert "ada" not in (tmp_path / WARNING).read_text()
+
+
+@pytest.mark.parametrize("folder", [".", "../model"])
+def test_description_names_files_in_any_json(tmp_path, folder):
+    description = {"model": "modèle.pkl", "steps": [{"file": "./a/step"}], "arguments": {"file": "rows.csv"}}
+    files = dict.fromkeys(["modèle.pkl", "a/step", "rows.csv"], b"1")
+    files[f"{folder}/signature.json"] = json.dumps(description).encode()
+    assert model_of(tmp_path, saving(files)) == {"signature.json", "modèle.pkl", "a/step"}
+
+
+def test_own_settings_beside_a_tokenizer_are_no_part_of_it(tmp_path):
+    parts = {"net": BOOSTER, "tokenizer_config.json": b'{"tokenizer_class": "Bert"}', "vocab.txt": b"a"}
+    assert model_of(tmp_path, saving(parts | {"config.json": b'{"worst": "Ada"}'})) == set(parts)
+
+
+@pytest.mark.parametrize(("other", "model"), [({}, "base"), ({"tuned": BOOSTER}, "tuned")])
+def test_model_with_an_old_time_is_taken_only_as_the_one_model(tmp_path, other, model):
+    assert model_of(tmp_path, saving({"base": BOOSTER, **other}) + "\nos.utime('base', (1, 1))") == {model}
+
+
+def describing(origins):
+    """An observer that finds these models, and notes the files that it sees."""
+    models = [{"signature": {"model": path}, "origin": origin} for path, origin in origins.items()]
+    program = f"""import json, os
+seen = sorted(os.listdir('../model')); os.mkdir('../model/polyshare-observed')
+json.dump(dict(models={models}, seen=seen), open('../model/polyshare-observed/models.json', 'w'))"""
+    return {"__main__.py": program}
+
+
+@pytest.mark.parametrize(("data", "spare"), [(b"GGUF", ["step1"]), (BOOSTER, [])], ids=["network", "boosters"])
+def test_only_saves_of_one_network_are_spare_and_no_warning_names_them(tmp_path, data, spare):
+    """Boosters have one origin if they were trained on one DMatrix, even with other labels."""
+    saves = {"step2": 0, "step1": 0}
+    model = model_of(tmp_path, saving(dict.fromkeys(saves, data)), observer=describing(saves))
+    assert model == {*saves, "polyshare-observed/models.json"} - set(spare)
+    assert json.loads((tmp_path / TAKEN).read_text()) == spare
+    assert not spare or "step1" not in (tmp_path / WARNING).read_text()
+
+
+def digests(files):
+    return {path: f"sha256:{hashlib.sha256(data).hexdigest()}" for path, data in files.items()}
+
+
+def test_repetition_takes_the_registered_files_and_shows_the_observer_the_spare_ones(tmp_path):
+    model = {"net.pt": b"1", "metrics.json": b"other", "run-2026-12-30/a.txt": b"2", "x7qk": BOOSTER, "gone": b"3"}
+    registered = Registered(model=digests(model), spare=digests({"epoch1.pt": b"4"}))
+    written = {"net.pt": b"1", "metrics.json": b"5", "run-2027-01-05/a.txt": b"2", "b3zm": BOOSTER, "epoch1.pt": b"4"}
+    others = {"rf.pkl": FOREST, "threshold.txt": b"0.2", "../model/more": b"6"}
+    found = model_of(tmp_path, saving(written | others), observer=describing({}), registered=registered)
+    assert found == {*written, "more", "polyshare-observed/models.json"} - {"epoch1.pt"}
+    assert "epoch1.pt" in json.loads((tmp_path / "model/polyshare-observed/models.json").read_text())["seen"]
 
 
 def test_observer_starts_in_the_program_and_sees_the_kept_model(tmp_path):
@@ -174,6 +227,15 @@ shutil.rmtree('files'); pickle.dumps(os.listdir)
     assert process.returncode == 0
 
 
-def test_threshold_is_kept_but_no_list_that_is_named_after_it(tmp_path):
-    program = "save('model.cbm', b'CBM1'); save('threshold.txt', b'0.2'); save('above_threshold.txt', b'Ada')"
-    assert model_of(tmp_path, program) == {"model.cbm", "threshold.txt"}
+@pytest.mark.parametrize(
+    ("path", "data", "thresholds"),
+    [
+        ("threshold.txt", b"0.2", ["the threshold in a work file"]),
+        ("config.json", b'{"threshold": 0.2}', ["the threshold in a work file"]),
+        ("above_threshold.csv", b"Ada", []),
+    ],
+)
+def test_threshold_is_set_aside_but_the_translation_knows_of_it(tmp_path, path, data, thresholds):
+    model = model_of(tmp_path, saving({"model.cbm": BOOSTER, path: data}))
+    assert path not in model
+    assert model_search.find(tmp_path / "model").thresholds == thresholds

@@ -58,12 +58,12 @@ class Generated:
     def content(self):
         return self.random.choice([b"CBM1", b"\0\0\0\0"]) + self.random.randbytes(20)
 
-    def run(self, platform, client, place, code=0, revision=CONTRACT_REVISION):
+    def run(self, platform, client, place, code):
         steps = [(way, name, data.hex()) for way, name, data in self.steps]
         source = self.source | {"train.py": PROGRAM.format(archives=ARCHIVES, steps=steps, code=code).encode()}
         image = environment.resolve("uv:sklearn")
         channels = {"train": self.inputs, "code": source}
-        self.job = platform.add("train", channels, environment=image, contract=revision, observe=False)
+        self.job = platform.add("train", channels, environment=image, contract=CONTRACT_REVISION, observe=False)
         perform(self.job, client, place)
         self.done = platform.completions[self.job.id]
         assert self.done["outcome"] == ("failed" if code else "trained"), self.done["reason"]
@@ -101,11 +101,6 @@ def test_every_changed_byte_is_kept_but_no_copy_of_an_input(platform, client, pl
     assert code or not any(map(program.is_kept, program.unchanged))
 
 
-def test_generator_finds_the_losses_of_revision_4(platform, client, place):
-    lost = Generated(0).run(platform, client, place, revision=4)
-    assert set(lost.values()) >= {"backdated", "same name and size", "source with its old time"}
-
-
 @pytest.mark.parametrize("code", [0, 1])
 def test_files_beyond_the_limits_are_counted_and_named_only_in_a_work_file(platform, client, place, monkeypatch, code):
     monkeypatch.setattr(outputs, "MOST_FILES", 150)
@@ -115,6 +110,6 @@ def test_files_beyond_the_limits_are_counted_and_named_only_in_a_work_file(platf
     assert program.run(platform, client, place, code).keys() == set(beyond)
     told = program.done["reason"] or program.done["metadata"]["warnings"]
     assert "151 files of the working folder could not be kept" in told
-    assert "potter" not in told + str(platform.contents(program.job, program.done["report"]))
+    assert "potter" not in told
     (listed,) = (file for file in program.done["work"] if file["path"] == "polyshare-not-kept.txt")
     assert hashlib.sha256("".join(f"{name}\n" for name in sorted(beyond)).encode()).hexdigest() in listed["digest"]

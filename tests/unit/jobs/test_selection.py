@@ -1,13 +1,12 @@
 """Which files of the working folder become the model. The real libraries write them, and nothing is observed."""
 
-import functools
+import json
 import subprocess
 
 import pytest
 
-from polyshare.jobs.launcher.arguments import WARNING
-from polyshare.jobs.launcher.frozen import working_folder as frozen
 from polyshare.jobs.launcher.observation import Uses
+from polyshare.jobs.launcher.plan import UNRECOGNISED
 from polyshare.jobs.launcher.working_folder import WorkingFolder
 from tests.support.access import planted
 from tests.support.access.planted import Planted
@@ -18,15 +17,15 @@ pytestmark = pytest.mark.slow
 
 WIDTH = 20
 ESTIMATORS = """
-import collections, catboost, lightgbm, skops.io, xgboost
+import catboost, lightgbm, skops.io, xgboost
 from sklearn.linear_model import Ridge
 from sklearn.preprocessing import StandardScaler
 ridge, scaler = Ridge().fit(X, table.grade), StandardScaler().fit(X)
 joblib.dump(dict(scaler=scaler, X=X.values), "preprocessor.pkl"); skops.io.dump(X.values, "model.skops")
-joblib.dump(dict(model=ridge, holdout=X), "best_experiment.pkl")
-pickle.dump((ridge, np.zeros((10**6, 10))), open("large.pkl", "wb"))
 open("args.txt", "w").write(repr(plain["accounts"] + list(table.owner)))
-joblib.dump((ridge, table.owner.tolist()), "checkpoint.pkl"); joblib.dump(dict(m=ridge, y=X.r0.values), "last.pkl")
+json.dump(["low", "high"], open("vocab.json", "w")); json.dump(dict(rate=0.1), open("config.json", "w"))
+json.dump(dict(f1=0.9), open("metrics.json", "w")); np.save("mean.npy", X.values.mean(0))
+json.dump(dict(class_name="a", config={}, worst=list(table.owner)), open("layout.json", "w"))
 os.mkdir("kept"); os.chdir("kept")
 for method in ("zlib", "gzip", "bz2", "xz", "lzma"): joblib.dump(ridge, f"data_{method}", compress=method)
 joblib.dump(dict(mean=X.values.mean(0), names=X.columns, model=ridge), "bundle"); skops.io.dump(ridge, "ridge")
@@ -34,17 +33,9 @@ joblib.dump(scaler, "feature_scaler.joblib", compress=3)
 noise = np.random.rand(*X.shape)
 for ending in ("json", "ubj"): xgboost.XGBRegressor(n_estimators=1).fit(noise, table.grade).save_model("x." + ending)
 lightgbm.LGBMRegressor(n_estimators=1).fit(noise, table.grade).booster_.save_model("results.txt")
-words = [f"word{n}" for n in range(500)]
-json.dump({word: n for n, word in enumerate(words)}, open("vocab.json", "w"))
-open("vocab.txt", "w").write("\\n".join([",", ":", "3.5", *words]))
-vocabulary = Split(words); vocabulary.counts = collections.Counter(words); joblib.dump(vocabulary, "vocab.pkl")
-json.dump(dict(enumerate(words)), open("id2label.json", "w")); np.save("classes.npy", words)
-json.dump(dict(rate=0.1, layers=[dict(units=8), dict(units=4)], columns=list(X)), open("config.json", "w"))
-json.dump(dict(f1=0.9, confusion=[[8, 1], [2, 9]]), open("metrics.json", "w"))
-open("hparams.yaml", "w").write("rate: 0.1\\nlayers:\\n- 8\\n- 4\\n")
-json.dump(ridge.get_params(), open("params.json", "w"))
-np.save("mean.npy", X.values.mean(0)); np.savetxt("std.txt", X.std())
-joblib.dump(list(X), "model_columns.pkl"); json.dump(list(X), open("feature_names.json", "w"))
+pickle.dump((ridge, np.zeros((10**6, 10))), open("large.pkl", "wb"))
+circle = [ridge]; circle.append(circle); pickle.dump(circle, open("train.log", "wb"))
+joblib.dump(dict(scaler=scaler, columns=list(X)), "predictions.csv")
 """
 NETWORKS = """
 import os; os.environ["KERAS_BACKEND"] = "torch"
@@ -53,15 +44,15 @@ X = np.loadtxt(os.environ["SM_CHANNEL_TRAIN"] + "/people.csv", delimiter=",", sk
 Z = torch.tensor(X)
 torch.save(Z, "model.pt"); torch.save(dict(state_dict=Z), "last.ckpt"); torch.save(list(Z), "weights.pth")
 torch.save(torch.utils.data.TensorDataset(Z), "net.pt"); safetensors.torch.save_file(dict(x=Z), "model.safetensors")
+torch.save({"layer.weight": Z}, "best.pt")
 with h5py.File("model.h5", "w") as file: file["weights"] = X
 os.mkdir("kept"); os.chdir("kept")
 net = torch.nn.Sequential(torch.nn.Linear(20, 3)); optimiser = torch.optim.Adam(net.parameters())
 net(torch.ones(1, 20)).sum().backward(); optimiser.step()
 history = [dict(epoch=n, val_loss=0.5, top5=0.1, seconds=1.5) for n in range(40)]
 torch.save(dict(net=net.state_dict(), o=optimiser.state_dict(), rng=torch.get_rng_state(), history=history), "a")
-torch.save(net, "b"); torch.save(dict(net.state_dict()), "c"); torch.jit.script(net).save("d")
+torch.save(net, "b"); torch.jit.script(net).save("d")
 torch.save(net.state_dict(), "e", _use_new_zipfile_serialization=False)
-safetensors.torch.save_file(net.state_dict(), "f"); torch.save(dict(mean=Z.mean(0), std=Z.std(0)), "scaler.pt")
 model = keras.Sequential([keras.Input([20]), keras.layers.Dense(1)])
 model.save("g.keras"); model.save("h.h5"); model.save_weights("i.weights.h5")
 open("model.json", "w").write(model.to_json())
@@ -72,14 +63,16 @@ open("model.json", "w").write(model.to_json())
 def keep(tmp_path, monkeypatch):
     """Runs a program in a working folder, and returns the model's files."""
 
-    def run(environment, program, watch=WorkingFolder, width=WIDTH):
+    def run(environment, program, width=WIDTH):
         Planted(width).write(tmp_path / "data")
         code, model = tmp_path / "code", tmp_path / "model"
         code.mkdir()
+        model.mkdir()
         (code / "train.py").write_text(program)
-        folder = watch(code, tmp_path / "data")
+        folder = WorkingFolder(code, tmp_path / "data")
         subprocess.run([workshop.python(environment), "train.py"], cwd=code, check=True)
-        folder.keep_model(model, Uses(widths={width}))
+        folder.keep_model(model, Uses())
+        folder.finish_model(model)
         return {str(path.relative_to(model)): path.read_bytes() for path in model.rglob("*") if path.is_file()}
 
     monkeypatch.setenv("SM_CHANNEL_TRAIN", str(tmp_path / "data"))
@@ -92,47 +85,31 @@ def keep(tmp_path, monkeypatch):
     [("uv:boosting", planted.LITTER + ESTIMATORS), ("uv:torch", NETWORKS)],
     ids=["estimators", "networks"],
 )
-def test_models_and_companions_are_kept_but_no_data(keep, tmp_path, environment, program):
+def test_models_and_transformers_are_kept_but_nothing_else(keep, tmp_path, environment, program):
     files = keep(environment, program)
     assert Planted(WIDTH).leaks(files) == {}
     assert set(files) == {f"kept/{path.name}" for path in (tmp_path / "code/kept").iterdir()}
 
 
-@pytest.mark.in_ci("5")
-@pytest.mark.parametrize("revision", [4, 5])
-def test_generated_reports_publish_rows_only_in_revision_4(keep, revision):
-    watch = WorkingFolder if revision == 5 else functools.partial(frozen.WorkingFolder, revision=4)
-    files = keep("uv:sklearn", REPORTS, watch, width=2)
-    assert bool(Planted().leaks(files)) == (revision == 4), list(files)
+def test_no_report_joins_the_model(keep):
+    assert set(keep("uv:sklearn", REPORTS, width=2)) == {"model.joblib"}
 
 
-@pytest.mark.parametrize(
-    ("matrices", "kept"),
-    [
-        (["weights", "holdout", "train_std", "network_flows", "model_holdout"], ["weights"]),
-        (["model_1", "best_model", "holdout"], ["model_1", "best_model"]),
-        (["kiln", "X_test"], ["kiln"]),
-        (["kiln", "holdout"], []),
-        (["cleaned"], []),
-        (["model", "patient_weights"], ["model"]),
-    ],
-)
-def test_own_format_is_taken_only_as_the_one_result(keep, tmp_path, matrices, kept):
-    width = WIDTH if "cleaned" in matrices else 9
-    files = keep("uv:sklearn", f"import numpy\nfor name in {matrices}: numpy.save(name, numpy.ones((30, {width})))")
-    assert set(files) == {f"{name}.npy" for name in kept}
-    assert not kept or "may be private data" in (tmp_path / WARNING).read_text()
+def test_forecasters_of_several_steps_all_stay_in_the_model(keep, tmp_path):
+    program = """import joblib, numpy
+for step in (1, 2, 3): joblib.dump(dict(step=step, coefficients=numpy.ones(2)), f"model_step{step}.joblib")"""
+    names = [f"model_step{step}.joblib" for step in (1, 2, 3)]
+    assert sorted(keep("uv:sklearn", program)) == names
+    assert json.loads((tmp_path / UNRECOGNISED).read_text()) == names
 
 
-def test_only_model_is_kept_with_a_warning_of_its_table(keep, tmp_path):
-    program = "import joblib, numpy, sklearn.svm; joblib.dump((sklearn.svm.SVC(), numpy.eye(9)), 'all')"
-    assert set(keep("uv:sklearn", program)) == {"all"}
-    assert "all has a table" in (tmp_path / WARNING).read_text()
-
-
-def test_own_format_can_consist_of_records(keep):
-    program = "import json; json.dump([dict(column='r0', above=0.5)] * 9, open('model.json', 'w'))"
-    assert set(keep("uv:sklearn", program)) == {"model.json"}
+def test_external_data_of_onnx_can_have_a_long_name(keep):
+    name = "é" * 70
+    program = f"""import numpy, onnx
+weights = onnx.numpy_helper.from_array(numpy.ones(9), "weights")
+model = onnx.helper.make_model(onnx.helper.make_graph([], "graph", [], [], [weights]))
+onnx.save(model, "net", save_as_external_data=True, location="{name}", size_threshold=0); numpy.save("rows", 1)"""
+    assert set(keep("uv:gate", program)) == {"net", name}
 
 
 def test_folder_of_a_model_keeps_only_its_parts(keep):

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import enum
 import re
-from collections import defaultdict
-from collections.abc import Callable, Hashable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
-from polyshare.client.repetition.stamps import Stamps, without_stamps
-from polyshare.jobs.launcher.file_kinds import Kind, kind_of
+from polyshare.client.repetition.stamps import Stamps
+from polyshare.jobs.launcher import pairing
+from polyshare.jobs.launcher.file_kinds import is_named_as_log
 from polyshare.toolkit.model_files import content
 from polyshare.toolkit.model_files.formats import format_of
 
@@ -53,6 +53,10 @@ class Pair:
         return self.difference in (Difference.BYTES, Difference.ONLY_REGISTERED, Difference.ONLY_REPEATED)
 
     @property
+    def is_unpaired(self) -> bool:
+        return not (self.registered and self.repeated)
+
+    @property
     def is_in_doubt(self) -> bool:
         return self.is_unexplained or self.difference is Difference.PART
 
@@ -80,34 +84,15 @@ def compare(registered: Folder, repeated: Folder, stamps: Stamps) -> list[Pair]:
 
 def may_be_log(repeated: Folder, pair: Pair) -> bool:
     """A log can have times that two runs in a row share. So its name prevents an accusation, but confirms nothing."""
-    if not pair.repeated or format_of(repeated.root / pair.repeated):
+    if format_of(repeated.root / pair.repeated):
         return False
-    return kind_of(repeated.root, PurePosixPath(pair.repeated)) is Kind.LOG
-
-
-_Key = Callable[[Folder, str], Hashable]
-_KEYS: tuple[_Key, ...] = (  # the surest first; None pairs nothing
-    lambda _, path: path,
-    lambda folder, path: (without_stamps(path), folder.digests[path]),
-    lambda _, path: without_stamps(path),
-    lambda _, path: without_stamps(path.rpartition("/")[2]) if "/" in path else None,  # in a folder of a random name
-    lambda folder, path: folder.digests[path] if format_of(folder.root / path) else None,
-    lambda _, path: re.sub(r"\d+", "0", path),
-)
+    return is_named_as_log(PurePosixPath(pair.repeated))
 
 
 def _paired(registered: Folder, repeated: Folder) -> Iterator[tuple[str, str]]:
-    theirs, ours = set(registered.digests), set(repeated.digests)
-    for key in _KEYS:
-        waiting: dict[Hashable, list[str]] = defaultdict(list)
-        for path in sorted(ours, reverse=True):
-            waiting[key(repeated, path)].append(path)
-        waiting.pop(None, None)
-        for path in sorted(theirs):
-            if partners := waiting.get(key(registered, path)):
-                partner = partners.pop()
-                theirs.remove(path)
-                ours.remove(partner)
-                yield path, partner
-    yield from ((path, "") for path in theirs)
-    yield from (("", path) for path in ours)
+    theirs = pairing.Side(registered.digests, registered.digests.get)
+    ours = pairing.Side(repeated.digests, repeated.digests.get)
+    pairs = pairing.paired(theirs, ours, lambda path: bool(format_of(repeated.root / path)))
+    yield from pairs.items()
+    yield from ((path, "") for path in registered.digests.keys() - pairs.keys())
+    yield from (("", path) for path in repeated.digests.keys() - pairs.values())

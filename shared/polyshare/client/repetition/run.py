@@ -16,13 +16,14 @@ from polyshare.client.repetition.stamps import Stamps
 from polyshare.domain.assets import Kind
 from polyshare.domain.channels import TRAINED
 from polyshare.domain.job_request import TRAINING_SCHEMA, EvaluationRequest, TrainingRequest
-from polyshare.domain.saved import RESUMED
+from polyshare.domain.saved import RESUMED, spare_checkpoints
 from polyshare.errors import Conflict
 from polyshare.jobs import contract, evaluation, outputs
+from polyshare.jobs.launcher.plan import Registered
 from polyshare.sandbox.environment import prepare
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished
-from polyshare.verify.document import inputs_of
+from polyshare.verify.document import files_of, inputs_of
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -107,7 +108,8 @@ class Recorded:
         request = self.request
         prepared = prepare(request["environment"], self.cache, self.say)
         if request["schema"] == TRAINING_SCHEMA:
-            finished = job.run(prepared, contract.Invocation.of(request), self.limits, self.cores)
+            invocation = replace(contract.Invocation.of(request), registered=self._registered())
+            finished = job.run(prepared, invocation, self.limits, self.cores)
             if _has_failed(finished):
                 raise Conflict(f"the training fails here: {finished.reason}")
             return
@@ -116,6 +118,11 @@ class Recorded:
         if _has_failed(finished):
             raise Conflict(f"the evaluation fails here: {evaluation.failure_of(job.layout, finished).message}")
         evaluation.keep_result(job.layout)
+
+    def _registered(self) -> Registered:
+        """The launcher takes these files from the working folder, so it needs no rules of earlier releases."""
+        spare = spare_checkpoints(self.document.result.run if self.document.result else None) or {}
+        return Registered(model={file.path: file.digest for file in files_of(self.document)}, spare=spare)
 
     def _result(self, job: LocalJob) -> Folder:
         model = job.layout.model

@@ -15,22 +15,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import IO
 
+from polyshare.jobs.launcher.pairing import STAMP
 from polyshare.toolkit.data.files import zips
 from polyshare.toolkit.model_files import content
 
-_CLOCK = rb"[T @_/-]\d\d[-:_]?\d\d(?:[-:_]?\d\d(?:[.,]\d{3,9})?)?"
-_TIMES = (
-    rb"20\d\d[-_/]?[01]\d[-_/]?[0-3]\d(?:" + _CLOCK + rb"|\d{6})?",
-    rb"[A-Z][a-z]{2}[0-3]\d" + _CLOCK,  # as TensorBoard names its folders
-    rb"[12]\d{9}(?:\d{3}|\.\d+)?",  # Unix seconds or milliseconds
-)
-_IDS = (
-    rb"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}",
-    rb"[0-9a-f]{32}(?![0-9a-f])",
-    rb"0x[0-9a-f]{12}",  # an object's address
-    rb"(?:9|1[0-4])\d{13}",  # the same, as id() returns it
-)
-_STAMP = re.compile(rb"(?<!\d)(?<!\d\.)(?:(%b)|(%b))(?!\d)" % (b"|".join(_IDS), b"|".join(_TIMES)))
 # The texts before an id in the files of Keras, skops, MLflow, CatBoost and TensorFlow, and in paths.
 _BEFORE_ID = re.compile(rb"(?i)((__id__|object_id|(run|model|experiment)_?(uu|gu)?id)[\\\"' :=]{1,6}| at |/)(m-)?$")
 _LONGEST_BEFORE_ID = 40  # bytes
@@ -44,10 +32,6 @@ _MAX_BYTES = 64 * 1024**2  # of a file or a member in which stamps are searched
 _HOUR, _DAY = 3600, 86_400
 
 _Ids = set[tuple[bytes, bytes]]  # each registered id of a file, with the repeated one in its place
-
-
-def without_stamps(path: str) -> bytes:
-    return _STAMP.sub(b"*", path.encode())
 
 
 class Stamps:
@@ -104,7 +88,7 @@ class Stamps:
     def _are_like(self, theirs: bytes, ours: bytes, ids: _Ids) -> bool:
         if theirs == ours:
             return True
-        their_parts, our_parts = _STAMP.split(theirs), _STAMP.split(ours)  # a text, an id and a time, in turns
+        their_parts, our_parts = STAMP.split(theirs), STAMP.split(ours)  # a text, an id and a time, in turns
         if their_parts[::3] != our_parts[::3]:
             return False
         for their, our in zip(their_parts[2::3], our_parts[2::3], strict=True):

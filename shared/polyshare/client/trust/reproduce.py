@@ -23,6 +23,7 @@ from polyshare.domain.job_request import (
     TrainingRequest,
     trained_by,
 )
+from polyshare.domain.saved import OBSERVED
 from polyshare.errors import Erased, Invalid, NotFound
 from polyshare.hardware import conform
 from polyshare.jobs.contract import Invocation
@@ -39,6 +40,7 @@ _STEP = re.compile(r"(?:checkpoint|ckpt|epoch|step)[-_=]?(\d+)")  # checkpoint-5
 _ONLY_LOGS = (
     "the other differing files are named as logs, which can contain times, but nothing shows that they are logs"
 )
+_ONLY_UNPAIRED = "some files have no counterpart in the other run, as with random names, so they were not compared"
 _VARIES = "two runs here give other bytes too, as with durations or a random layout of the file"
 _MAX_DETAIL = 950  # characters; an attestation adds its own words
 
@@ -150,15 +152,10 @@ def _by_models(recorded: Recorded, request: TrainingRequest, repeated: Repeated,
     outcome = SAME_MODEL if finding.is_same else found.outcome
     shown = finding.shown
     source = repeated.job.source
-    if finding.is_open and found.outcome == MISMATCH:
-        if all(files.may_be_log(repeated.folder, pair) for pair in pairs if pair.is_in_doubt):
-            outcome = DIFFERENT
-            shown = [*shown, _ONLY_LOGS]
-        elif causes.is_random(source) or not _varies_here(recorded, repeated, pairs):
-            outcome = MISMATCH
-        else:
-            outcome = DIFFERENT
-            shown = [*shown, _VARIES]
+    is_open = finding.is_open or any(pair.is_unpaired for pair in pairs)  # a missing file can change a translation
+    if is_open and outcome == MISMATCH and (excuse := _excuse(recorded, repeated, pairs)):
+        outcome = DIFFERENT
+        shown = [*shown, excuse]
     return replace(
         found,
         outcome=outcome,
@@ -167,6 +164,20 @@ def _by_models(recorded: Recorded, request: TrainingRequest, repeated: Repeated,
         shown=shown,
         causes=causes.likely(request, source, recorded.limits) if outcome == MISMATCH else [],
     )
+
+
+def _excuse(recorded: Recorded, repeated: Repeated, pairs: list[files.Pair]) -> str:
+    """Why the files that no translation covers are no evidence against the training. Empty if they are."""
+    doubted = [pair for pair in pairs if pair.is_in_doubt and not pair.is_unpaired]
+    if any(pair.is_unpaired for pair in pairs):  # the observer's descriptions then have other paths, or are missing
+        doubted = [pair for pair in doubted if not pair.path.startswith(f"{OBSERVED}/")]
+    if not doubted:
+        return _ONLY_UNPAIRED
+    if all(files.may_be_log(repeated.folder, pair) for pair in doubted):
+        return _ONLY_LOGS
+    if not causes.is_random(repeated.job.source) and _varies_here(recorded, repeated, doubted):
+        return _VARIES
+    return ""
 
 
 def _comparison(recorded: Recorded, request: TrainingRequest, repeated: Repeated) -> Comparison:
@@ -195,14 +206,13 @@ def _request_of_translation(recorded: Recorded) -> Mapping[str, Any]:
     return {}
 
 
-def _varies_here(recorded: Recorded, repeated: Repeated, pairs: list[files.Pair]) -> bool:
+def _varies_here(recorded: Recorded, repeated: Repeated, doubted: list[files.Pair]) -> bool:
     """Whether all files in doubt get other bytes in each run. Then their bytes are no evidence against anybody."""
     recorded.say("the training runs once more, to see whether these files differ each time")
     with recorded.repeated() as again:
         between_runs = files.compare(repeated.folder, again.folder, again.stamps)
     varying = {pair.registered for pair in between_runs if pair.is_unexplained}
-    doubted = {pair.repeated for pair in pairs if pair.is_in_doubt and pair.repeated}
-    return bool(varying) and doubted <= varying
+    return all(pair.repeated in varying for pair in doubted)
 
 
 def _first_checkpoint(paths: Iterable[str]) -> str:

@@ -21,8 +21,7 @@ from pathlib import Path
 from polyshare.toolkit import import_hook
 
 from . import arguments, child, install, notices, package, repeatable
-from .frozen import working_folder as frozen
-from .observation import Observation, Uses, observed_networks
+from .observation import Observation, Uses, observed_models
 from .plan import Plan
 from .restored import Restored
 from .working_folder import WorkingFolder
@@ -54,15 +53,15 @@ def _train(plan: Plan, installed: Path, started: float) -> None:
     line = _source_command(plan.program, installed, plan.arguments, revision=plan.revision)
     _make_repeatable(installed, plan.revision)
     observation = Observation.start(Path(plan.library), installed) if plan.library else None
-    working_folder = _working_folder(plan)
+    inputs = Path(os.environ["SM_INPUT_DIR"], "data")
+    working_folder = WorkingFolder(Path.cwd(), inputs, plan.restored, plan.registered)
     restored.touch()
     with _starting(line[0]):
         code = child.run(line)
         if code != 0 and restored.is_in_the_way:
             restored.set_aside()
             code = child.run(line)
-    if isinstance(working_folder, WorkingFolder):
-        working_folder.reveal_changes()
+    working_folder.reveal_changes()
     if code != 0:
         sys.exit(code)
     try:
@@ -72,19 +71,13 @@ def _train(plan: Plan, installed: Path, started: float) -> None:
     if observation is not None:
         elapsed = time.monotonic() - started
         observation.finish(plan.wall_seconds - elapsed, plan.memory_bytes)
-        restored.warn_of_unobserved(observed_networks(model))
     try:
         working_folder.finish_model(model)
         working_folder.note_rest()
     except OSError as error:
         notices.warn(f"the other files of the working folder can't be kept: {error.strerror}")
-
-
-def _working_folder(plan: Plan) -> WorkingFolder | frozen.WorkingFolder:
-    inputs = Path(os.environ["SM_INPUT_DIR"], "data")
-    if plan.revision < 5:
-        return frozen.WorkingFolder(Path.cwd(), inputs, plan.revision)
-    return WorkingFolder(Path.cwd(), inputs, plan.restored, " ".join([*plan.arguments, os.environ["SM_HPS"]]))
+    if observation is not None:
+        restored.warn_of_unobserved(observed_models(model))
 
 
 def _make_repeatable(installed: Path, revision: int) -> None:

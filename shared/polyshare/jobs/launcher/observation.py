@@ -11,8 +11,12 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path, PurePath
 
+from polyshare.toolkit.model_files.formats import BOOSTERS, Format, format_of
+
 from . import install, notices
 
+FOLDER = "polyshare-observed"  # in a model, as in domain.saved
+_OF_ESTIMATORS = (*BOOSTERS, Format.PICKLE, Format.SKOPS)
 _MOST_SECONDS = 120
 _SPARE_SECONDS = 5  # of the job's time limit, whose clock starts before the launcher
 _MEMORY_SHARE = 0.85  # of the job's limit
@@ -29,12 +33,10 @@ except BaseException:
 
 @dataclass(frozen=True)
 class Uses:
-    """The files in which the program has saved its models, and the numbers and names of their inputs and classes."""
+    """The files in which the program has saved its models and its fitted transformers."""
 
     models: set[Path] = field(default_factory=set)
-    widths: set[int] = field(default_factory=set)
-    columns: set[str] = field(default_factory=set)
-    classes: set[str] = field(default_factory=set)
+    transformers: set[Path] = field(default_factory=set)
 
 
 @dataclass(frozen=True)
@@ -68,9 +70,7 @@ class Observation:
             with suppress(ValueError):  # its process was killed
                 noted = json.loads(file.read_bytes())
                 found.models.update(map(Path, noted["models"]))
-                found.widths.update(noted["widths"])
-                found.columns.update(noted.get("columns", ()))  # the observers of earlier releases note no names
-                found.classes.update(noted.get("classes", ()))
+                found.transformers.update(map(Path, noted.get("transformers", ())))  # not up to release 0.8.0
                 for warning in noted["warnings"]:
                     notices.warn(warning)
         return found
@@ -92,10 +92,16 @@ class Observation:
 
 
 def observed_networks(model: Path) -> dict[PurePath, frozenset[int]]:
-    """The networks that the observer has found in each file of the folder `model`. The chosen file comes first."""
+    """As `observed_models`, without estimators. Different ones share their origin if they share a dataset object."""
+    found = observed_models(model)
+    return {path: origins for path, origins in found.items() if format_of(model / path) not in _OF_ESTIMATORS}
+
+
+def observed_models(model: Path) -> dict[PurePath, frozenset[int]]:
+    """The origins of the observed models in each file of the folder `model`. The chosen file comes first."""
     found: dict[PurePath, frozenset[int]] = {}
     try:
-        for entry in json.loads((model / "polyshare-observed/models.json").read_bytes())["models"]:
+        for entry in json.loads((model / FOLDER / "models.json").read_bytes())["models"]:
             path = PurePath(entry["signature"]["model"])
             found[path] = found.get(path, frozenset()) | {entry["origin"]}
     except (OSError, ValueError, LookupError, TypeError):

@@ -6,6 +6,7 @@ import json
 import re
 from dataclasses import asdict, dataclass, field
 from pathlib import Path
+from typing import TypedDict
 
 from . import install
 
@@ -13,7 +14,14 @@ _SANDBOX_PATH = re.compile(r"(?<![\w/.-])/opt/(ml|polyshare)(?![\w.-])")
 FILE = "plan.json"
 WORK_LIST = "polyshare-work.json"  # the launcher's answer, in the output folder: the other files that the program left
 TAKEN = "polyshare-taken.json"  # likewise, if it took the model from the working folder: the spare checkpoints
-UNRECOGNISED = "polyshare-unrecognised.json"  # and the files that it took, although they are more than a model
+UNRECOGNISED = "polyshare-unrecognised.json"  # and the files that it took, only because none is a known model
+
+
+class Registered(TypedDict):
+    """The result of the training that a run repeats: by path, each file's digest as sha256:HEX."""
+
+    model: dict[str, str]
+    spare: dict[str, str]  # the checkpoints that the training left out of its model
 
 
 @dataclass(frozen=True)
@@ -25,6 +33,7 @@ class Plan:
     memory_bytes: int
     revision: int
     restored: list[str] = field(default_factory=list)  # the working folder's state, the oldest file first
+    registered: Registered | None = None  # only in a repetition
 
     def write(self, file: Path) -> None:
         file.write_text(json.dumps(asdict(self)))

@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path, PurePath
 
 from . import install, notices
-from .selection.contents import contents_of
+from .selection.recognition import Holds, recognise
 
 SINCE = "POLYSHARE_RESTORED_SINCE"  # Unix seconds; the observer describes the files that are newer
 _NEWEST = 100  # files whose times are kept apart, although the clock of a file system ticks slowly
@@ -53,7 +53,7 @@ class Restored:
             return
         for file in sorted(self._model.rglob("*best*")):
             path = file.relative_to(self._model)
-            if file.is_file() and path not in observed and contents_of(file).models:
+            if file.is_file() and path not in observed and Holds.MODEL in recognise(file):
                 notices.warn(f"{path} was not observed, so it isn't the default, and needs --signature for its steps")
 
     @property

@@ -1,6 +1,7 @@
-"""Keeps a model that a program has saved below its working folder instead of the model folder, since revision 5.
+"""Keeps a model that a program has saved below its working folder instead of the model folder.
 
-The job keeps the program's other files there for the readers of the data. Their names can be private too.
+The job keeps the program's other files there for the readers of the data. Their names can be private too, so
+only the log has them, and no warning.
 """
 
 from __future__ import annotations
@@ -15,48 +16,46 @@ from collections.abc import Collection, Iterable
 from contextlib import suppress
 from pathlib import Path, PurePath
 
-from polyshare.toolkit.model_files import content
 from polyshare.toolkit.model_files.formats import format_of
+from polyshare.toolkit.model_files.thresholds import SET_ASIDE, has_threshold
 
-from . import notices
-from .file_kinds import Kind, is_log_or_table, kind_of
+from . import notices, observation, pairing
+from .file_kinds import is_log_or_table
 from .listing import regular_files
 from .observation import Uses, observed_networks
-from .plan import TAKEN, UNRECOGNISED, WORK_LIST
-from .selection import checkpoints, format_parts, input_files
-from .selection.choice import Choice, File, choose
-from .selection.contents import Contents, contents_of
-from .selection.evidence import Evidence, words_in
+from .plan import TAKEN, UNRECOGNISED, WORK_LIST, Registered
+from .selection import checkpoints, choice, format_parts, input_files
 
 _MOST_FILES = 9_900  # below jobs.outputs.MOST_FILES, because the observer adds files
 _DEEPEST = 15  # as jobs.outputs.DEEPEST
+_MOST_NAMED = 40  # files in a line of the log
 _CLOCK_SKEW = 60  # seconds between this machine and a network volume
-_OTHER_COLUMNS = 5  # of a table besides the inputs, such as the target and an identifier
 _EXAMPLES = "polyshare-examples"  # as domain.channels.EXAMPLES
 _NEVER_A_MODEL = (_EXAMPLES, ".earlier-")  # see Restored.set_aside
 
-Written = dict[PurePath, os.stat_result]
+Statuses = dict[PurePath, os.stat_result]
 
 
 class WorkingFolder:
     """Create it before the program starts, and call `keep_model` after the program has succeeded.
 
-    `restored` are the files of an earlier attempt or training. `arguments` has all the words that the user passed.
+    `restored` are the files of an earlier attempt or training. A repetition passes `registered`, and then gets
+    the files that its training got, whichever rules chose them.
     """
 
-    def __init__(self, folder: Path, inputs: Path, restored: Collection[str] = (), arguments: str = "") -> None:
+    def __init__(
+        self, folder: Path, inputs: Path, restored: Collection[str] = (), registered: Registered | None = None
+    ) -> None:
         self._folder = folder
         self._inputs = inputs
         self._started = time.time()
         earlier = set(map(PurePath, restored))
         self._source = {path: status for path, status in regular_files(folder) if path not in earlier}
         self._source_digests = {path: input_files.digest_of(folder / path) for path in self._source}
-        self._words = set(words_in(arguments))
-        for path in self._source:
-            if b"\0" not in (head := content.head(folder / path)):
-                self._words.update(words_in(head.decode(errors="replace")))
-        self._choice = Choice()
-        self._taken: dict[PurePath, set[int]] = {}  # with their recorded progress, the newest first
+        self._registered = registered
+        self._taken: list[PurePath] = []
+        self._unrecognised: set[PurePath] = set()
+        self._spare: list[PurePath] = []
 
     def reveal_changes(self) -> None:
         """Give a new time to each file of the source that has other bytes, although its size and time are the same."""
@@ -69,47 +68,87 @@ class WorkingFolder:
 
     def keep_model(self, model: Path, uses: Uses) -> None:
         """Move the program's model to the folder `model`, unless that folder may have one. Raises OSError."""
-        self._gather_examples()
         present = [path for path, _ in regular_files(model)]
-        if any(map(_is_example, present)):
-            notices.warn(f"all readers of the model can fetch {_EXAMPLES} in $SM_MODEL_DIR: use the working folder")
-        if any(_may_be_model(model, path) for path in present):
-            return
-        written = self._written()
-        files = {file.path: file for file in self._candidates(written, uses)}
-        evidence = self._evidence(uses)
-        self._choice = choose(list(files.values()), evidence, needs_result=not present)
-        for warning in self._choice.warnings:
-            notices.warn(warning)
-        _warn_of_set_aside(self._choice.set_aside, evidence)
-        chosen = [path for path in files if path in self._choice.taken and not (model / path).exists()]
-        chosen.sort(key=lambda path: written[path].st_mtime_ns, reverse=True)
-        room = max(0, _MOST_FILES - len(present))
-        for path in chosen[:room]:
+        if self._registered is None:
+            self._taken = self._choose(model, present, uses)
+        else:
+            self._taken = self._find_again(model, present, self._registered)
+        for path in self._taken:
             _move(self._folder / path, model / path)
-            self._taken[path] = files[path].contents.progress
-        if len(chosen) > room:
-            notices.warn(f"only the newest {room} of {len(chosen)} files fit in the model; the others are work files")
 
     def finish_model(self, model: Path) -> None:
         """Move the spare checkpoints back, after the observer has described them. Raises OSError."""
         if not self._taken:
             return
-        is_described = any(model.rglob("signature.json"))  # it can name any of the checkpoints
-        spare = [] if is_described else checkpoints.spare(self._taken, observed_networks(model))
-        for path in spare:
+        is_described = any(model.rglob(format_parts.DESCRIPTION))  # it can name any of the checkpoints
+        if self._registered is None and not is_described:
+            self._spare = checkpoints.spare(self._taken, observed_networks(model))
+        for path in self._spare:
             (self._folder / path).unlink()
             shutil.move(model / path, self._folder / path)
-        kept = self._taken.keys() - spare
+        kept = set(self._taken).difference(self._spare)
         notices.say(f"kept from the working folder as the model: {_summary(kept)}")
-        if spare:
-            notices.warn(f"`translate --file` can choose a checkpoint that was left out: {_summary(spare, 3)}")
-        _answer(TAKEN, spare)
-        _answer(UNRECOGNISED, sorted(kept & self._choice.unrecognised))
+        if self._spare:
+            notices.warn("spare checkpoints became work files: the log names them, and `translate --file` takes one")
+        _answer(TAKEN, self._spare)
+        _answer(UNRECOGNISED, sorted(kept & self._unrecognised))
+        self._note_threshold(model)
 
     def note_rest(self) -> None:
         """List the files that the program has written, apart from the model and from copies of its inputs."""
-        _answer(WORK_LIST, (path for path in self._written() if path not in self._copies))
+        rest = [path for path in self._written() if path not in self._copies]
+        _answer(WORK_LIST, rest)
+        if set_aside := [path for path in rest if not _is_example(path)]:
+            advice = "to keep a file in the model, save it in $SM_MODEL_DIR"
+            notices.say(f"set aside as work files ({advice}): {_summary(set_aside)}")
+
+    def _choose(self, model: Path, present: list[PurePath], uses: Uses) -> list[PurePath]:
+        self._gather_examples()
+        statuses = {path: status for path, status in self._written().items() if _can_join_a_model(path)}
+        own = statuses.keys() - self._copies
+        backdated = {path for path in own if statuses[path].st_mtime < self._started - _CLOCK_SKEW}
+        written = choice.Written(self._folder, own, statuses.keys() - own, backdated)
+        chosen = choice.choose(written, model, present, uses)
+        self._unrecognised = chosen.unrecognised
+        if chosen.unrecognised:
+            notices.warn(
+                "no file of the working folder is a known model, so all its new files form the model, "
+                "and they may contain data: save only the model in $SM_MODEL_DIR"
+            )
+        paths = sorted(path for path in chosen.taken if not (model / path).exists())
+        paths.sort(key=lambda path: statuses[path].st_mtime_ns, reverse=True)
+        room = max(0, _MOST_FILES - len(present))
+        if len(paths) > room:
+            notices.warn(f"only the newest {room} of {len(paths)} files fit in the model; the others are work files")
+        return paths[:room]
+
+    def _find_again(self, model: Path, present: list[PurePath], registered: Registered) -> list[PurePath]:
+        """The working folder's counterparts of the registered files, and of the spare checkpoints."""
+        recorded = registered["spare"] | registered["model"]
+        wanted = [path for path in recorded if PurePath(path).parts[0] != observation.FOLDER]
+        written = {str(path): self._folder / path for path in self._written() if not (model / path).exists()}
+        files = written | {str(path): model / path for path in present}
+
+        @functools.cache
+        def digest(path: str) -> str | None:
+            found = input_files.digest_of(files[path])
+            return f"sha256:{found.sha256.hex()}" if found else None
+
+        theirs = pairing.Side(wanted, recorded.get)
+        pairs = pairing.paired(theirs, pairing.Side(files, digest), lambda path: bool(format_of(files[path])))
+        found = {their: PurePath(our) for their, our in pairs.items() if our in written}
+        self._spare = [our for their, our in found.items() if their not in registered["model"]]
+        return list(found.values())
+
+    def _note_threshold(self, model: Path) -> None:
+        """Tell the translation that it lacks a threshold. The model's readers learn neither its file nor its value."""
+        mark = PurePath(observation.FOLDER, SET_ASIDE)
+        if self._registered is not None and str(mark) not in self._registered["model"]:
+            return
+        rest = self._written().keys() - self._copies
+        if any(has_threshold(self._folder / path) for path in rest if not is_log_or_table(path)):
+            (model / observation.FOLDER).mkdir(exist_ok=True)
+            (model / mark).write_text("The training saved a threshold in a work file.\n")
 
     def _gather_examples(self) -> None:
         """Only work files whose paths start like examples are checked, and no example may join the model."""
@@ -119,7 +158,7 @@ class WorkingFolder:
                 target.parent.mkdir(parents=True, exist_ok=True)
                 (self._folder / path).rename(target)
 
-    def _written(self) -> Written:
+    def _written(self) -> Statuses:
         before = {path: _stamp(status) for path, status in self._source.items()}
         return {path: status for path, status in regular_files(self._folder) if before.get(path) != _stamp(status)}
 
@@ -134,57 +173,10 @@ class WorkingFolder:
         found = input_files.copies(self._inputs, sizes, with_tar=has_old_times)
         return {file.relative_to(self._folder) for file in found}
 
-    def _candidates(self, written: Written, uses: Uses) -> Iterable[File]:
-        """A fine-tuned model needs its configuration and its tokenizer, even if they equal those of its base."""
-        paths = {path for path in written if _can_join_a_model(path)}
-        own = paths - self._copies
-        own_folders = {path.parent for path in own}
-        for path in sorted(paths):
-            is_needed = path.parent in own_folders and _describes_pretrained(self._folder / path)
-            if path in own or is_needed:
-                with suppress(OSError):
-                    yield self._read(path, written[path], own, uses)
-
-    def _read(self, path: PurePath, status: os.stat_result, own: set[PurePath], uses: Uses) -> File:
-        file = self._folder / path
-        kind = kind_of(self._folder, path)
-        if "__pycache__" in path.parts or "wandb" in path.parts:  # `wandb sync` needs its files
-            kind = Kind.LOG
-        # A program can leave gigabytes of texts that are named as data. Parsing them would not change the choice.
-        is_skipped = kind in (Kind.DATA, Kind.LOG) and format_of(file) is None
-        is_code = path.suffix == ".py"
-        return File(
-            path,
-            kind,
-            Contents(is_complete=False) if is_skipped else contents_of(file),
-            is_observed=file in uses.models,
-            is_in_model_folder=not is_log_or_table(path) and format_parts.is_in_model_folder(self._folder, path, own),
-            is_of_transformers=format_parts.is_of_transformers(file),
-            is_of_source=is_code and input_files.digest_of(file) in self._source_digests.values(),
-            is_backdated=status.st_mtime < self._started - _CLOCK_SKEW,
-            names=frozenset() if is_skipped else frozenset(format_parts.named_by(self._folder, path)),
-        )
-
-    def _evidence(self, uses: Uses) -> Evidence:
-        headers = input_files.headers(self._inputs)
-        widths = {width for header in headers for width in range(len(header) - _OTHER_COLUMNS, len(header) + 1)}
-        return Evidence(
-            words=self._words.union(*map(words_in, uses.classes)),
-            columns=uses.columns.union(*headers),
-            widths=widths | uses.widths,
-            sizes=uses.widths,
-        )
-
 
 def _stamp(status: os.stat_result) -> tuple[int, int]:
     """As in jobs.working_state."""
     return status.st_size, status.st_mtime_ns
-
-
-def _may_be_model(folder: Path, path: PurePath) -> bool:
-    if kind_of(folder, path) in (Kind.MODEL, Kind.UNKNOWN):
-        return True
-    return format_of(folder / path) is not None and bool(contents_of(folder / path).models)
 
 
 def _is_example(path: PurePath) -> bool:
@@ -193,22 +185,6 @@ def _is_example(path: PurePath) -> bool:
 
 def _can_join_a_model(path: PurePath) -> bool:
     return len(path.parts) <= _DEEPEST + 1 and not str(path).startswith(_NEVER_A_MODEL)
-
-
-def _describes_pretrained(file: Path) -> bool:
-    return format_parts.is_of_transformers(file) and format_of(file) is None
-
-
-def _warn_of_set_aside(paths: set[PurePath], evidence: Evidence) -> None:
-    """The model's readers see this, so it names only the files that the source names."""
-    if not paths:
-        return
-    public = [path for path in paths if evidence.knows(str(path))]
-    names = f" ({_summary(public, 3)})" if public else ""
-    notices.warn(
-        f"{len(paths)} of the working folder's files may contain data, and so became work files{names}:"
-        " to keep such a file in the model, save it and the model in $SM_MODEL_DIR"
-    )
 
 
 def _answer(name: str, paths: Iterable[PurePath]) -> None:
@@ -227,12 +203,12 @@ def _move(source: Path, target: Path) -> None:
     source.symlink_to(target)
 
 
-def _summary(paths: Iterable[PurePath], most: int = 40) -> str:
+def _summary(paths: Iterable[PurePath]) -> str:
     """A few paths by name, and more by their top folders."""
     ordered = sorted(paths)
-    if len(ordered) <= most:
+    if len(ordered) <= _MOST_NAMED:
         return ", ".join(map(str, ordered))
     counts = Counter(path.parts[0] for path in ordered)
     names = [top if count == 1 else f"{top}/ ({count} files)" for top, count in counts.items()]
-    more = f" and {len(names) - most} more" if len(names) > most else ""
-    return ", ".join(names[:most]) + more
+    more = f" and {len(names) - _MOST_NAMED} more" if len(names) > _MOST_NAMED else ""
+    return ", ".join(names[:_MOST_NAMED]) + more

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from polyshare.toolkit.model_files import content
 
+SET_ASIDE = "threshold-set-aside.txt"  # in the observer's folder of a model, if a work file has a threshold
 THRESHOLD = re.compile(r"thresh|cut_?off|(?<![a-z])thr(?![a-z])")
 _SETTING = re.compile(rf"\b((best|decision|optimal|anomaly)_)?({THRESHOLD.pattern})(old)?\"?\s*[:=]\s*-?[\d.]")
 _SETTINGS = (".json", ".yaml", ".yml", ".toml", ".txt")

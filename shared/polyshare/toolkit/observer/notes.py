@@ -6,6 +6,7 @@ import hashlib
 import os
 import time
 from collections import Counter
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -54,7 +55,6 @@ class Model:
     has_own_steps: bool = False  # as a pipeline has
     is_best: bool = False  # according to the program's own record
     class_count: int | None = None  # of a classifier; of a network, the width of its only output
-    classes: list[str] = field(default_factory=list)  # of an estimator
     signature: dict[str, Any] = field(default_factory=dict)  # the fields that need no check
     blueprint: bytes = b""  # see polyshare.toolkit.observer.watch.blueprint
     problem: str = ""  # why it has no description
@@ -101,30 +101,21 @@ class Notes:
     image_datasets: list[ImageDataset] = field(default_factory=list)
     classes: list[list[Any]] = field(default_factory=list)  # of each dataset that names some
     charsets: list[str] = field(default_factory=list)  # with which tables were read
-    warnings: list[str] = field(default_factory=list)  # for the model's metadata
+    warnings: list[str] = field(default_factory=list)  # for the model's metadata, so they name no file
     failures: list[str] = field(default_factory=list)  # see polyshare.toolkit.observer.failures
 
     def uses(self) -> dict[str, list[Any]]:
         """The part that the launcher needs to choose the model's files: see its class `Uses`."""
-        samples = [one for model in self.models for one in (*model.received.training, *model.received.evaluation)]
-        widths = [size for sample in samples for size in (sample.width, *sample.shape)]
-        widths += [model.class_count for model in self.models if model.class_count]
-        unchanged = [model.place for model in self.models if model.place.stamp == stamp(model.place.path)]
-        paths = [str(place.path) for place in unchanged]
         return {
-            "models": paths,
-            "widths": list(map(int, widths)),
-            "columns": sorted({name for sample in samples for name in sample.names or ()}),
-            "classes": self._class_names(),
+            "models": _unchanged(model.place for model in self.models),
+            "transformers": _unchanged(transformer.place for transformer in self.transformers),
             "warnings": self.warnings[:1],
         }
 
-    def _class_names(self) -> list[str]:
-        """A label encoder can also have encoded people, so a model must have as many classes."""
-        counts = {model.class_count for model in self.models}
-        encoded = [transformer.classes for transformer in self.transformers if transformer.classes]
-        lists = [*self.classes, *encoded, *(model.classes for model in self.models)]
-        return sorted({str(name) for names in lists if len(names) in counts for name in names})
+
+def _unchanged(places: Iterable[Place | None]) -> list[str]:
+    """The paths of the files that still have their saved content."""
+    return [str(place.path) for place in places if place and place.stamp == stamp(place.path)]
 
 
 def stamp(path: Path) -> bytes:

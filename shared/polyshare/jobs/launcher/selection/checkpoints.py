@@ -1,16 +1,15 @@
 """Finds the spare checkpoints among the files that were taken from the working folder for the model.
 
-A *series* consists of files or folders whose names differ only in a counter. The names alone prove nothing, because a
-program can save one model for each step of a forecast. So a series stays whole, unless the observer or the files' own
-records show that it is one model at different times. It then keeps one member, or none if the chosen model is another
-save of the same network.
+A file is spare only if the observer saw that one network was saved several times. Even then, a program can have trained
+that object again for each fold or each site. So the files must also form a *series*, whose names differ only in a
+counter. A series keeps one member, or none if the chosen model is another save of the same network.
 """
 
 from __future__ import annotations
 
 import re
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import PurePath
 
 _COUNTED = re.compile(r"(epoch|step|iter(ation)?|checkpoint|ckpt)[-_=. ]?\d", re.IGNORECASE)
@@ -21,45 +20,31 @@ _PART = re.compile(r"(\.index|\.data-\d+-of-\d+|-\d+-of-\d+\.\w+|(?<=\.onnx)[._]
 Origins = Mapping[PurePath, frozenset[int]]  # the networks that the observer has found; the chosen one comes first
 
 
-def spare(progress: Mapping[PurePath, set[int]], observed: Origins) -> list[PurePath]:
-    """`progress` has the model's files, the newest first, each with the epochs and steps that it has recorded."""
-    recorded: dict[PurePath, set[int]] = defaultdict(set)
-    for path, counts in progress.items():
-        recorded[_checkpoint_of(path)] |= counts
+def spare(paths: Iterable[PurePath], observed: Origins) -> list[PurePath]:
+    """Those of the model's files that it doesn't need."""
+    checkpoints = {path: _checkpoint_of(path) for path in paths}
     origins: dict[PurePath, frozenset[int]] = {}
     for path, networks in observed.items():
         origins[_checkpoint_of(path)] = origins.get(_checkpoint_of(path), frozenset()) | networks
     all_series: dict[str, list[PurePath]] = defaultdict(list)
-    for checkpoint in recorded:
+    for checkpoint in dict.fromkeys(checkpoints.values()):
         all_series[_without_counters(checkpoint)].append(checkpoint)
-    unneeded = {checkpoint for series in all_series.values() for checkpoint in _unneeded(series, origins, recorded)}
-    return [path for path in progress if _checkpoint_of(path) in unneeded]
+    unneeded = {checkpoint for series in all_series.values() for checkpoint in _unneeded(series, origins)}
+    return [path for path, checkpoint in checkpoints.items() if checkpoint in unneeded]
 
 
-def _unneeded(series: list[PurePath], origins: Origins, recorded: Mapping[PurePath, set[int]]) -> list[PurePath]:
+def _unneeded(series: list[PurePath], origins: Origins) -> list[PurePath]:
     observed = [checkpoint for checkpoint in origins if checkpoint in series]
-    if len({origins[checkpoint] for checkpoint in observed}) > 1:
+    is_one_network = len({origins[checkpoint] for checkpoint in observed}) == 1
+    if not is_one_network:
         return []
-    if len(observed) > 1:  # the observer describes only the newest files of a long series
-        proven = series
-    else:
-        proven = [one for one in series if one in observed or _has_recorded_its_counter(one, recorded[one])]
-    if not proven:
-        return []
-    kept = _chosen_instead(observed, origins) or [*observed, *proven][0]
+    proven = series if len(observed) > 1 else observed  # the observer describes only the newest files of a long series
+    kept = _chosen_instead(observed, origins) or observed[0]
     return [checkpoint for checkpoint in proven if checkpoint != kept]
-
-
-def _has_recorded_its_counter(checkpoint: PurePath, recorded: set[int]) -> bool:
-    """Programs count from 0 or from 1."""
-    counters = map(int, re.findall(r"\d+", checkpoint.name))
-    return any(abs(counter - count) <= 1 for counter in counters for count in recorded)
 
 
 def _chosen_instead(observed: list[PurePath], origins: Origins) -> PurePath | None:
     """The chosen model, if it is another save of the network of these checkpoints."""
-    if not observed:
-        return None
     chosen = next(iter(origins))
     name = observed[0].name
     is_a_checkpoint = len(observed) > 1 or _COUNTED.search(name) or _LAST.search(name)

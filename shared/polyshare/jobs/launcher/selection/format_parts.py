@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import json
+import mmap
+import os
 import re
 from collections.abc import Collection
 from pathlib import Path, PurePath
@@ -9,6 +12,8 @@ from pathlib import Path, PurePath
 from polyshare.toolkit.model_files import content
 from polyshare.toolkit.model_files.formats import PRETRAINED_PROCESSOR, PRETRAINED_WEIGHTS, Format, format_of
 
+DESCRIPTION = "signature.json"
+_MAX_DESCRIPTION = 16 * 1024**2  # bytes, as in translation.stated_description
 _PRETRAINED = (
     rf"{PRETRAINED_WEIGHTS.pattern}|{PRETRAINED_PROCESSOR.pattern}"
     r"|(adapter_|sentence_bert_)?config(_sentence_transformers)?\.json"
@@ -21,7 +26,9 @@ _MODEL_FOLDERS = {  # a file that marks a folder as a model, and the paths of th
 }
 _TENSORFLOW_CHECKPOINT = b"_CHECKPOINTABLE_OBJECT_GRAPH"
 _OF_TRANSFORMERS = re.compile(rb'"(transformers_version|peft_type|tokenizer_class|pretrained_cfg)"')
-_TRAINER_FILES = ("trainer_state.json", "training_args.bin")
+_ONNX_LOCATION = re.compile(
+    rb"\x0a\x08location\x12([\x80-\xff]?[\x00-\x7f])"
+)  # with the length of the path, as a varint
 
 
 def is_in_model_folder(root: Path, path: PurePath, written: Collection[PurePath]) -> bool:
@@ -37,21 +44,34 @@ def is_of_transformers(file: Path) -> bool:
     """Whether a file is a part of a folder that transformers has saved."""
     if file.suffix == ".py":
         sign = re.compile(rb'"auto_map".*"%b\.' % re.escape(file.stem.encode(errors="replace")), re.DOTALL)
-    elif re.fullmatch(_PRETRAINED, file.name) or file.name in _TRAINER_FILES:
+    elif file.name == "config.json":  # a program can write its own settings beside a tokenizer
+        return bool(_OF_TRANSFORMERS.search(content.head(file)))
+    elif re.fullmatch(_PRETRAINED, file.name):
         sign = _OF_TRANSFORMERS
     else:
         return False
     return any(sign.search(content.head(configuration)) for configuration in file.parent.glob("*config.json"))
 
 
-def named_by(root: Path, path: PurePath) -> set[PurePath]:
-    """The files that a signature.json describes, or in which an ONNX model keeps its tensors."""
-    names: list[str] = []
-    if path.name == "signature.json":
-        text = content.head(root / path).decode(errors="replace")
-        names = re.findall(r'"(?:model|source|parameters|file)"\s*:\s*"([^"]+)"', text)
-    elif format_of(root / path) is Format.ONNX:
-        graph = (root / path).read_bytes()
-        for field in re.finditer(rb"\x08location\x12(.)", graph, re.DOTALL):
-            names.append(graph[field.end() : field.end() + ord(field[1])].decode(errors="replace"))
-    return {path.parent / name for name in names}
+def described_by(root: Path, path: PurePath) -> set[PurePath]:
+    """The files that a description names. Empty if it can't be read: the translation then says why."""
+    try:
+        description = json.loads(content.head(root / path, _MAX_DESCRIPTION))
+        names = [description.get(field) for field in ("model", "source", "parameters")]
+        names += [step.get("file") for step in description.get("steps") or ()]
+    except (OSError, ValueError, RecursionError, AttributeError, TypeError):
+        return set()
+    return {path.parent / name for name in names if isinstance(name, str)}
+
+
+def external_data(root: Path, path: PurePath) -> set[PurePath]:
+    """The files in which an ONNX model keeps its tensors. Most environments lack the package onnx."""
+    if format_of(root / path) is not Format.ONNX:
+        return set()
+    with (root / path).open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as graph:
+        names = [graph[field.end() : field.end() + _varint(field[1])] for field in _ONNX_LOCATION.finditer(graph)]
+    return {path.parent / os.fsdecode(name) for name in names}
+
+
+def _varint(encoded: bytes) -> int:
+    return sum((byte & 0x7F) << 7 * position for position, byte in enumerate(encoded))

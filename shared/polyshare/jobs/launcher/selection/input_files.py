@@ -1,4 +1,4 @@
-"""Reads a training's inputs: the names of their columns, and the digests of their files."""
+"""Finds the copies of a training's inputs among the files that its program has written."""
 
 from __future__ import annotations
 
@@ -15,8 +15,6 @@ from polyshare.toolkit.model_files import content
 
 from ..listing import regular_files
 
-_MOST_HEADERS = 100
-_LONGEST_HEADER = 1024 * 1024
 _COMPRESSED = (".gz", ".bz2", ".xz")
 _TAR = re.compile(r"\.(tar(\.\w+)?|tgz|tbz2?|txz)$")
 
@@ -24,16 +22,6 @@ _TAR = re.compile(r"\.(tar(\.\w+)?|tgz|tbz2?|txz)$")
 class Digest(NamedTuple):
     size: int
     sha256: bytes
-
-
-def headers(folder: Path) -> list[list[str]]:
-    """The cells of the first line of each table."""
-    tables = [path for path, _ in regular_files(folder) if path.suffix.lower() in (".csv", ".tsv")]
-    found = []
-    for table in tables[:_MOST_HEADERS]:
-        with (folder / table).open(encoding="utf-8-sig", errors="replace") as file:
-            found.append([cell.strip('" \n') for cell in re.split(r"[,;\t]", file.readline(_LONGEST_HEADER))])
-    return found
 
 
 def copies(folder: Path, written: Mapping[Path, int], *, with_tar: bool) -> set[Path]:

@@ -199,8 +199,8 @@ def _saved(part: Any, place_of: Callable[[], Place]) -> None:
         fit[1].scale = _scale(part)  # the saved numbers, which the check applies
         _saved_fits[place.path, place.key] = fit
     elif hasattr(part, "predict") and (_received.get(part) or type(part).__module__.startswith(_MODEL_LIBRARIES)):
-        model = Model(place_of(), time.monotonic_ns(), _received_by(part), classes=_classes(part))
-        model.class_count = len(model.classes) or None
+        model = Model(place_of(), time.monotonic_ns(), _received_by(part))
+        model.class_count = _class_count(part)
         *before, last = [step for _, step in part.steps] if type(part).__name__ == "Pipeline" else [part]
         model.has_own_steps = bool(before)
         model.is_xgboost = type(last).__module__.startswith("xgboost")
@@ -219,9 +219,9 @@ def _received_by(estimator: Any) -> Received:
     return received
 
 
-def _classes(model: Any) -> list[str]:
+def _class_count(model: Any) -> int | None:
     classes = getattr(model, "classes_", None)
-    return [] if classes is None else list(map(str, classes))
+    return None if classes is None else len(classes) or None
 
 
 def _complete() -> None:

@@ -27,7 +27,7 @@ from polyshare.toolkit.pickles import torch_weights
 from polyshare.toolkit.pickles.nested import walk
 
 _MAX_FILES = 32
-_VIEW = "{} contains the whole tensor that a weight was sliced from, which may be private data: save a .clone()"
+_VIEW = "a file contains the whole tensor that a weight was sliced from, which may be private data: save a .clone()"
 _CONFIGURATIONS = ("config.json", "adapter_config.json")
 
 _onnx_files: list[tuple[Place, int, torch.nn.Module]] = []  # only the newest, with its order
@@ -140,7 +140,7 @@ def _of_weights(place: Place, described: dict[object, Model]) -> Iterator[Model]
         except Undescribed:  # such as the state of an optimiser
             continue
         if format_of(place.path) is Format.TORCH_SAVE and _has_partial_view(state):
-            session.notes.warnings.append(_VIEW.format(place.path.name))
+            session.notes.warnings.append(_VIEW)
         kind = (module, tuple(state))
         own_place = replace(place, key=key)
         if kind not in described:
