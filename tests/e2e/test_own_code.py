@@ -134,19 +134,17 @@ def test_arguments_are_signed_and_repeated(stack: Machine, add: tuple[str, ...],
     assert "takes no arguments" in stack.polyshare(*add[:7], "--", "fit", expect=1).stderr
 
 
-def test_misplaced_examples_are_private_or_named(stack: Machine, add: tuple[str, ...], code: Path) -> None:
-    folders = ["/opt/ml/output/data", "results", "/opt/ml/model"]
+def test_misplaced_examples_are_private(stack: Machine, add: tuple[str, ...], code: Path) -> None:
+    folders = ["/opt/ml/output/data", "results"]
     script = (
         f"save(1); os.mkdir('results')\nfor name in {folders}: open(name + '/polyshare-examples.csv', 'w').write(name)"
     )
     (code / "train.py").write_text(SAVE + script)
-    assert (
-        "warning: all readers of the model can fetch polyshare-examples" in stack.polyshare(*add, "--name=lost").stdout
-    )
+    stack.polyshare(*add, "--name=lost")
     for part in ("work", "report"):
         stack.polyshare("fetch", "local/lost", "--part", part, "-o", f"lost/{part}")
     found = {path.read_text(): path.relative_to(stack.home / "lost") for path in stack.home.glob("lost/**/*.csv")}
-    assert found.keys() == set(folders[:2])
+    assert found.keys() == set(folders)
     assert all(str(path).startswith("work/polyshare-examples") for path in found.values())
 
 

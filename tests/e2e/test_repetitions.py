@@ -113,6 +113,22 @@ def test_another_date_is_the_same_model_and_no_verifier_misreads_that(trainer, s
 
 
 @pytest.mark.exhaustive
+def test_network_with_a_long_series_of_checkpoints_is_repeated(trainer, stack):
+    """Only the observer knows that a plain dict has weights, and it describes only the newest files."""
+    program = """import json, time, torch
+net = torch.nn.Linear(2, 1)
+optimiser = torch.optim.SGD(net.parameters(), 0.1)
+for epoch in range(40):
+    net(torch.ones(4, 2)).sum().backward(); optimiser.step()
+    torch.save(net.state_dict(), f"epoch{epoch}.pt"); time.sleep(0.02)  # longer than a tick of the disk's clock
+torch.save(dict(net.state_dict()), "best.pt"); json.dump(dict(rate=0.1), open("config.json", "w"))"""
+    model = trainer.train(program, "--image=uv:torch")["id"]
+    found = stack.json("reproduce", model)["found"]
+    assert found["outcome"] == "MATCH"
+    assert [path for path in found["files"] if "/" not in path] == ["best.pt"]
+
+
+@pytest.mark.exhaustive
 def test_equal_translations_show_the_same_model(trainer, stack):
     model = trainer.train(RIDGE.format(SEARCH))["id"]
     found = stack.json("reproduce", model)["found"]

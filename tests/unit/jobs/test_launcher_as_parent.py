@@ -27,6 +27,7 @@ def save(path, data=b'1'):
 LAUNCH = "import runpy, sys; sys.path.append('launcher/library'); runpy.run_module('launcher', run_name='__main__')"
 FOREST = b"\x80\x02csklearn.ensemble._forest\nRandomForestClassifier\n)\x81."
 SCALER = b"\x80\x02csklearn.preprocessing._data\nStandardScaler\n)\x81."
+PIPELINE = b"\x80\x02csklearn.pipeline\nPipeline\n)\x81."
 BOOSTER = b"CBM1"
 
 
@@ -136,9 +137,11 @@ json.dump(dict(models={models}, seen=seen), open('../model/polyshare-observed/mo
     return {"__main__.py": program}
 
 
-@pytest.mark.parametrize(("data", "spare"), [(b"GGUF", ["step1"]), (BOOSTER, [])], ids=["network", "boosters"])
+@pytest.mark.parametrize(
+    ("data", "spare"), [(FOREST, ["step1"]), (BOOSTER, []), (PIPELINE, [])], ids=["estimator", "boosters", "pipelines"]
+)
 def test_only_saves_of_one_network_are_spare_and_no_warning_names_them(tmp_path, data, spare):
-    """Boosters have one origin if they were trained on one DMatrix, even with other labels."""
+    """Boosters have one origin if they were trained on one DMatrix, and pipelines if they share a scaler."""
     saves = {"step2": 0, "step1": 0}
     model = model_of(tmp_path, saving(dict.fromkeys(saves, data)), observer=describing(saves))
     assert model == {*saves, "polyshare-observed/models.json"} - set(spare)

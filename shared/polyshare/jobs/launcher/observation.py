@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import mmap
+import re
 import subprocess
 import sys
 import time
@@ -11,12 +12,13 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path, PurePath
 
-from polyshare.toolkit.model_files.formats import BOOSTERS, Format, format_of
+from polyshare.toolkit.model_files import content
+from polyshare.toolkit.model_files.formats import BOOSTERS, format_of
 
 from . import install, notices
 
 FOLDER = "polyshare-observed"  # in a model, as in domain.saved
-_OF_ESTIMATORS = (*BOOSTERS, Format.PICKLE, Format.SKOPS)
+_BOOSTER_OR_PIPELINE = re.compile(rb"(xgboost|lightgbm|catboost|(sklearn|imblearn)\.pipeline)\b")
 _MOST_SECONDS = 120
 _SPARE_SECONDS = 5  # of the job's time limit, whose clock starts before the launcher
 _MEMORY_SHARE = 0.85  # of the job's limit
@@ -92,9 +94,14 @@ class Observation:
 
 
 def observed_networks(model: Path) -> dict[PurePath, frozenset[int]]:
-    """As `observed_models`, without estimators. Different ones share their origin if they share a dataset object."""
-    found = observed_models(model)
-    return {path: origins for path, origins in found.items() if format_of(model / path) not in _OF_ESTIMATORS}
+    """Those of the `observed_models` whose origin proves which network they are."""
+    return {path: origins for path, origins in observed_models(model).items() if not _can_share_origin(model / path)}
+
+
+def _can_share_origin(file: Path) -> bool:
+    """Different boosters have one origin if they share a dataset, and pipelines if they share their first step."""
+    modules = content.member(file, "schema.json", content.HEAD) or content.unpacked_head(file)  # of skops, or a pickle
+    return format_of(file) in BOOSTERS or bool(_BOOSTER_OR_PIPELINE.search(modules))
 
 
 def observed_models(model: Path) -> dict[PurePath, frozenset[int]]:
