@@ -94,6 +94,7 @@ def test_each_training_gets_a_seed_and_the_programs_own_wins(trainer, stack, tmp
 
 def test_another_date_is_the_same_model_and_no_verifier_misreads_that(trainer, stack):
     program = RIDGE.format("model.saved = time.strftime('%Y-%m-%d %H:%M:%S'); time.sleep(1)")
+    program += "open('threshold.txt', 'w').write('0.2')"
     model = trainer.train(program, "--visibility=public")["id"]
     stack.polyshare("login", "--user", "pat", "--organisation", "repeater", "--save", "repeater.json")
     found = stack.polyshare("reproduce", model, "--attest", environ={"POLYSHARE_CONFIG": "repeater.json"}).stdout
@@ -109,6 +110,22 @@ def test_another_date_is_the_same_model_and_no_verifier_misreads_that(trainer, s
     assert "the same model in other bytes: by 1 (repeater)" in claim({})[1]
     for number in (2, 5):
         assert claim(releases.environ(releases.RELEASES[number])) == ("open", "by nobody, contradicted by nobody")
+
+
+@pytest.mark.exhaustive
+def test_network_with_a_long_series_of_checkpoints_is_repeated(trainer, stack):
+    """Only the observer knows that a plain dict has weights, and it describes only the newest files."""
+    program = """import json, time, torch
+net = torch.nn.Linear(2, 1)
+optimiser = torch.optim.SGD(net.parameters(), 0.1)
+for epoch in range(40):
+    net(torch.ones(4, 2)).sum().backward(); optimiser.step()
+    torch.save(net.state_dict(), f"epoch{epoch}.pt"); time.sleep(0.02)  # longer than a tick of the disk's clock
+torch.save(dict(net.state_dict()), "best.pt"); json.dump(dict(rate=0.1), open("config.json", "w"))"""
+    model = trainer.train(program, "--image=uv:torch")["id"]
+    found = stack.json("reproduce", model)["found"]
+    assert found["outcome"] == "MATCH"
+    assert [path for path in found["files"] if "/" not in path] == ["best.pt"]
 
 
 @pytest.mark.exhaustive
@@ -152,6 +169,19 @@ def test_other_log_neither_confirms_nor_accuses(trainer, stack):
     program = "open('/opt/ml/model/train.log', 'w').write(str('/runner/' in open('/proc/self/mountinfo').read()))"
     found = stack.json("reproduce", trainer.train(program)["id"], expect=2)["found"]
     assert "named as logs" in found["shown"][-1]
+
+
+def test_file_without_a_counterpart_neither_confirms_nor_accuses(trainer, stack):
+    program = "import os; open(os.urandom(8).hex() + '.bin', 'wb').write(os.urandom(8))"
+    found = stack.json("reproduce", trainer.train(program)["id"], expect=2)["found"]
+    assert "no counterpart" in found["shown"][-1]
+
+
+def test_file_without_a_counterpart_excuses_no_other_file(trainer, stack):
+    program = """in_a_job = '/runner/' in open('/proc/self/mountinfo').read()
+open('weights.bin', 'w').write(str(in_a_job)); in_a_job and open('more', 'w')"""
+    found = stack.json("reproduce", trainer.train(program)["id"], expect=1)["found"]
+    assert found["differences"] == {"more": "not in the repetition", "weights.bin": "other bytes"}
 
 
 def test_second_model_in_a_file_is_not_vouched_for_by_the_first(trainer, stack):

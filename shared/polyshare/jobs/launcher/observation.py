@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import mmap
+import re
 import subprocess
 import sys
 import time
@@ -11,8 +12,13 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path, PurePath
 
+from polyshare.toolkit.model_files import content
+from polyshare.toolkit.model_files.formats import BOOSTERS, format_of
+
 from . import install, notices
 
+FOLDER = "polyshare-observed"  # in a model, as in domain.saved
+_BOOSTER_OR_PIPELINE = re.compile(rb"(xgboost|lightgbm|catboost|(sklearn|imblearn)\.pipeline)\b")
 _MOST_SECONDS = 120
 _SPARE_SECONDS = 5  # of the job's time limit, whose clock starts before the launcher
 _MEMORY_SHARE = 0.85  # of the job's limit
@@ -29,12 +35,10 @@ except BaseException:
 
 @dataclass(frozen=True)
 class Uses:
-    """The files in which the program has saved its models, and the numbers and names of their inputs and classes."""
+    """The files in which the program has saved its models and its fitted transformers."""
 
     models: set[Path] = field(default_factory=set)
-    widths: set[int] = field(default_factory=set)
-    columns: set[str] = field(default_factory=set)
-    classes: set[str] = field(default_factory=set)
+    transformers: set[Path] = field(default_factory=set)
 
 
 @dataclass(frozen=True)
@@ -68,9 +72,7 @@ class Observation:
             with suppress(ValueError):  # its process was killed
                 noted = json.loads(file.read_bytes())
                 found.models.update(map(Path, noted["models"]))
-                found.widths.update(noted["widths"])
-                found.columns.update(noted.get("columns", ()))  # the observers of earlier releases note no names
-                found.classes.update(noted.get("classes", ()))
+                found.transformers.update(map(Path, noted.get("transformers", ())))  # not up to release 0.8.0
                 for warning in noted["warnings"]:
                     notices.warn(warning)
         return found
@@ -92,10 +94,21 @@ class Observation:
 
 
 def observed_networks(model: Path) -> dict[PurePath, frozenset[int]]:
-    """The networks that the observer has found in each file of the folder `model`. The chosen file comes first."""
+    """Those of the `observed_models` whose origin proves which network they are."""
+    return {path: origins for path, origins in observed_models(model).items() if not _can_share_origin(model / path)}
+
+
+def _can_share_origin(file: Path) -> bool:
+    """Different boosters have one origin if they share a dataset, and pipelines if they share their first step."""
+    modules = content.member(file, "schema.json", content.HEAD) or content.unpacked_head(file)  # of skops, or a pickle
+    return format_of(file) in BOOSTERS or bool(_BOOSTER_OR_PIPELINE.search(modules))
+
+
+def observed_models(model: Path) -> dict[PurePath, frozenset[int]]:
+    """The origins of the observed models in each file of the folder `model`. The chosen file comes first."""
     found: dict[PurePath, frozenset[int]] = {}
     try:
-        for entry in json.loads((model / "polyshare-observed/models.json").read_bytes())["models"]:
+        for entry in json.loads((model / FOLDER / "models.json").read_bytes())["models"]:
             path = PurePath(entry["signature"]["model"])
             found[path] = found.get(path, frozenset()) | {entry["origin"]}
     except (OSError, ValueError, LookupError, TypeError):
