@@ -10,7 +10,7 @@ import sys
 import threading
 from collections.abc import Callable
 from dataclasses import replace
-from functools import cache
+from functools import cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -86,9 +86,7 @@ def build(settings: Settings, inbox_keys: InboxKeys | None = None) -> Ports:
         inbox=cache(lambda: _inbox(settings, store)),
         runner=cache(lambda: _runner(settings)),
         ledger=cache(lambda: _ledger(settings)),
-        inbox_credentials=lambda organisation, uploader: _inbox_credentials(
-            settings, inbox_keys, organisation, uploader
-        ),
+        inbox_credentials=partial(_inbox_credentials, settings, inbox_keys),
         gather=Pacer().gather,
         free_bytes=lambda: _free_bytes(settings),
         count_request=RequestCounter().count,
@@ -233,7 +231,11 @@ def _ledger(settings: Settings) -> Ledger:
 
 
 def _inbox_credentials(
-    settings: Settings, store_keys: InboxKeys | None, organisation: str, uploader: Uploader | None
+    settings: Settings,
+    store_keys: InboxKeys | None,
+    organisation: str,
+    uploader: Uploader | None,
+    readable: list[str] | None,
 ) -> InboxCredentials:
     if settings.inbox_url or settings.store_url:
         inbox = settings.inbox_url or settings.bucket_name(Bucket.INBOX)
@@ -244,7 +246,7 @@ def _inbox_credentials(
     if settings.inbox_role:
         from polyshare.store.inbox_session import inbox_session
 
-        return inbox_session(settings, _keys(settings), organisation, uploader)
+        return inbox_session(settings, _keys(settings), organisation, uploader, readable)
     if store_keys is None:
         raise Misconfigured("inbox credentials need a role: set POLYSHARE_INBOX_ROLE (docs/deploy.md)")
     return store_keys(organisation, uploader)

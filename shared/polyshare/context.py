@@ -30,6 +30,9 @@ from polyshare.telemetry.opentelemetry import Telemetry
 _THREADS = 8
 _UUID_VERSION, _UUID_VARIANT = 7, 0b10
 
+# The key of an organisation, or of its uploader. The list has the only sources that it may read; None means all.
+IssueInboxKey = Callable[[str, Uploader | None, list[str] | None], InboxCredentials]
+
 
 @dataclass(frozen=True)
 class Ports:
@@ -43,7 +46,7 @@ class Ports:
     inbox: Callable[[], Inbox]
     runner: Callable[[], Runner]
     ledger: Callable[[], Ledger]
-    inbox_credentials: Callable[[str, Uploader | None], InboxCredentials]  # for an organisation, or its uploader
+    inbox_credentials: IssueInboxKey
     clock: Clock = field(default_factory=SystemClock)
     random: Random = field(default_factory=SystemRandom)
     # Owner of this process's leases.
@@ -63,6 +66,7 @@ class Ports:
     job_inbox: Callable[[], Inbox] | None = None
     # Only the embedded store keeps keys. It asks for the uploaders under its lock, so that the newest list wins.
     keep_upload_keys: Callable[[Callable[[], list[Uploader]]], None] = lambda _: None
+    limit_inbox_keys: Callable[[Callable[[], dict[str, list[str]]]], bool] = lambda _: False  # see inbox.privacy
 
     @property
     def for_jobs(self) -> Ports:

@@ -17,6 +17,9 @@ from boto3.s3.transfer import TransferConfig
 from botocore.exceptions import ClientError
 
 from polyshare.api import InboxCredentials
+from polyshare.client import Client
+from polyshare.domain.assets import Visibility
+from polyshare.errors import NotFound
 from tests.support.machines.machine import Machine, s3, wait_until
 from tests.support.servers.upload_keys import assert_only_uploads
 
@@ -192,7 +195,7 @@ def test_object_deleted_before_ingest_is_reported(stack: Machine, inbox: Inbox) 
         ("nested", {"a": b"1"}, b'{"metadata": {"of": {"a": 1}}}', "of"),
         ("taken-field", {"a": b"1"}, b'{"metadata": {"organisation": "else"}}', "organisation"),
         ("bad-visibility", {"a": b"1"}, b'{"visibility": "everyone"}', "visibility"),
-        ("nobodys", {"a": b"1"}, b'{"visibility": "private"}', "organisation"),
+        ("nobodys", {"a": b"1"}, b'{"visibility": "private"}', "an upload can't make"),
         ("no-files", {}, b"{}", "no files"),
         ("Bad_Name!", {"a": b"1"}, b"{}", "Bad_Name!"),
         ("case", {"a": b"1", "A": b"2"}, b"{}", "A"),
@@ -290,3 +293,54 @@ def test_devices_key_only_uploads_and_is_withdrawn_alone(stack, inbox):
     _, renewed = key_of("north", "--days", str(8 / 86_400))
     assert not uploads(north)
     wait_until(lambda: not uploads(renewed), 120, "an expired token's key still works")
+
+
+def test_no_inbox_key_reads_a_private_dataset_and_its_folder_still_grows(tmp_path: Path) -> None:
+    with Machine(tmp_path).running() as machine, machine.client() as admin:  # the limits would reach other tests
+        inbox = Inbox(admin.inbox_credentials())
+        bucket = inbox.key.bucket
+
+        def read(key: str) -> bytes:
+            return inbox.s3.get_object(Bucket=bucket, Key=key)["Body"].read()
+
+        inbox.put("meters", {"monday.csv": b"private 1"})
+        inbox.put("open", {"a.csv": b"open"})
+        inbox.s3.put_object(Bucket=bucket, Key="local/prices.csv", Body=b"private 2")
+        for source in ("meters", "open", "prices.csv"):
+            inbox.wait(source, "registered")
+        for name, key in (("local/meters", "local/meters/monday.csv"), ("local/prices", "local/prices.csv")):
+            assert read(key).startswith(b"private")
+            assert not admin.set_visibility(name, Visibility.PRIVATE).warnings
+            with pytest.raises(ClientError, match="AccessDenied"):
+                read(key)
+
+        with Client(url=admin.profile.url, token=admin.create_token("colleague", role="publisher").token) as colleague:
+            inbox = Inbox(colleague.inbox_credentials())
+            inbox.put("meters", {"tuesday.csv": b"private 3"}, b'{"visibility": "organisation"}')
+            inbox.wait("meters", "registered", version=2)
+            with pytest.raises(NotFound):
+                colleague.status("local/meters")
+        spellings = ("meters/tuesday.csv", "/meters/monday.csv", "open/../prices.csv", "prices.csv/")
+        for key in (f"local/{spelling}" for spelling in spellings):
+            with pytest.raises(ClientError, match=r"AccessDenied|Invalid"):
+                read(key)
+            with pytest.raises(ClientError, match=r"AccessDenied|Invalid"):
+                inbox.s3.copy_object(Bucket=bucket, Key="local/open/copy", CopySource=f"{bucket}/{key}")
+        assert read("local/open/a.csv") == b"open"
+        assert inbox.s3.head_object(Bucket=bucket, Key="local/meters/monday.csv")["ContentLength"] == 9
+        admin.fetch("local/meters", tmp_path / "fetched")
+        assert {file.read_bytes() for file in (tmp_path / "fetched").glob("*.csv")} == {b"private 1", b"private 3"}
+
+        for name in ("local/meters", "local/prices"):
+            admin.set_visibility(name, Visibility.ORGANISATION)
+        inbox.put("unfinished", {"a.csv": b"open"}, marker=None)
+        wait_until(lambda: _is_readable(inbox, "local/unfinished/a.csv"))
+        assert read("local/prices.csv") == b"private 2"
+
+
+def _is_readable(inbox: Inbox, key: str) -> bool:
+    try:
+        inbox.s3.get_object(Bucket=inbox.key.bucket, Key=key)
+    except ClientError:
+        return False
+    return True

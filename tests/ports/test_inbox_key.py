@@ -276,6 +276,32 @@ def test_uploaders_session_can_only_upload_to_its_folder(server, minio, store):
     assert_only_uploads(found, "mine/meters/hall/")
 
 
+@pytest.mark.parametrize("store", ["seaweedfs", "minio"])
+@pytest.mark.parametrize("others", [0, 500])
+def test_session_of_an_organisation_with_a_private_source_reads_only_the_others(server, minio, store, others):
+    settings, root = server.settings, ROOT
+    if store == "minio":
+        root, bucket = ROOT_KEY, minio.buckets(f"private{others}")[Bucket.INBOX]
+        settings = replace(settings, s3_endpoint=minio.endpoint, sts_endpoint=minio.endpoint, bucket_inbox=bucket)
+    readable = ["ours/open/", "ours/p*", *(f"ours/{number}.csv" for number in range(others))]
+    found = inbox_session(settings, StaticCredentials(*root), "ours", readable=readable)
+    client = Mine(found.access_key, found.secret_key, found.session_token).client("s3", settings.s3_endpoint)
+
+    def is_readable(key):
+        client.put_object(Bucket=found.bucket, Key=key, Body=b"rows")
+        return not refused(lambda: client.get_object(Bucket=found.bucket, Key=key))
+
+    assert not is_readable("ours/private/a.csv")
+    assert refused(
+        lambda: client.copy_object(
+            Bucket=found.bucket, Key="ours/open/b", CopySource=f"{found.bucket}/ours/private/a.csv"
+        )
+    )
+    assert is_readable(status_key("ours/private/"))
+    assert is_readable("ours/private/_temporary/0/a.csv")
+    assert is_readable("ours/open/a.csv") == (others == 0)  # a policy has no room for so many
+
+
 def test_session_has_expiry_bucket_and_prefix(server: Seaweed) -> None:
     found: InboxCredentials = inbox_session(server.settings, StaticCredentials(*ROOT), "acme")
     assert (found.bucket, found.prefix, found.endpoint) == (INBOX, "acme/", server.endpoint)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import enum
 import re
 import uuid
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -65,7 +65,7 @@ class State(enum.StrEnum):
     FAILED = "failed"
 
 
-INBOX_OWNER = "inbox:"  # with an organisation, the owner of the datasets from its inbox
+INBOX_OWNER = "inbox:"  # with an organisation, the owner of the datasets from its inbox; its admins read as that owner
 UNACKNOWLEDGED = (State.UPLOADING, State.REGISTERING)
 COMPLETE = (State.REGISTERED, State.TRAINED, State.TRANSLATED, State.EVALUATED)  # the asset has its files
 CANCELLED_BY = "cancelled by "  # starts the reason of a cancelled asset
@@ -143,6 +143,18 @@ class Caller:
     def organisations_as(self, role: Role) -> list[str]:
         """The organisations in which the caller has at least this role."""
         return [name for name, actual in self.organisations.items() if actual >= role]
+
+    @property
+    def read_access(self) -> list[str]:
+        """What a job stores of its requester: the organisations, and the owners of the inboxes that it reads as."""
+        return sorted([*self.organisations, *(INBOX_OWNER + name for name in self.organisations_as(Role.ADMIN))])
+
+    @classmethod
+    def of_job(cls, subject: str, read_access: Collection[str]) -> Caller:
+        """A publisher with this `read_access`."""
+        names = (name for name in read_access if not name.startswith(INBOX_OWNER))
+        roles = {name: Role.ADMIN if INBOX_OWNER + name in read_access else Role.PUBLISHER for name in names}
+        return cls(subject, roles)
 
 
 ANONYMOUS = Caller("")

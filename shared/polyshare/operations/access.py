@@ -173,7 +173,7 @@ def hold_source(connection: sa.Connection, source: str) -> None:
 
 def requester(job: JobRow, asset: Asset) -> Caller:
     """The caller who registered a job, from the catalogue. A job has their read access."""
-    return Caller(asset.owner, dict.fromkeys(job.organisations or [asset.organisation], Role.PUBLISHER))
+    return Caller.of_job(asset.owner, job.organisations or [asset.organisation])
 
 
 def partner_of(

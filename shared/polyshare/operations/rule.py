@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from polyshare.catalogue.assets import BRIEF_COLUMNS, ERASED_COLUMNS, Asset, BriefAsset, read_asset, read_brief
 from polyshare.catalogue.statements import in_list, one_of, written
 from polyshare.catalogue.tables import assets, grants, parents
-from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Role, Visibility
+from polyshare.domain.assets import INBOX_OWNER, UNACKNOWLEDGED, Access, Caller, Kind, Role, Visibility
 
 _A = TypeVar("_A", bound=BriefAsset)
 PARTNER = "requested_by"  # field of a translation or an evaluation that another organisation requested
@@ -76,7 +76,9 @@ def meets(asset: sa.ColumnClause[str], *conditions: sa.ColumnElement[bool]) -> s
 
 def _readable() -> sa.ColumnElement[bool]:
     def admits(row: sa.FromClause) -> sa.ColumnElement[bool]:
-        inside = (row.c.visibility == written(Visibility.ORGANISATION)) | (row.c.owner == CALLER)
+        is_from_inbox = row.c.owner == sa.literal_column(f"'{INBOX_OWNER}'", sa.String) + row.c.organisation
+        owns = (row.c.owner == CALLER) | (is_from_inbox & in_list(row.c.organisation, "caller_is_admin_in"))
+        inside = (row.c.visibility == written(Visibility.ORGANISATION)) | owns
         return sa.or_(row.c.visibility == written(Visibility.PUBLIC), is_callers(row.c.organisation) & inside)
 
     def granted(row: sa.FromClause) -> sa.ColumnElement[bool]:

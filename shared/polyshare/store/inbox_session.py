@@ -6,7 +6,7 @@ A session policy limits the role to one prefix. So no users are created, and cre
 from __future__ import annotations
 
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any
 
@@ -18,17 +18,35 @@ from polyshare.store.keys import RoleCredentials, StaticCredentials
 
 _SECONDS = 10
 _UPLOADING = ("s3:PutObject", "s3:AbortMultipartUpload", "s3:ListMultipartUploadParts")
+_LONGEST_POLICY = 2048  # characters that STS accepts
+_POLICY_SYNTAX = frozenset("*?$\\")
+# The status files, and the temporary files that Spark, Hadoop and copy tools read to give them their final names.
+_ALWAYS_READABLE = (
+    "*polyshare.status.json",
+    "*/_temporary/*",
+    "*/.spark-staging-*",
+    "*/__magic*",
+    "*._COPYING_",
+    "*.partial",
+)
 
 
 def inbox_session(
-    settings: Settings, keys: StaticCredentials | RoleCredentials, organisation: str, uploader: Uploader | None = None
+    settings: Settings,
+    keys: StaticCredentials | RoleCredentials,
+    organisation: str,
+    uploader: Uploader | None = None,
+    readable: Sequence[str] | None = None,
 ) -> InboxCredentials:
-    """Raises Invalid, Unavailable, Misconfigured."""
+    """`readable` is explained in `may_use`. Raises Invalid, Unavailable, Misconfigured."""
     import boto3
     from botocore.config import Config
     from botocore.exceptions import BotoCoreError, ClientError, ConnectionError, HTTPClientError
 
     check_name(organisation, "organisation")
+    document = _compact(policy(settings, organisation, uploader, readable))
+    if len(document) > _LONGEST_POLICY:
+        document = _compact(policy(settings, organisation, uploader, readable=[]))
     try:
         client = boto3.session.Session(botocore_session=keys.session()).client(
             "sts",
@@ -40,7 +58,7 @@ def inbox_session(
             client.assume_role,
             RoleArn=settings.inbox_role,
             RoleSessionName=f"inbox-{organisation}"[:64],
-            Policy=json.dumps(policy(settings, organisation, uploader), separators=(",", ":")),
+            Policy=document,
             DurationSeconds=settings.inbox_seconds,
         )
         made = _in_either_form(client, assume)["Credentials"]
@@ -68,11 +86,13 @@ def inbox_session(
     )
 
 
-def policy(settings: Settings, organisation: str, uploader: Uploader | None = None) -> dict[str, Any]:
+def policy(
+    settings: Settings, organisation: str, uploader: Uploader | None = None, readable: Sequence[str] | None = None
+) -> dict[str, Any]:
     """The session policy: one prefix, the bucket's region, and on AWS the role's KMS keys. MinIO refuses those."""
     is_aws = not settings.sts_endpoint or ".amazonaws." in settings.sts_endpoint
     bucket = f"arn:{settings.inbox_role.split(':')[1] if is_aws else 'aws'}:s3:::{settings.bucket_inbox}"
-    statements = [may_upload(bucket, uploader.prefix)] if uploader else _may_use(bucket, f"{organisation}/")
+    statements = [may_upload(bucket, uploader.prefix)] if uploader else may_use(bucket, f"{organisation}/", readable)
     statements.append({"Effect": "Allow", "Action": ["s3:GetBucketLocation"], "Resource": [bucket]})
     if is_aws:
         statements.append({"Effect": "Allow", "Action": ["kms:Decrypt", "kms:GenerateDataKey"], "Resource": ["*"]})
@@ -84,13 +104,26 @@ def may_upload(bucket_arn: str, prefix: str) -> dict[str, Any]:
     return {"Effect": "Allow", "Action": list(_UPLOADING), "Resource": [f"{bucket_arn}/{prefix}*"]}
 
 
-def _may_use(bucket_arn: str, prefix: str) -> list[dict[str, Any]]:
-    actions = ["s3:GetObject", "s3:DeleteObject", *_UPLOADING]
+def may_use(bucket_arn: str, prefix: str, readable: Sequence[str] | None) -> list[dict[str, Any]]:
+    """The statements for an organisation's key. It reads all its uploads, or only the `readable` folders and files.
+
+    They name the readable objects instead of denying the others: SeaweedFS copies a/b if a policy allows only a//b.
+    """
+    patterns = [f"{prefix}*"]
+    if readable is not None:
+        patterns = [prefix + pattern for pattern in _ALWAYS_READABLE]
+        literal = [source for source in readable if _POLICY_SYNTAX.isdisjoint(source)]
+        patterns += [f"{source}*" if source.endswith("/") else source for source in literal]
     below = {"StringLike": {"s3:prefix": [f"{prefix}*"]}}
     return [
-        {"Effect": "Allow", "Action": actions, "Resource": [f"{bucket_arn}/{prefix}*"]},
+        {"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": [f"{bucket_arn}/{one}" for one in patterns]},
+        {"Effect": "Allow", "Action": ["s3:DeleteObject", *_UPLOADING], "Resource": [f"{bucket_arn}/{prefix}*"]},
         {"Effect": "Allow", "Action": ["s3:ListBucket"], "Resource": [bucket_arn], "Condition": below},
     ]
+
+
+def _compact(document: dict[str, Any]) -> str:
+    return json.dumps(document, separators=(",", ":"))
 
 
 def _in_either_form(client: Any, assume: Callable[[], Any]) -> Any:

@@ -398,7 +398,7 @@ class _NoLine:
         raise AssertionError(url)
 
 
-def _no_credentials(organisation: str, _: object) -> Any:
+def _no_credentials(organisation: str, *_: object) -> Any:
     raise AssertionError(organisation)
 
 

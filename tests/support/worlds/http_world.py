@@ -75,7 +75,7 @@ class HttpWorld:
         self.store, self.ledger, self.clock = self.world.store, self.world.ledger, self.world.clock
         self.use(
             authenticator=TokenAuthenticator(AcceptedIssuer(ISSUER, str(jwks))),
-            inbox_credentials=lambda named, _: InboxCredentials("", "", "inbox", f"{named}/", "key", "secret"),
+            inbox_credentials=lambda named, *_: InboxCredentials("", "", "inbox", f"{named}/", "key", "secret"),
         )
 
     def use(self, **ports: Any) -> None:

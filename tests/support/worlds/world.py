@@ -403,5 +403,5 @@ def rebuilt_on(ports: Ports, catalogue: Catalogue, **changes: Any) -> Ports:
     return replace(ports, catalogue=catalogue, **changes)
 
 
-def _no_credentials(organisation: str, _: object) -> api.InboxCredentials:
+def _no_credentials(organisation: str, *_: object) -> api.InboxCredentials:
     raise Invalid(f"{organisation} needs no inbox key here")

@@ -24,6 +24,7 @@ from polyshare.operations.evaluations.parameters import check_parameters
 from polyshare.operations.evaluations.pins import pin_before_change
 from polyshare.operations.governance.exposure import sharing_warnings
 from polyshare.operations.governance.following import pass_on, wider_translations
+from polyshare.operations.inbox.privacy import follow_visibility
 from polyshare.operations.journal.changes import Shared, SharedToEvaluate, Unshared, VisibilitySet
 from polyshare.operations.rule import models_of, standing
 
@@ -81,7 +82,8 @@ def set_visibility(ports: Ports, caller: Caller, reference: str, body: SetVisibi
         asset = get_asset(connection, asset.id)
         pass_on(connection, ports, asset, older=not narrows)
         found = _grants(connection, caller, asset, now)
-    return replace(found, warnings=sharing_warnings(ports, caller, asset, _new_readers(asset, body.visibility)))
+    warnings = sharing_warnings(ports, caller, asset, _new_readers(asset, body.visibility))
+    return replace(found, warnings=[*warnings, *follow_visibility(ports, asset)])
 
 
 def list_grants(

@@ -97,6 +97,8 @@ def check(ports: Ports, arrival: Arrival, document: bytes | None) -> Drop:
         with ports.catalogue.reading() as connection:
             admit(connection, arrival, drop)
             check_not_withdrawn(connection, arrival.marker, objects)
+    elif drop.visibility == Visibility.PRIVATE:
+        raise Invalid("an upload can't make a reserved dataset private: use polyshare visibility afterwards")
     _check_announced(arrival.announced, objects)
     _check_not_overwritten(ports, arrival)
     check_room(ports, arrival.organisation, objects.size - arrival.unchanged_size)
@@ -106,15 +108,20 @@ def check(ports: Ports, arrival: Arrival, document: bytes | None) -> Drop:
 def admit(connection: sa.Connection, arrival: Arrival, drop: Drop) -> Limit | None:
     """Check that the source can be the next version of its name. Returns the limit of its visibility, if any.
 
-    Raises Invalid if it would be private: the inbox's key is shared, so the dataset has no user as its owner.
+    Raises Invalid if it would be private without an admin's choice: only admins could read it, and not its uploader.
     """
     objects, organisation, name = arrival.objects, arrival.organisation, arrival.name
     caller = inbox_caller(organisation)
     visibility = admit_version(connection, caller, organisation, name, Kind.DATASET, drop.visibility, arrival.now)
     limit = limit_of(connection, organisation, name, visibility, objects)
-    if visibility == Visibility.PRIVATE:
+    if limit is None and drop.visibility == Visibility.PRIVATE:
         raise Invalid(
-            f"the last version of {organisation}/{name} is private, and datasets from the inbox can't be:"
+            f"an upload can't make {organisation}/{name} private:"
+            " use polyshare dataset add, or ask an admin to change its visibility"
+        )
+    if limit is None and visibility == Visibility.PRIVATE:
+        raise Invalid(
+            f"the last version of {organisation}/{name} is a user's private dataset:"
             f" set visibility in a folder's {MARKER}, or use polyshare dataset add"
         )
     if objects.is_single:  # lone.json is no new version of lone.csv
@@ -167,8 +174,6 @@ def _parse(marker: StoredObject, body: bytes | None) -> Drop:
         check_metadata(drop.metadata)
     except Invalid as error:
         raise Invalid(f"{marker.key}: {error.message}") from error
-    if drop.visibility == Visibility.PRIVATE:
-        raise Invalid(f"{marker.key}: datasets from the inbox can't be private: set visibility to organisation")
     return drop
 
 

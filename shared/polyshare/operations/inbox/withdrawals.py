@@ -12,7 +12,7 @@ from polyshare.catalogue.asset_transitions import limit_visibility
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.stages import add_stage, remove_stage
 from polyshare.catalogue.tables import assets, inbox_drops
-from polyshare.domain.assets import Visibility
+from polyshare.domain.assets import INBOX_OWNER, Visibility
 from polyshare.errors import Invalid
 from polyshare.operations.inbox.sources import MARKER, Objects
 from polyshare.ports import StoredObject
@@ -76,22 +76,35 @@ def follow_withdrawals(connection: sa.Connection, asset: Asset, same: Container[
 def _versions(connection: sa.Connection, organisation: str, name: str) -> Sequence[sa.Row[Any]]:
     """The newest first."""
     named = assets.c.organisation == organisation, assets.c.name == name, assets.c.version.is_not(None)
-    columns = assets.c["id", "name", "version", "visibility", "is_visibility_set", "erased"]
+    columns = assets.c["id", "name", "version", "visibility", "is_visibility_set", "erased", "owner"]
     query: sa.Select[Any] = sa.select(*columns).where(*named)
     return connection.execute(query.order_by(assets.c.version.desc())).all()
 
 
 def _limit(versions: Sequence[sa.Row[Any]], same: Container[str], wanted: Visibility) -> Limit | None:
     """Versions with the same files count on their own too, so that a return to withdrawn files is limited."""
-    limit = _limit_among(versions, wanted)
+    from_inbox = [version for version in versions if version.owner.startswith(INBOX_OWNER)]
     with_same_files = [version for version in versions if version.id in same]
+    if private := _private_among(from_inbox) or _private_among(with_same_files):
+        return private
+    limit = _limit_among(versions, wanted)
     limit = _limit_among(with_same_files, limit.visibility if limit else wanted) or limit
     if limit is not None and limit.visibility == Visibility.PRIVATE:
         raise Withdrawn(
-            f"{limit.reason}, and datasets from the inbox can't be private:"
+            f"{limit.reason}, and the inbox can't add to a user's private dataset:"
             " change that with polyshare visibility, or use another name"
         )
     return limit
+
+
+def _private_among(versions: Sequence[sa.Row[Any]]) -> Limit | None:
+    """`versions` begin with the newest. A private one holds, even if erased, until a later one has more readers."""
+    for version in versions:
+        if version.visibility == Visibility.PRIVATE:
+            return Limit(Visibility.PRIVATE, f"{version.name}@{version.version} is private")
+        if version.erased is None:
+            break
+    return None
 
 
 def _limit_among(versions: Sequence[sa.Row[Any]], wanted: Visibility) -> Limit | None:

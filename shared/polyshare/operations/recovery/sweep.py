@@ -37,7 +37,7 @@ from polyshare.operations.governance.moves import UNRECORDED, record_earlier_mov
 from polyshare.operations.governance.recall import LEFT_BEHIND, erase_translation
 from polyshare.operations.governance.tokens import update_upload_keys
 from polyshare.operations.governance.work_copies import AWAITS_WORK
-from polyshare.operations.inbox import drops, status
+from polyshare.operations.inbox import drops, privacy, status
 from polyshare.operations.jobs.attempts import QUEUE_SECONDS, has_attempts_left, start
 from polyshare.operations.jobs.cancel import abandon
 from polyshare.operations.jobs.results import fail, finish
@@ -69,7 +69,7 @@ def sweep(ports: Ports) -> None:
         _finish_erasures,
         _drop_expired_uploads,
         _forget,
-        update_upload_keys,
+        _update_inbox_keys,
         wake_webhooks,
     )
     unexpected: list[Exception] = []
@@ -233,6 +233,11 @@ def _anchor_pending(ports: Ports) -> None:
 
 def _look_in_inbox(ports: Ports) -> None:
     drops.look_if_due(ports)
+
+
+def _update_inbox_keys(ports: Ports) -> None:
+    update_upload_keys(ports)
+    privacy.limit_inbox_keys(ports)
 
 
 def _report_drops(ports: Ports) -> None:

@@ -166,7 +166,7 @@ def _begin(
             hold_source(connection, parent)
         connection.execute(parents.insert(), {"asset": asset, "position": position, "parent": parent, "role": role})
     if declaration.job:
-        organisations = sorted(caller.organisations)
+        organisations = caller.read_access
         add_job(connection, ports.new_id(), asset, declaration.job, now, organisations=organisations)
     manifest = declaration.manifest
     reused = {**reusable(connection, ports, caller, organisation, manifest), **declaration.stored}

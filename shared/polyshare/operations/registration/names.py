@@ -51,11 +51,11 @@ def admit_version(
 def check_still_admitted(connection: sa.Connection, owner: str, organisation: str, name: str, now: float) -> None:
     """Raises Conflict if a colleague took the name privately during an upload.
 
-    The uploader's other organisations are not stored, so any grant counts.
+    The uploader's roles are not stored, so any grant counts, and so does the access of an admin.
     """
     shared = sa.select(grants.c.organisation).join(assets, assets.c.id == grants.c.asset).where(*_NAMED)
     member = organisation, *connection.scalars(shared.distinct(), {"organisation": organisation, "name": name})
-    _check_reader(connection, Caller(owner, dict.fromkeys(member, Role.READER)), organisation, name, now)
+    _check_reader(connection, Caller(owner, dict.fromkeys(member, Role.ADMIN)), organisation, name, now)
 
 
 def _check_reader(connection: sa.Connection, caller: Caller, organisation: str, name: str, now: float) -> Asset | None:

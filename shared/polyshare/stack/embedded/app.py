@@ -27,7 +27,7 @@ from polyshare.stack.embedded.relay import relay_routes
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout
 from polyshare.stack.listening import HOST
-from polyshare.stack.seaweedfs.inbox_keys import InboxKeys, inbox_credentials
+from polyshare.stack.seaweedfs.inbox_keys import InboxKeys, inbox_credentials, limit_keys
 from polyshare.stack.seaweedfs.webhook import notification_routes
 from polyshare.web import FUNCTIONS
 from polyshare.web.serve import application
@@ -42,7 +42,8 @@ def create() -> Starlette:
     settings = replace(settings, metrics_token_file=str(Keyring(layout).path("metrics_token")))
     apps = {name: application(name) for name in FUNCTIONS}
     ports = build(settings, partial(inbox_credentials, Path(settings.data), settings))
-    ports = replace(ports, keep_upload_keys=InboxKeys(layout, settings.bucket_inbox).keep_uploaders)
+    keep_uploaders = InboxKeys(layout, settings.bucket_inbox).keep_uploaders
+    ports = replace(ports, keep_upload_keys=keep_uploaders, limit_inbox_keys=partial(limit_keys, layout, settings))
     for app in apps.values():
         app.state.ports = ports
     with suppress(Unavailable):  # the next start tries again

@@ -20,7 +20,7 @@ from polyshare.errors import Misconfigured, Unavailable
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
 from polyshare.stack.seaweedfs.weed import identities_path, identity
-from polyshare.store.inbox_session import may_upload
+from polyshare.store.inbox_session import may_upload, may_use
 from polyshare.store.keys import StaticCredentials
 from polyshare.store.sign import UrlSigner
 from polyshare.waiting import polls
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 
 _PATIENCE = 15.0  # time limit for the store to load a new key, in seconds
 _UPLOADER = "upload/"  # begins the names of their identities and policies
+_ORGANISATION = "inbox-"  # likewise
 
 
 def inbox_credentials(data: Path, settings: Settings, organisation: str, uploader: Uploader | None) -> InboxCredentials:
@@ -39,7 +40,7 @@ def inbox_credentials(data: Path, settings: Settings, organisation: str, uploade
         raise Misconfigured("inbox keys of your own object store need a role: set POLYSHARE_INBOX_ROLE")
     keys = InboxKeys(Layout(data), settings.bucket_inbox)
     access_key, secret_key = keys.of_uploader(uploader) if uploader else keys.issue(organisation)
-    _wait_until_known(settings, organisation, access_key, secret_key)
+    _wait_until_known(settings, organisation, lambda: (access_key, secret_key))
     return InboxCredentials(
         endpoint=endpoint,
         region=settings.s3_region,
@@ -51,55 +52,98 @@ def inbox_credentials(data: Path, settings: Settings, organisation: str, uploade
     )
 
 
+def limit_keys(layout: Layout, settings: Settings, readable: Callable[[], dict[str, list[str]]]) -> bool:
+    """Call `InboxKeys.limit`, and wait for the store. Returns False for another store. Raises Unavailable."""
+    if settings.inbox_url or settings.inbox_role or not identities_path(layout).exists():
+        return False
+    keys = InboxKeys(layout, settings.bucket_inbox)
+    _wait_until_known(settings, "probe", lambda: keys.limit(readable))  # a concurrent change replaces the key
+    return True
+
+
 class InboxKeys:
     """Derives a key from the stack's seed, and an organisation's name or a token. So the key never changes."""
 
     def __init__(self, layout: Layout, bucket: str) -> None:
         self._layout, self._bucket = layout, bucket
+        self._arn = f"arn:aws:s3:::{bucket}"
 
     def issue(self, organisation: str) -> tuple[str, str]:
         """The access key and the secret key. The supervisor makes the store reload its keys. Raises Invalid."""
         check_name(organisation, "organisation")
         access_key, secret_key = self._derive_key(organisation)
-        below = f"{self._bucket}/{organisation}/*"
-        actions = f"Read:{below} Write:{below} List:{below}"
-        wanted = identity(f"inbox-{organisation}", access_key, secret_key, actions)
-        with self._locked():
-            known = read_json(identities_path(self._layout))
-            if wanted not in known["identities"]:
-                others = [found for found in known["identities"] if found["name"] != wanted["name"]]
-                write_json(identities_path(self._layout), {**known, "identities": [*others, wanted]})
+        with self._changing() as (identities, policies):
+            name = _ORGANISATION + organisation
+            identities[name] = self._identity(organisation, is_limited=name in policies)
         return access_key, secret_key
+
+    def limit(self, readable: Callable[[], dict[str, list[str]]]) -> tuple[str, str] | None:
+        """Let these organisations' keys read only these sources, and the other organisations' keys all of theirs.
+
+        If there are limits, returns a key without any rights, which the store knows when it has loaded them.
+        """
+        with self._changing() as (identities, policies):
+            limits = readable()
+            limited = [name.removeprefix(_ORGANISATION) for name in policies if name.startswith(_ORGANISATION)]
+            for organisation in sorted({*limited, *limits}):
+                name = _ORGANISATION + organisation
+                identities[name] = self._identity(organisation, is_limited=organisation in limits)
+                if organisation in limits:
+                    policies[name] = self._limited_statements(organisation, limits[organisation])
+                else:
+                    del policies[name]
+            if not limits:
+                return None
+            probe = self._derive_key(f"probe/{json.dumps(limits, sort_keys=True)}")
+            identities["probe"] = identity("probe", *probe, "")
+        return probe
 
     def of_uploader(self, uploader: Uploader) -> tuple[str, str]:
         return self._derive_key(_UPLOADER + uploader.token_digest)
 
     def keep_uploaders(self, valid: Callable[[], list[Uploader]]) -> None:
         """Let exactly these uploaders' keys work."""
-        path = identities_path(self._layout)
-        if not path.exists():  # the operator's own store
+        if not identities_path(self._layout).exists():  # the operator's own store
             return
-        with self._locked():
-            known = read_json(path)
-            identities = {found["name"]: found for found in known["identities"]}
+        with self._changing() as (identities, policies):
             for name in identities:
                 if name.startswith(_UPLOADER):
                     identities[name] = {"name": name}  # a reload keeps the key of an identity that is only missing
-            policies = {}
+                    policies.pop(name, None)
             for uploader in valid():
                 name = f"{_UPLOADER}{uploader.organisation}/{uploader.name}"
                 identities[name] = {**identity(name, *self.of_uploader(uploader), ""), "policyNames": [name]}
-                policies[name] = {"name": name, "content": json.dumps(self._policy(uploader))}
-            wanted = {
-                "identities": list(identities.values()),
-                "policies": [policies[name] for name in sorted(policies)],
-            }
-            if wanted != {"policies": [], **known}:
-                write_json(path, wanted)
+                policies[name] = [may_upload(self._arn, uploader.prefix)]  # the action `Write` would allow deleting
 
-    def _policy(self, uploader: Uploader) -> dict[str, Any]:
-        """SeaweedFS's action `Write` would also allow deleting."""
-        return {"Version": "2012-10-17", "Statement": [may_upload(f"arn:aws:s3:::{self._bucket}", uploader.prefix)]}
+    def _identity(self, organisation: str, *, is_limited: bool) -> dict[str, Any]:
+        name = _ORGANISATION + organisation
+        if is_limited:
+            return {**identity(name, *self._derive_key(organisation), ""), "policyNames": [name]}
+        below = f"{self._bucket}/{organisation}/*"
+        return identity(name, *self._derive_key(organisation), f"Read:{below} Write:{below} List:{below}")
+
+    def _limited_statements(self, organisation: str, readable: list[str]) -> list[dict[str, Any]]:
+        """rclone and pyarrow send HEAD for the files that they upload. It shows no more than a listing."""
+        only_head = {"StringEquals": {"s3:RequestMethod": ["HEAD"]}}
+        below = [f"{self._arn}/{organisation}/*"]
+        may_head = {"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": below, "Condition": only_head}
+        return [*may_use(self._arn, f"{organisation}/", readable), may_head]
+
+    @contextmanager
+    def _changing(self) -> Iterator[tuple[dict[str, Any], dict[str, Any]]]:
+        """The store's identities, and the statements of its policies, by name. Changes are saved at the end."""
+        with self._locked():
+            known = {"policies": [], **read_json(identities_path(self._layout))}
+            identities = {found["name"]: found for found in known["identities"]}
+            policies = {found["name"]: json.loads(found["content"])["Statement"] for found in known["policies"]}
+            yield identities, policies
+            documents = [
+                {"name": name, "content": json.dumps({"Version": "2012-10-17", "Statement": policies[name]})}
+                for name in sorted(policies)
+            ]
+            wanted = {"identities": list(identities.values()), "policies": documents}
+            if wanted != known:
+                write_json(identities_path(self._layout), wanted)
 
     def _derive_key(self, owner: str) -> tuple[str, str]:
         seed = Keyring(self._layout).read("inbox_seed")
@@ -119,14 +163,17 @@ def _derive(seed: str, what: str) -> str:
     return hmac.new(bytes.fromhex(seed), what.encode(), hashlib.sha256).hexdigest()
 
 
-def _wait_until_known(settings: Settings, organisation: str, access_key: str, secret_key: str) -> None:
-    """Ask for a missing object until the store's answer shows that it knows the key."""
-    signer = UrlSigner(settings.s3_endpoint, settings.s3_region, StaticCredentials(access_key, secret_key))
-    with httpx.Client(timeout=5, trust_env=False) as client:
-        for _ in polls(_PATIENCE, pause=0.1):
-            url = signer.url("GET", settings.bucket_inbox, f"{organisation}/.known", seconds=60)
-            with suppress(httpx.TransportError):  # the store is restarting
-                answer = client.get(url)
-                if answer.status_code in (200, 404) or "<Code>AccessDenied</Code>" in answer.text:
-                    return
+def _wait_until_known(settings: Settings, organisation: str, current_key: Callable[[], tuple[str, str] | None]) -> None:
+    """Ask for a missing object until the store's answer shows that it knows the key, if there is one."""
+    for _ in polls(_PATIENCE, pause=0.1):
+        key = current_key()
+        if key is None:
+            return
+        signer = UrlSigner(settings.s3_endpoint, settings.s3_region, StaticCredentials(*key))
+        url = signer.url("GET", settings.bucket_inbox, f"{organisation}/.known", seconds=60)
+        is_tls = url.startswith("https:")  # loading certificates is slow
+        with suppress(httpx.TransportError):  # the store is restarting
+            answer = httpx.get(url, timeout=5, trust_env=False, verify=is_tls)
+            if answer.status_code in (200, 404) or "<Code>AccessDenied</Code>" in answer.text:
+                return
     raise Unavailable("the object store has not loaded the new inbox key yet: try again in a moment")

@@ -116,12 +116,12 @@ def test_a_growing_folder_builds_on_a_repeated_upload_and_refuses_an_erased_nigh
     assert upload(world, night)["state"] == "refused"
 
 
-@pytest.mark.parametrize(("visibility", "field"), [("organisation", "notice"), ("private", "reason")])
-def test_a_return_to_restricted_files_does_not_publish_them(world, visibility, field):
+@pytest.mark.parametrize("visibility", ["organisation", "private"])
+def test_a_return_to_restricted_files_does_not_publish_them(world, visibility):
     first = upload(world, FOLDER)["id"]
     upload(world, {"d/a.csv": b"other"} | PUBLIC)
     world.govern("visibility", first, {"visibility": visibility}, ADMIN)
-    assert f"d@1 was set to {visibility}" in upload(world, FOLDER)[field]
+    assert f"its visibility is {visibility}, because d@1" in upload(world, FOLDER)["notice"]
     assert len(world.rows(sa.select(assets).where(assets.c.visibility == "public"))) == 1
 
 

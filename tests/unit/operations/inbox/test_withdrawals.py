@@ -6,11 +6,13 @@ import pytest
 import sqlalchemy as sa
 
 from polyshare.catalogue.tables import assets, audit
+from polyshare.operations.inbox.privacy import readable_sources
 from polyshare.operations.inbox.sources import SINCE
 from polyshare.ports import Bucket
 from tests.support.worlds.world import ADMIN, World, rebuilt
 
 PUBLIC = {"dataset.json": b'{"visibility": "public"}'}
+PRIVATE = {"dataset.json": b'{"visibility": "private"}'}
 PLAIN = {"dataset.json": b"{}"}
 SUCCESS = {"_SUCCESS": b""}
 DATED = {"dataset.json": b'{"visibility": "public", "metadata": {"night": 2}}'}
@@ -40,7 +42,7 @@ def drop(world, data, marker):
 
 
 def set_visibility(world, dropped, visibility):
-    world.govern("visibility", dropped["id"], {"visibility": visibility}, ADMIN)
+    return world.govern("visibility", dropped["id"], {"visibility": visibility}, ADMIN)
 
 
 def visibilities(world):
@@ -72,9 +74,75 @@ def test_without_a_withdrawal_the_marker_decides(world):
     assert visibilities(world) == ["organisation", "public"] * 2
 
 
-def test_a_dataset_that_was_made_private_takes_no_drop(world):
-    set_visibility(world, drop(world, b"1", PUBLIC), "private")
-    assert "d@1 was set to private" in drop(world, b"2", SUCCESS)["reason"]
+@pytest.mark.parametrize("meanwhile", [status, rebuilt])
+@pytest.mark.parametrize("marker", [SUCCESS, PLAIN, PUBLIC, PRIVATE])
+def test_uploads_to_a_private_dataset_make_private_versions_for_the_admins(world, marker, meanwhile):
+    first = drop(world, b"1", PUBLIC)
+    set_visibility(world, first, "private")
+    meanwhile(world)
+    second = drop(world, b"2", marker)
+    assert "d@1 is private" in second["notice"]
+    assert world.readers(first["id"]) == world.readers(second["id"]) == {ADMIN.subject}
+    assert readable_sources(world.ports) == {"acme": []}
+    set_visibility(world, second, "organisation")
+    assert readable_sources(world.ports) == {}
+    drop(world, b"3", PLAIN)
+    assert visibilities(world) == ["private", "organisation", "organisation"]
+
+
+def test_an_upload_alone_makes_no_private_dataset(world):
+    assert "an upload can't make acme/d private" in drop(world, b"1", PRIVATE)["reason"]
+
+
+@pytest.mark.parametrize("erased", [1, 2])
+def test_erasing_private_versions_does_not_publish_the_next(world, erased):
+    first = drop(world, b"1", PUBLIC)
+    set_visibility(world, first, "private")
+    for version in [first, drop(world, b"2", PUBLIC)][:erased]:
+        world.govern("erase", version["id"], {"confirm": version["id"]}, ADMIN)
+    assert world.readers(drop(world, b"3", PUBLIC)["id"]) == {ADMIN.subject}
+
+
+@pytest.mark.parametrize("visibility", ["private", "organisation"])
+def test_a_version_from_elsewhere_does_not_publish_the_files_of_a_private_folder(world, visibility):
+    set_visibility(world, drop(world, b"1", PLAIN), "private")
+    world.dataset(caller=ADMIN, name="d", visibility=visibility)
+    assert world.readers(drop(world, b"2", PUBLIC)["id"]) == {ADMIN.subject}
+    assert readable_sources(world.ports) == {"acme": []}
+
+
+def test_an_admin_trains_on_a_private_dataset_but_a_colleagues_queued_training_fails(database):
+    world = World(settings={"database": database})
+    world.sweep()
+    dataset = drop(world, b"1", PLAIN)
+    colleagues = world.model(dataset["id"])
+    set_visibility(world, dataset, "private")
+    admins = world.model(dataset["id"], ADMIN)
+    world.settle(sweeps=2)
+    assert world.row(assets, admins.id).state == "trained"
+    assert "can no longer read" in world.row(assets, colleagues.id).reason
+
+
+def test_only_the_other_sources_stay_readable(database):
+    world = World(settings={"database": database})
+    world.sweep()
+    world.drop("acme/open/", {"a.csv": b"1"})
+    world.drop("other/d/", {"a.csv": b"1"})
+    set_visibility(world, drop(world, b"1", PLAIN), "private")
+    assert readable_sources(world.ports) == {"acme": ["acme/open/"]}
+
+
+@pytest.mark.parametrize(
+    ("settings", "warning"),
+    [({"inbox_role": "arn:aws:iam::0:role/inbox"}, "until they expire"), ({"inbox_url": "gs://in"}, "the operator")],
+)
+def test_the_answer_names_the_keys_that_the_registry_cannot_change(settings, warning):
+    world = World(settings=settings)
+    world.sweep()
+    dataset = drop(world, b"1", PLAIN)
+    (found,) = set_visibility(world, dataset, "private").warnings
+    assert warning in found
+    assert not set_visibility(world, dataset, "organisation").warnings
 
 
 def test_a_narrowed_version_from_elsewhere_counts_too(world):
