@@ -7,12 +7,12 @@ from urllib.parse import urlencode
 
 from polyshare.disk.packs import LARGEST_FILE
 from polyshare.domain.assets import Visibility
+from polyshare.domain.gitignore import GitIgnore
 from polyshare.domain.hashing import part_size
 from polyshare.domain.manifest import check_path
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.integrations.huggingface.bodies import Batch, Create, Object, Preupload
-from polyshare.integrations.huggingface.handlers.gitignore import GitIgnore
 from polyshare.integrations.huggingface.handlers.queries import PartQuery, WriteQuery
 from polyshare.integrations.huggingface.operations import commits, large_files, reservations
 from polyshare.integrations.huggingface.operations import parts as hub_parts

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.integrations.huggingface.handlers.gitignore import GitIgnore
+from polyshare.domain.gitignore import GitIgnore
 from tests.support.seed import SEED
 
 NAMES = [*"abcA1^!-][\\*#é ", "ab", "ba", "a ", "a\t", "[a", "a.b", "abab"]
