@@ -290,3 +290,18 @@ print(json.dumps([get("local/hub-public"), get("local/hub-public", revision="2")
     public, _, private = run(stack, program, tmp_path / "out", HF_TOKEN="")
     assert public == "{}"
     assert private.startswith("RepositoryNotFoundError")
+
+
+def test_a_private_push_to_a_public_name_is_not_public(stack: Machine, tmp_path: Path) -> None:
+    program = """
+import json
+from huggingface_hub import HfApi
+api, name, found = HfApi(), "local/hub-confidential", []
+for kind in ("model", "dataset"):
+    for private in (False, True):
+        api.create_repo(f"{name}-{kind}", repo_type=kind, private=private, exist_ok=True)
+        api.upload_file(path_or_fileobj=b"1", path_in_repo=str(private), repo_id=f"{name}-{kind}", repo_type=kind)
+    found += [api.list_repo_files(f"{name}-{kind}", repo_type=kind, token=token) for token in (None, False)]
+print(json.dumps(found))
+"""
+    assert run(stack, program, tmp_path) == [["False", "True"], ["False"]] * 2

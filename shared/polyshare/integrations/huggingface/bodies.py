@@ -7,6 +7,7 @@ from typing import Annotated
 from msgspec import Meta, Struct
 
 from polyshare.api.common import Hex32, Size
+from polyshare.domain.assets import Visibility
 
 _MOST_COMPARISONS = 50_000_000  # characters of a .gitignore, times names in paths
 
@@ -26,6 +27,15 @@ class Create(Struct):
     type: str | None = None
     visibility: str | None = None
     private: bool | None = None
+
+    @property
+    def wanted_visibility(self) -> Visibility | None:
+        """None if the client has no wish. As on the Hub, an organisation's members read its private repositories."""
+        if self.private or self.visibility not in (None, "public"):
+            return Visibility.ORGANISATION
+        if self.private is False or self.visibility == "public":
+            return Visibility.PUBLIC
+        return None
 
 
 class Planned(Struct):

@@ -9,7 +9,7 @@ import pytest
 
 from polyshare.domain.assets import Caller
 from polyshare.domain.foreign_aliases import from_alias, is_alias, to_alias
-from polyshare.integrations.huggingface.handlers.gitignore import GitIgnore
+from polyshare.domain.gitignore import GitIgnore
 from tests.support.clients.hub_client import Hub, file, large
 from tests.support.worlds.http_world import Reply
 from tests.support.worlds.world import ALICE, ANONYMOUS, BOB, CAROL, READER

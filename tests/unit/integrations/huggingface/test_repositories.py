@@ -47,6 +47,42 @@ def test_name_is_reserved_until_the_first_commit(hub: Hub) -> None:
     assert hub.read("b", second.json["commitOid"], ANONYMOUS).body == b""  # as visible as the version before
 
 
+@pytest.mark.parametrize("wish", [{"private": True}, {"visibility": "private"}])
+@pytest.mark.parametrize("before", ["reserved", "committed", "uploading", "revoked"])
+def test_a_wish_for_privacy_holds_for_a_public_name(hub: Hub, before: str, wish: dict[str, Any]) -> None:
+    hub.create(private=False)
+    if before != "reserved":
+        hub.commit(file("a", b"open"))
+    if before == "uploading":
+        hub.upload(BIG)
+    if before == "revoked":
+        hub.http.world.govern("revoke", "acme%2Fnet@1", {"reason": "wrong"})
+    assert hub.create(**wish).status == 409
+    for path in ("b", "c"):
+        made = hub.commit(file(path, b"secret")).json["commitOid"]
+        assert hub.read(path, made, READER).body == b"secret"
+        assert hub.read(path, made, ANONYMOUS).status == 404
+
+
+def test_a_wish_for_privacy_outlasts_a_colleagues_public_commit(hub: Hub) -> None:
+    hub.create(private=True)
+    hub.create(caller=BOB, private=False)
+    hub.commit(file("a", b"open"), caller=BOB)
+    assert hub.read("a", caller=ANONYMOUS).body == b"open"
+    made = hub.commit(file("b", b"secret")).json["commitOid"]
+    assert hub.read("b", made, ANONYMOUS).status == 404
+
+
+@pytest.mark.parametrize(
+    ("visibility", "wish"), [("private", {"private": True}), ("private", {"private": False}), ("public", {})]
+)
+def test_other_pushes_keep_the_visibility(hub: Hub, visibility: str, wish: dict[str, Any]) -> None:
+    hub.http.world.imported(name="net", visibility=visibility)
+    hub.create(**wish)
+    hub.commit(file("a", b"1"))
+    assert [row.visibility for row in hub.http.world.rows(sa.select(assets))] == [visibility] * 2
+
+
 def test_each_version_has_the_licence_of_its_card(hub: Hub) -> None:
     hub.create()
     hub.commit(file("README.md", b"---\nlicense: mit\n---\n"))

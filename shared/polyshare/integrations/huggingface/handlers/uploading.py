@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from urllib.parse import urlencode
 
 from polyshare.disk.packs import LARGEST_FILE
-from polyshare.domain.assets import Visibility
 from polyshare.domain.gitignore import GitIgnore
 from polyshare.domain.hashing import part_size
 from polyshare.domain.manifest import check_path
@@ -29,14 +28,13 @@ _SENT_FIRST = (".parquet", ".arrow")  # the package datasets deletes such files 
 def create(call: Call[Create]) -> Answer:
     """Reserve a name."""
     body = call.body
-    public = body.visibility == "public" or body.private is False
     name, is_new = reservations.create(
         call.ports,
         call.caller,
         f"{body.type or 'model'}s",
         body.organization,
         body.name,
-        Visibility.PUBLIC if public else Visibility.ORGANISATION,
+        body.wanted_visibility,
     )
     about = {"name": name, "url": url_of(call, f"{body.type or 'model'}s", name)}
     return Answer(200, as_json(about)) if is_new else Answer(409, as_json({**about, "error": f"{name} exists already"}))

@@ -56,8 +56,9 @@ def _commit(ports: Ports, caller: Caller, kind: str, name: str, operations: Sequ
     base = newest(ports, caller, kind, name)
     reserved = reserved_name(ports, caller, organisation, short)
     visibility = base.asset.visibility
-    if last is not None and visibility.exceeds(last.visibility):  # the base is older if the last one can't be used
-        visibility = Visibility(last.visibility)
+    for limit in (last, reserved):  # the base is older than the last version if that can't be used
+        if limit is not None and visibility.exceeds(limit.visibility):
+            visibility = Visibility(limit.visibility)
     changed = next_files(ports, base, partial(sent_before, ports, caller, name), operations)
     if not changed:
         raise Invalid(f"{name} would have no files left: an asset has at least one")

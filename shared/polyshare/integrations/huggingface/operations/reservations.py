@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from polyshare.catalogue.asset_transitions import limit_visibility
 from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.locks import lock_asset
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, Visibility, check_name
 from polyshare.errors import Conflict, Invalid, NotFound
@@ -14,16 +16,17 @@ from polyshare.integrations.huggingface.operations.repositories import (
     kinds,
 )
 from polyshare.operations.access import organisation_of
-from polyshare.operations.registration.reserve import looks_like_an_id, reserve, reserved_name
+from polyshare.operations.registration.reserve import is_reserved, looks_like_an_id, reserve, reserved_name
 
 REGISTERED_AS = {"models": Kind.IMPORTED_MODEL, "datasets": Kind.DATASET}
 
 
 def create(
-    ports: Ports, caller: Caller, kind: str, organisation: str | None, name: str, visibility: Visibility
+    ports: Ports, caller: Caller, kind: str, organisation: str | None, name: str, wanted: Visibility | None
 ) -> tuple[str, bool]:
     """Reserve a name for the first commit. Returns the name with its organisation, and False if it exists.
 
+    If the client wants privacy, its next commit is not public, even if the name is.
     Raises Invalid if it is the name of another kind of asset: to these clients, a conflict means that it exists.
     """
     kinds(kind)
@@ -34,12 +37,28 @@ def create(
     except RevisionNotFound:
         pass
     except NotFound:
+        visibility = wanted if wanted == Visibility.PUBLIC else None  # the default never widens a private name
         try:
             reserve(ports, caller, REGISTERED_AS[kind], organisation, name=name, visibility=visibility)
         except Conflict as error:
             raise Invalid(error.message) from error
         return full, True
+    if wanted == Visibility.ORGANISATION:
+        _keep_from_public(ports, caller, kind, full)
     return full, False
+
+
+def _keep_from_public(ports: Ports, caller: Caller, kind: str, name: str) -> None:
+    """A commit doesn't repeat the client's wish for privacy, so the reservation of its version carries it."""
+    if newest(ports, caller, kind, name).asset.visibility != Visibility.PUBLIC:
+        return
+    reserved = reservation(ports, caller, kind, name, Visibility.ORGANISATION)
+    with ports.catalogue.transaction() as connection:
+        current = lock_asset(connection, reserved.id)
+        if current is None or not is_reserved(current):
+            raise Invalid(f"another commit to {name} is running, and may be public: try again")
+        if current.visibility == Visibility.PUBLIC:
+            limit_visibility(connection, current.id, Visibility.ORGANISATION)
 
 
 def newest(ports: Ports, caller: Caller, kind: str, name: str) -> Repository:
