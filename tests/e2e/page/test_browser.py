@@ -133,6 +133,22 @@ def test_dataset_is_registered_searched_shared_and_revoked(machine: Machine, pag
     expect(page.get_by_text("Revoked: the labels are wrong")).to_be_visible()
 
 
+def test_dataset_gets_the_chosen_visibility_or_the_default_of_its_name(machine: Machine, page: Page) -> None:
+    table = machine.home / "wages.csv"
+    table.write_text("wage\n1\n")
+    steps = [(None, "organisation"), ("only you", "private"), (None, "private"), ("everybody", "public")]
+    for version, (choice, expected) in enumerate(steps, 1):
+        page.get_by_role("link", name="Add a dataset").click()
+        page.get_by_label("choose files").set_input_files(table)
+        page.get_by_label("Name").fill("wages")
+        if choice:
+            page.get_by_label("Readable by").select_option(label=choice)
+        page.get_by_role("button", name="Register").click()
+        expect(page.get_by_role("heading", name=f"local/wages@{version}")).to_be_visible()
+        assert machine.json("status", "local/wages")["visibility"] == expected
+    machine.json("visibility", "local/wages", "private")  # other tests list the public assets
+
+
 def test_dropped_folders_keep_their_names_and_download_with_proof(machine: Machine, page: Page) -> None:
     folder, kept = machine.home / "split", ["test/a.csv", "train/a.csv", "train/x.zarr/.zarray"]
     for path in (*kept, "train/.env", "polyshare.json"):

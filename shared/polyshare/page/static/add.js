@@ -97,6 +97,7 @@ form.addEventListener("submit", async (event) => {
     }
     const licence = form.licence.value.trim(), organisation = form.organisation?.value;
     const body = { name: form.name.value, files, metadata: licence ? { licence } : {}, ...(organisation && { organisation }) };
+    if (form.visibility.value) body.visibility = form.visibility.value;
     let answer = await call(`${root}/datasets`, body, { "idempotency-key": crypto.randomUUID() });
     const missing = new Set(answer.missing || []), byPath = new Map(chosen.map(({ path, file }) => [path, file]));
     let sent = 0;
