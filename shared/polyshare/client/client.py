@@ -244,6 +244,7 @@ class Client:
             like: A trained model whose name, inputs, image, code, packages, parameters and limits are the defaults.
             resume: A failed or trained model whose working folder and checkpoints are restored. The default of `like`.
             source: A folder with your training code, or a .tar.gz archive of it. Default: the image's own trainer.
+                Files that its .gitignore files list, and copies of an input's files, are left out unless in `include`.
             program: The file in `source` to run. Default: `train.py`.
             requirements: A file with packages to install. Raises Invalid if they can't be resolved.
                 Default: `requirements.txt` in `source`, with a warning instead.

@@ -22,7 +22,7 @@ from polyshare.domain import listing
 from polyshare.domain.hashing import Hashed
 from polyshare.domain.listing import ListedFile
 from polyshare.domain.manifest import LIST, Entry, Manifest, check_path
-from polyshare.domain.selection import Selection, few
+from polyshare.domain.selection import Selection, few, is_hidden
 from polyshare.errors import Invalid, Mismatch
 
 _READING = Lock()  # packs: more threads would mostly wait for each other
@@ -76,38 +76,39 @@ def check_unchanged(sources: Iterable[LocalSource], progress: Progress) -> None:
 
 
 def hash_sources(
-    path: Path,
-    progress: Progress,
-    selection: Selection | None = None,
-    *,
-    links: bool = False,
-    keeps_empty: bool = False,
+    path: Path, progress: Progress, selection: Selection | None = None, *, links: bool = False
 ) -> list[LocalSource]:
-    """Find files as `scan` does, and hash them on all cores. Raises Invalid, or Mismatch if one changes meanwhile.
-
-    Empty folders get a note, unless the caller `keeps_empty` ones with `empty_folders`.
-    """
+    """Find files as `scan` does, and hash them. Raises Invalid, or Mismatch if one changes meanwhile."""
     empty: set[str] = set()
     found, left_out = scan(path, selection, links=links, on_empty=empty.add)
-    if empty and not keeps_empty:
+    if empty:
         outermost = sorted(name for name in empty if name.rpartition("/")[0] not in empty)
         progress.note(f"empty folders are left out, because an asset has only files: {few(outermost)}")
     for note in (selection or Selection()).notes([name for name, _ in found], left_out):
         progress.note(note)
+    return hash_found(found, progress)
+
+
+def hash_found(found: Sequence[tuple[str, str]], progress: Progress) -> list[LocalSource]:
+    """Hash the files that `scan` found, on all cores. Raises Mismatch if one changes meanwhile."""
     files = [file for _, file in found]
     hashed = with_progress(hash_files, files, map(os.path.getsize, files), progress)
     return [LocalSource(name, file, digest) for (name, file), digest in zip(found, hashed, strict=True)]
 
 
 def empty_folders(path: Path, selection: Selection) -> list[LocalSource]:
-    """An empty file for each folder without a selected file: training code may expect to write there."""
+    """An empty file for each folder without a selected file: training code may expect to write there.
+
+    An ignored folder is kept too, but without its subfolders.
+    """
     folder = tempfile.TemporaryDirectory(prefix="polyshare-")
     marker = Path(folder.name, ".polyshare-folder")
     marker.touch()
     found = []
     for base, folders, files in os.walk(path):
         above = unicodedata.normalize("NFC", Path(base).relative_to(path).as_posix() + "/").removeprefix("./")
-        folders[:] = [one for one in folders if selection.enters(above + one) and not selection.excludes(above + one)]
+        is_ignored = bool(above) and selection.ignores(above)
+        folders[:] = [one for one in folders if not is_ignored and _is_kept(above + one, selection)]
         if not folders and not any(selection.takes(above + name) for name in files):
             with suppress(Invalid):
                 name = check_path(above + marker.name)
@@ -115,6 +116,12 @@ def empty_folders(path: Path, selection: Selection) -> list[LocalSource]:
     if not found:
         folder.cleanup()
     return found
+
+
+def _is_kept(folder: str, selection: Selection) -> bool:
+    if selection.excludes(folder) or folder.endswith("__pycache__"):
+        return False
+    return selection.enters(folder) or not is_hidden(folder)
 
 
 def pack(sources: list[LocalSource]) -> list[LocalSource]:

@@ -61,7 +61,7 @@ class _Walk:
             name = prefix + short
             is_folder = os.path.isdir(entry) if entry.is_symlink() else entry.is_dir()
             is_selected = self.selection.enters(name) if is_folder else self.selection.takes(name)
-            if not is_selected:
+            if not is_selected or self._is_ignored_link(name, entry):
                 self.left_out.append(name)
                 continue
             real = self._follow(Path(entry.path), above) if is_link(entry) else None
@@ -74,6 +74,12 @@ class _Walk:
                 self.found.append((check_path(name), entry.path))
             else:
                 raise Invalid(f"{entry.path} is not a regular file: remove it, or leave it out with --exclude")
+
+    def _is_ignored_link(self, name: str, entry: os.DirEntry[str]) -> bool:
+        """A pattern for other files must not lead into an ignored link, such as one to a folder of data."""
+        if self.links or not is_link(entry) or not os.path.isdir(entry):
+            return False
+        return self.selection.ignores(f"{name}/") and not self.selection.includes(name)
 
     def _follow(self, link: Path, above: tuple[Path, ...]) -> Path:
         """The target of a link. Raises Invalid if it must not be followed."""

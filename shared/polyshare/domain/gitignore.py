@@ -1,4 +1,4 @@
-"""The rules of a .gitignore file. The Hub's clients send it along, and expect the server to apply it.
+"""The rules of .gitignore files: those of a training's source, and the one that the Hub's clients send along.
 
 Each name in a rule becomes a regular expression, because fnmatch lacks escapes, [^a] and [[:digit:]].
 pathspec 1.1.1 disagrees with Git on such rules too. Its expressions also backtrack, so one rule could block a function.
@@ -7,8 +7,9 @@ pathspec 1.1.1 disagrees with Git on such rules too. Its expressions also backtr
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import cache
 
 _BRACKETS = r"\[(?P<negated>[!^])?+(?P<members>\]?+(?:\[:[a-z]*+:\]|\\.|[^\]])*+)\]"
 _TOKEN = re.compile(rf"(?P<wildcard>[*?])|{_BRACKETS}|\\(?P<escaped>.)|(?P<plain>[^\[\\])", re.DOTALL)
@@ -31,22 +32,37 @@ _STAR, _SLASH = "*", "/"  # among the expressions of single characters
 
 
 class GitIgnore:
-    def __init__(self, text: str) -> None:
-        self._rules: list[_Rule] = []
-        for line in reversed(_as_bytes(text.removeprefix("\ufeff")).split("\n")):  # the last matching rule counts
-            rule = _without_trailing_spaces(line.removesuffix("\r"))
-            if rule and not rule.startswith("#"):
-                with suppress(_Malformed):
-                    self._rules.append(_Rule(rule))
+    """`text` is the file of the top folder. `nested` returns the text for a subfolder's path, or "" if it has none."""
+
+    def __init__(self, text: str, nested: Callable[[str], str] | None = None) -> None:
+        self._has_nested = nested is not None
+        self._rules_of = cache(lambda folder: _rules(nested(folder) if nested and folder else text))
 
     def ignores(self, path: str) -> bool:
-        """Whether a file or one of its folders is ignored."""
-        names = _as_bytes(path).split("/")
-        for depth in range(1, len(names) + 1):
-            rule = next((one for one in self._rules if one.matches(names[:depth], depth < len(names))), None)
-            if rule and not rule.is_exception:
-                return True
+        """Whether a path or one of its folders is ignored. The path of a folder ends with a slash."""
+        names = path.removesuffix("/").split("/")
+        if any(self._excludes(names[:depth], is_folder=True) for depth in range(1, len(names))):
+            return True
+        return self._excludes(names, is_folder=path.endswith("/"))
+
+    def _excludes(self, names: list[str], *, is_folder: bool) -> bool:
+        """The last matching rule of the nearest file counts."""
+        for depth in reversed(range(len(names) if self._has_nested else 1)):
+            if rules := self._rules_of("/".join(names[:depth])):
+                below = [_as_bytes(name) for name in names[depth:]]
+                if rule := next((one for one in reversed(rules) if one.matches(below, is_folder)), None):
+                    return not rule.is_exception
         return False
+
+
+def _rules(text: str) -> list[_Rule]:
+    rules = []
+    for line in _as_bytes(text.removeprefix("\ufeff")).split("\n"):
+        rule = _without_trailing_spaces(line.removesuffix("\r"))
+        if rule and not rule.startswith("#"):
+            with suppress(_Malformed):
+                rules.append(_Rule(rule))
+    return rules
 
 
 class _Malformed(ValueError):

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 
@@ -43,7 +43,7 @@ def is_hidden(path: str) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Selection:
-    """`exclude` leaves files out, and `include` takes precedence over it and over the rules of `is_left_out`.
+    """`exclude` leaves files out, and so does `ignores`. `include` takes precedence over both, and over `is_left_out`.
 
     A pattern without a slash matches a name at any depth, and one with a slash a path from the top. A matching folder
     counts for all its files. As in a shell, only a pattern that has the dot includes a hidden name.
@@ -52,6 +52,7 @@ class Selection:
     include: Sequence[str] = ()
     exclude: Sequence[str] = ()
     known: frozenset[str] = frozenset()  # left-out files of the previous version, and their folders
+    ignores: Callable[[str], bool] = lambda path: False  # a source's .gitignore files; a folder ends with a slash
 
     def __post_init__(self) -> None:
         for name in ("include", "exclude"):
@@ -65,21 +66,27 @@ class Selection:
         """Whether a file is registered."""
         if is_hidden(path) and path not in self.known:
             return any(_matches(path, one) and _reveals(path, one) for one in self.include)
-        is_unwanted = self.excludes(path) or (is_half_written(path) and path not in self.known)
-        return not is_unwanted or any(_matches(path, one) for one in self.include)
+        is_unwanted = self.excludes(path) or self.ignores(path) or (is_half_written(path) and path not in self.known)
+        return not is_unwanted or self.includes(path)
 
     def enters(self, folder: str) -> bool:
         """Whether a folder can have files to register."""
         if is_hidden(folder) and folder not in self.known:
             return any(_reveals(folder, one) for one in self.include)
-        return bool(self.include) or not self.excludes(folder)
+        return bool(self.include) or not (self.excludes(folder) or self.ignores(f"{folder}/"))
+
+    def includes(self, path: str) -> bool:
+        return any(_matches(path, one) for one in self.include)
 
     def excludes(self, path: str) -> bool:
         return bool(self.exclude) and any(_matches(path, one) for one in self.exclude)
 
-    def notes(self, taken: Sequence[str], left_out: Sequence[str]) -> list[str]:
-        """Notes for the user about the result. Raises Invalid if `include` was meant to leave out the other files."""
-        notes = self._idle_includes(taken) if self.include else self._idle_excludes(left_out)
+    def notes(self, taken: Sequence[str], left_out: Sequence[str], copies: Collection[str] = ()) -> list[str]:
+        """Notes for the user about the result. Raises Invalid if `include` was meant to leave out the other files.
+
+        `copies` are further files that are taken only on request.
+        """
+        notes = self._idle_includes(taken, copies) if self.include else self._idle_excludes(left_out)
         if excluded := [path for path in left_out if self.excludes(path)]:
             notes.append(f"left out by --exclude: {few(excluded)}")
         others = [path for path in left_out if not self.excludes(path)]
@@ -89,12 +96,13 @@ class Selection:
             notes.append(f"left out as half-written (--include keeps them): {few(temporary)}")
         return notes
 
-    def _idle_includes(self, taken: Sequence[str]) -> list[str]:
+    def _idle_includes(self, taken: Sequence[str], copies: Collection[str]) -> list[str]:
         notes = []
         for pattern in self.include:
             matched = [path for path in taken if _matches(path, pattern)]
             keeps_left_out_file = any("/." in f"/{path}" or is_half_written(path) for path in matched)
-            adds_nothing = not self.exclude and not keeps_left_out_file
+            keeps_private_file = any(path in copies or self.ignores(path) for path in matched)
+            adds_nothing = not (self.exclude or keeps_left_out_file or keeps_private_file)
             if not matched:
                 notes.append(f"--include {pattern!r} matches no file")
             elif adds_nothing and len(matched) < len(taken):

@@ -21,14 +21,17 @@ def test_refused_packs_are_sent_unpacked_whatever_the_wording(
     for name in ("train.py", *(f"module{number}.py" for number in range(files))):
         (source / name).write_text("pass")
     requests: list[bool] = []
+    dataset = registry.add_document({"a.csv": b"1"})
 
     def refuse(method: str, path: str, body: dict[str, Any], key: str | None) -> tuple[int, dict[str, Any]]:
+        if method == "GET":
+            return 200, dataset
         requests.append(any(file["path"] == "train.py" for file in body["source"]))
         return Invalid.status, {"type": Invalid.slug, "detail": "unknown image" if requests[-1] else "no packs"}
 
     registry.act = refuse
     with pytest.raises(Invalid, match="unknown image"):
-        client.add_model(dataset="acme/digits", image="uv:none", source=source)
+        client.add_model(dataset=dataset["id"], image="uv:none", source=source)
     assert requests == unpacked
 
 

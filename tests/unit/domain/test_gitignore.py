@@ -51,6 +51,19 @@ def test_rules_ignore_the_same_paths_as_in_git(tmp_path: Path) -> None:
         assert list(filter(GitIgnore(rules).ignores, PATHS)) == ignored_by_git(tmp_path, rules), rules
 
 
+def test_nested_files_ignore_the_same_paths_as_in_git(tmp_path: Path) -> None:
+    subprocess.run(["git", "init", "-q", "--template=", tmp_path], check=True, timeout=60)
+    chance = random.Random(SEED)
+    lines = [sign + rule for sign in ("", "!") for rule in ("*", "a", "/a", "a*", "aa/", "/aa", "aa/b", "**/b", "*/")]
+    for _ in range(100):
+        texts = {folder: "\n".join(chance.choices(lines, k=2)) for folder in ("", "aa", "bb", "bb/aa")}
+        for folder, text in texts.items():
+            (tmp_path / folder).mkdir(exist_ok=True)
+            (tmp_path / folder / ".gitignore").write_text(text)
+        rules = GitIgnore(texts[""], nested=texts.__getitem__)
+        assert list(filter(rules.ignores, PATHS)) == ignored_by_git(tmp_path, texts[""]), texts
+
+
 @pytest.mark.parametrize("piece", ["*a", "[", "[[:", "[a-", "\\", " ", "**/"])
 def test_long_rules_need_no_backtracking(piece: str) -> None:
     assert not GitIgnore(piece * 20_000 + "b").ignores("a" * 200)

@@ -47,7 +47,7 @@ def selecting(command: Callable[..., Any]) -> Callable[..., Any]:
     for option in (
         click.option("--follow-links", is_flag=True, help="Also register the content of links that leave the folder."),
         click.option(
-            "--include", multiple=True, metavar="PATTERN", help="Register these hidden or excluded files anyway."
+            "--include", multiple=True, metavar="PATTERN", help="Register these files, even if they would be left out."
         ),
         click.option(
             "--exclude", multiple=True, metavar="PATTERN", help="Leave out these files or folders; repeatable."

@@ -18,6 +18,7 @@ from polyshare.client.proofs.documents import checked_document
 from polyshare.client.registration import next_metadata, training_packages
 from polyshare.client.registration.like import has_test_folder, request_of
 from polyshare.client.registration.request import Details, declared_files, signed, split_name, submit
+from polyshare.client.registration.source import GITIGNORE, select_source
 from polyshare.disk import archives, folder
 from polyshare.disk.folder import LocalSource
 from polyshare.disk.progress import Progress
@@ -25,7 +26,7 @@ from polyshare.domain.assets import Visibility
 from polyshare.domain.channels import PACKAGES
 from polyshare.domain.like import training_fields
 from polyshare.domain.manifest import commitment
-from polyshare.domain.program import check_arguments, check_program, check_seed
+from polyshare.domain.program import check_arguments, check_seed
 from polyshare.domain.saved import RESUMED
 from polyshare.domain.selection import Selection
 from polyshare.domain.signature import ARGUMENTS_FIELD, SEED_FIELD, arguments_digest, training_root
@@ -62,8 +63,11 @@ class Code:
         if not (path.is_file() and archives.is_archive(path.name)):
             yield self
             return
-        with archives.unpacked(path, self.selection.takes) as source:
+        with archives.unpacked(path, self._is_unpacked) as source:
             yield replace(self, source=source)
+
+    def _is_unpacked(self, path: str) -> bool:
+        return self.selection.takes(path) or path.rpartition("/")[2] == GITIGNORE
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +84,6 @@ class TrainingPlan:
 def plan(connection: Connection, training: Training, code: Code, details: Details, progress: Progress) -> TrainingPlan:
     """Combine the user's choices with those of an earlier model. Raises Invalid."""
     requirements = training_packages.find(code.requirements, code.source, training.inputs, progress)
-    sources = _hash_code(code, requirements, progress)
     defaults: dict[str, Any] = {}
     earlier = None
     if like := training.like or training.options.get("resume"):
@@ -92,8 +95,12 @@ def plan(connection: Connection, training: Training, code: Code, details: Detail
             defaults["translate"] = earlier.request.request["translate"]
         details = _details_like(connection, earlier, details)
     request = _request(connection, training, details, defaults)
-    if sources:
-        check_program(request.program, {file.path for file in sources})
+    sources = []
+    if code.source is not None:
+        sources = select_source(
+            connection, request, Path(code.source), code.selection, progress, links=code.follow_links
+        )
+        sources = training_packages.without_passwords(sources, requirements, progress)
     has_source = bool(sources or request.source)
     check_arguments(request.arguments or [], request.image, has_source=has_source)
     check_seed(request.seed, request.image, has_source=has_source)
@@ -154,15 +161,6 @@ def _note_warnings(registered: api.Registered, progress: Progress) -> None:
     for warning in registered.warnings:
         if not warning.startswith(REQUIREMENTS_FILE):
             progress.note(f"warning: {warning}")
-
-
-def _hash_code(code: Code, requirements: Path | None, progress: Progress) -> list[LocalSource]:
-    if code.source is None:
-        return []
-    root = Path(code.source)
-    files = folder.hash_sources(root, progress, code.selection, links=code.follow_links, keeps_empty=True)
-    files = training_packages.without_passwords(files, requirements, progress)
-    return files + folder.empty_folders(root, code.selection)
 
 
 def _earlier_model(connection: Connection, ref: str, details: Details) -> api.AssetDocument:

@@ -1,0 +1,105 @@
+"""Selects the files of a training's source. All readers of the model can read them, so private files are left out."""
+
+from __future__ import annotations
+
+import unicodedata
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from polyshare.api import RegisterModel
+from polyshare.client import queries
+from polyshare.client.connection import Connection
+from polyshare.client.files.download import open_listing
+from polyshare.disk import folder
+from polyshare.disk.folder import LocalSource
+from polyshare.disk.progress import Progress
+from polyshare.disk.scan import scan
+from polyshare.domain.channels import PACKAGES
+from polyshare.domain.gitignore import GitIgnore
+from polyshare.domain.program import check_program
+from polyshare.domain.selection import Selection, few, is_hidden
+from polyshare.errors import Invalid
+
+GITIGNORE = ".gitignore"
+_MOST_LISTED = 20  # paths in a note
+
+
+def select_source(
+    connection: Connection, request: RegisterModel, root: Path, chosen: Selection, progress: Progress, *, links: bool
+) -> list[LocalSource]:
+    """The hashed files for a request, without ignored files and copies of its inputs' files. Raises Invalid."""
+    selection = _with_gitignore(chosen, root, request.program)
+    found, left_out = scan(root, selection, links=links)
+    paths = [path for path, _ in found]
+    check_program(request.program, paths)
+    files = folder.hash_found(found, progress)
+    copies = _copies(connection, request, files)
+    unwanted = {path for path in copies if path != request.program and not selection.includes(path)}
+    ignored = {path for path in left_out if _is_only_ignored(selection, root, path)}
+    for note in selection.notes(paths, [path for path in left_out if path not in ignored], copies):
+        progress.note(note)
+    for cause, listed in ((f"by {GITIGNORE}", ignored), ("as copies of an input's files", unwanted)):
+        if listed:
+            summary = few(_outermost(listed, kept=set(paths) - unwanted), _MOST_LISTED)
+            progress.note(f"left out {cause} (--include keeps them): {summary}")
+    return [file for file in files if file.path not in unwanted] + folder.empty_folders(root, selection)
+
+
+def _with_gitignore(selection: Selection, root: Path, program: str) -> Selection:
+    if not root.is_dir():
+        return selection
+    read = partial(_read_gitignore, root)
+    rules = GitIgnore(read(""), nested=read)
+
+    def ignores(path: str) -> bool:
+        leads_to_program = path.endswith("/") and program.startswith(path)
+        return path != program and not leads_to_program and rules.ignores(path)
+
+    return replace(selection, ignores=ignores)
+
+
+def _read_gitignore(root: Path, subfolder: str) -> str:
+    """Paths are in NFC, whatever their form on the disk is. Raises Invalid."""
+    for file in (root / subfolder / GITIGNORE, root / unicodedata.normalize("NFD", subfolder) / GITIGNORE):
+        try:
+            if file.is_file():
+                return unicodedata.normalize("NFC", file.read_text("utf-8", errors="replace"))
+        except OSError as error:
+            raise Invalid(f"{file} can't be read: {error.strerror}") from error
+    return ""
+
+
+def _is_only_ignored(selection: Selection, root: Path, path: str) -> bool:
+    if is_hidden(path) or selection.excludes(path):
+        return False
+    return selection.ignores(f"{path}/" if (root / path).is_dir() else path)
+
+
+def _copies(connection: Connection, request: RegisterModel, files: Sequence[LocalSource]) -> set[str]:
+    """The paths of the files that are not empty, and have the bytes of an input's file."""
+    digests = {file.path: file.hashed.digest.sha256.hex() for file in files if file.size}
+    shared = set(digests.values()).intersection(_input_digests(connection, request))
+    return {path for path, digest in digests.items() if digest in shared}
+
+
+def _input_digests(connection: Connection, request: RegisterModel) -> Iterator[str]:
+    channels = [reference for channel, reference in request.inputs.items() if channel != PACKAGES]
+    for reference in dict.fromkeys(filter(None, [request.dataset, *channels, request.resume])):
+        document = queries.document(connection, reference)
+        for file in open_listing(connection.endpoint, document, cache=connection.cache):
+            yield file.sha256
+
+
+def _outermost(left_out: set[str], kept: set[str]) -> list[str]:
+    """The paths to show. If there are many, a folder without a kept file stands for its files."""
+    if len(left_out) <= _MOST_LISTED:
+        return sorted(left_out)
+    used = {above for path in kept for above in _folders_of(path)}
+    return sorted({next((above for above in _folders_of(path) if above not in used), path) for path in left_out})
+
+
+def _folders_of(path: str) -> list[str]:
+    """The outermost first, each with its final slash."""
+    return [path[: index + 1] for index, character in enumerate(path) if character == "/"]

@@ -1,0 +1,158 @@
+"""A source leaves out the files that its .gitignore files list, and copies of its inputs' files."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from polyshare.catalogue.assets import get_asset
+from polyshare.disk.packs import FEWEST
+from polyshare.disk.progress import Silent
+from polyshare.errors import Conflict, Invalid
+from polyshare.operations.source_copies import source_copies
+from tests.support.worlds.world import IMAGE
+from tests.support.worlds.world_server import serving
+
+ROWS = "name,dose\nann,4\n"
+PROJECT = {
+    ".gitignore": "data/\n*.yaml\n",
+    "train.py": "import lib",
+    "secrets.yaml": "password",
+    "data/other.csv": "ignored",
+    "lib/.gitignore": "!model.yaml\n/local.py\n",
+    "lib/__init__.py": "",
+    "lib/model.yaml": "depth: 3",
+    "lib/local.py": "key",
+    "lib/renamed.txt": ROWS,
+}
+KEPT = {"train.py", "lib/__init__.py", "lib/model.yaml"}
+
+
+class Notes(Silent):
+    def __init__(self) -> None:
+        self.lines: list[str] = []
+
+    def note(self, text: str) -> None:
+        self.lines.append(text)
+
+
+def write(folder: Path, files: dict[str, str]) -> Path:
+    for path, text in files.items():
+        (folder / path).parent.mkdir(parents=True, exist_ok=True)
+        (folder / path).write_text(text)
+    return folder
+
+
+@pytest.fixture
+def server(tmp_path):
+    with serving(tmp_path / "server") as server:
+        yield server
+
+
+@pytest.fixture
+def client(server, tmp_path):
+    with server.client() as client:
+        client.add_dataset(write(tmp_path / "patients", {"a.csv": ROWS, "empty": ""}), name="patients")
+        yield client
+
+
+@pytest.fixture
+def project(tmp_path):
+    (tmp_path / ".gitignore").write_text("*")  # not the source's own
+    return write(tmp_path / "project", PROJECT)
+
+
+def train(client, source, **options):
+    return client.add_model(**{"dataset": "acme/patients", "image": IMAGE, "source": source, **options})
+
+
+def files_of(client, model):
+    return {file.path for file in client.document(model.id).source if not file.path.endswith(".polyshare-folder")}
+
+
+def copies_in(server, model):
+    with server.world.catalogue.reading() as connection:
+        asset = get_asset(connection, model.id)
+    return source_copies(server.world.ports, asset)
+
+
+@pytest.mark.parametrize("is_archive", [False, True])
+def test_ignored_files_and_copies_are_left_out_and_listed(server, client, project, is_archive):
+    source = shutil.make_archive(str(project), "gztar", project) if is_archive else project
+    notes = Notes()
+    model = train(client, source, progress=notes)
+    assert files_of(client, model) == KEPT
+    assert "left out by .gitignore (--include keeps them): data, lib/local.py, secrets.yaml" in notes.lines
+    assert "left out as copies of an input's files (--include keeps them): lib/renamed.txt" in notes.lines
+    assert copies_in(server, model) == []
+
+
+@pytest.mark.parametrize(
+    ("pattern", "path"),
+    [
+        ("secrets.yaml", "secrets.yaml"),
+        ("data/other.csv", "data/other.csv"),
+        ("other.csv", "data/other.csv"),
+        ("data", "data/other.csv"),
+        ("renamed.txt", "lib/renamed.txt"),
+    ],
+)
+def test_include_adds_one_file(client, project, pattern, path):
+    assert files_of(client, train(client, project, include=[pattern])) == {*KEPT, path}
+
+
+def test_include_of_an_ordinary_file_is_still_a_mistake(client, project):
+    with pytest.raises(Invalid, match="adds nothing"):
+        train(client, project, include=["train.py"])
+
+
+def test_include_does_not_lead_into_an_ignored_link(client, project, tmp_path):
+    shutil.rmtree(project / "data")
+    (project / "data").symlink_to(tmp_path / "patients")
+    assert files_of(client, train(client, project, include=["secrets.yaml"])) == {*KEPT, "secrets.yaml"}
+
+
+def test_the_program_stays_even_if_it_is_ignored_and_a_copy(client, tmp_path):
+    source = write(tmp_path / "code", {".gitignore": "*", "build/fit.py": ROWS, "build/secret": "1"})
+    assert files_of(client, train(client, source, program="build/fit.py")) == {"build/fit.py"}
+
+
+def test_the_program_can_write_to_an_ignored_folder(client, project):
+    write(project, {"data/ann/a.png": "1"})
+    paths = {file.path for file in client.document(train(client, project).id).source}
+    assert paths - KEPT == {"data/.polyshare-folder"}
+
+
+def test_like_keeps_a_registered_source_whole_and_checks_a_new_one(server, client, project):
+    first = train(client, project, include=["renamed.txt", "secrets.yaml"])
+    again = client.add_model(like=first.id)
+    assert files_of(client, again) == {*KEPT, "lib/renamed.txt", "secrets.yaml"}
+    assert copies_in(server, again) == ["lib/renamed.txt"]
+    assert files_of(client, client.add_model(like=first.id, source=project)) == KEPT
+
+
+def test_an_input_without_files_gets_the_registrys_answer(client, project):
+    failed = train(client, project, parameters={"fail": True})
+    assert client.status(failed.id).state == "failed"
+    with pytest.raises(Conflict, match="failed, so it can't be used"):
+        train(client, project, inputs={"base": failed.id})
+
+
+def test_copies_are_found_in_packs_and_in_every_input_but_the_packages(server, client, project, tmp_path):
+    many = {f"images/{number}": f"image {number}" for number in range(FEWEST)}
+    inputs = {
+        "extra": client.add_dataset(write(tmp_path / "extra", many)).id,
+        "base": client.import_model(write(tmp_path / "base", {"weights.bin": "weights"})).id,
+        "python-packages": client.add_dataset(write(tmp_path / "packages", {"LICENSE": "MIT"})).id,
+    }
+    write(project, {**many, "w.bin": "weights", "LICENSE": "MIT"})
+    notes = Notes()
+    assert files_of(client, train(client, project, inputs=inputs, progress=notes)) == {*KEPT, "LICENSE"}
+    assert (
+        "left out as copies of an input's files (--include keeps them): images/, lib/renamed.txt, w.bin" in notes.lines
+    )
+    packed = train(client, project, inputs=inputs, include=["images", "w.bin"])
+    assert "images/0" not in files_of(client, packed)
+    assert copies_in(server, packed) == sorted([*many, "w.bin"])
