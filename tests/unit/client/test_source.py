@@ -11,7 +11,7 @@ from polyshare.catalogue.assets import get_asset
 from polyshare.disk.packs import FEWEST
 from polyshare.disk.progress import Silent
 from polyshare.errors import Conflict, Invalid
-from polyshare.operations.source_copies import source_copies
+from polyshare.operations.uploads.source_copies import source_copies
 from tests.support.worlds.world import IMAGE
 from tests.support.worlds.world_server import serving
 
