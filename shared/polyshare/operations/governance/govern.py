@@ -27,6 +27,7 @@ from polyshare.operations.evaluations.pins import pin_before_change
 from polyshare.operations.governance.confirmation import confirm, describe, findings_about, revealed_to
 from polyshare.operations.governance.following import pass_on, wider_translations
 from polyshare.operations.governance.narrowing import narrow_descendants
+from polyshare.operations.inbox.privacy import follow_visibility
 from polyshare.operations.journal.changes import Shared, SharedToEvaluate, Unshared, VisibilitySet
 from polyshare.operations.readers import Audience
 from polyshare.operations.rule import models_of, standing
@@ -94,7 +95,8 @@ def set_visibility(ports: Ports, caller: Caller, reference: str, body: SetVisibi
         asset = get_asset(connection, asset.id)
         pass_on(connection, ports, asset, older=not narrows)
         narrowed = narrow_descendants(connection, ports, asset) if narrows else []
-        return _grants(connection, caller, asset, now, narrowed)
+        found = _grants(connection, caller, asset, now, narrowed)
+    return replace(found, warnings=follow_visibility(ports, asset))
 
 
 def list_grants(

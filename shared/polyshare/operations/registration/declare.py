@@ -173,7 +173,7 @@ def _begin(
     if declaration.kind.noun == "model" and declaration.registration.visibility is None:
         values = with_default_readers(connection, values, declaration.like)
     if declaration.job:
-        organisations = sorted(caller.organisations)
+        organisations = caller.read_access
         add_job(connection, ports.new_id(), asset, declaration.job, now, organisations=organisations)
     manifest = declaration.manifest
     reused = {**reusable(connection, ports, caller, organisation, manifest), **declaration.stored}

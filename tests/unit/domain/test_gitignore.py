@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.integrations.huggingface.handlers.gitignore import GitIgnore
+from polyshare.domain.gitignore import GitIgnore
 from tests.support.seed import SEED
 
 NAMES = [*"abcA1^!-][\\*#é ", "ab", "ba", "a ", "a\t", "[a", "a.b", "abab"]
@@ -49,6 +49,19 @@ def test_rules_ignore_the_same_paths_as_in_git(tmp_path: Path) -> None:
     drawn = ["".join(chance.choices(PIECES, k=chance.randint(1, 6))) for _ in range(300)]
     for rules in RULES + [rules for rules in drawn if not UNDOCUMENTED.search(rules)]:
         assert list(filter(GitIgnore(rules).ignores, PATHS)) == ignored_by_git(tmp_path, rules), rules
+
+
+def test_nested_files_ignore_the_same_paths_as_in_git(tmp_path: Path) -> None:
+    subprocess.run(["git", "init", "-q", "--template=", tmp_path], check=True, timeout=60)
+    chance = random.Random(SEED)
+    lines = [sign + rule for sign in ("", "!") for rule in ("*", "a", "/a", "a*", "aa/", "/aa", "aa/b", "**/b", "*/")]
+    for _ in range(100):
+        texts = {folder: "\n".join(chance.choices(lines, k=2)) for folder in ("", "aa", "bb", "bb/aa")}
+        for folder, text in texts.items():
+            (tmp_path / folder).mkdir(exist_ok=True)
+            (tmp_path / folder / ".gitignore").write_text(text)
+        rules = GitIgnore(texts[""], nested=texts.__getitem__)
+        assert list(filter(rules.ignores, PATHS)) == ignored_by_git(tmp_path, texts[""]), texts
 
 
 @pytest.mark.parametrize("piece", ["*a", "[", "[[:", "[a-", "\\", " ", "**/"])
