@@ -58,7 +58,7 @@ class NewAsset(TypedDict):
 
 
 class FrozenColumns(TypedDict):
-    """An asset's record, and the columns that the record commits to."""
+    """An asset's record, and the other columns that are fixed with it."""
 
     version: int | None
     supersedes: str | None
@@ -68,6 +68,7 @@ class FrozenColumns(TypedDict):
     request: Mapping[str, object] | None
     record: bytes
     address: str
+    source_copies: NotRequired[list[str] | None]
 
 
 def add_asset(connection: sa.Connection, asset: NewAsset) -> None:

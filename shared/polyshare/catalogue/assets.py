@@ -25,7 +25,7 @@ from polyshare.domain.row_values import Reveal
 
 ERASED_COLUMNS: Mapping[str, Any] = {
     "fields": {},
-    **dict.fromkeys(("metadata", "salt", "content_root", "reason")),
+    **dict.fromkeys(("metadata", "salt", "content_root", "reason", "source_copies")),
     **dict.fromkeys(("result_salt", "result_root", "result_metadata", "run")),
 }
 
@@ -100,6 +100,7 @@ class Asset(BriefAsset, frozen=True, kw_only=True):
     journalled: int = 0
     is_visibility_set: bool | None = None
     revealed: list[Reveal] | None = None
+    source_copies: list[str] | None = None
     erases_reports: bool | None = None
 
     @property

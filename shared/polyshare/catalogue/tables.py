@@ -91,6 +91,7 @@ assets = sa.Table(
     sa.Column("access", _word(8)),  # see domain.assets.Access
     sa.Column("is_visibility_set", sa.Boolean),  # after its registration; the inbox doesn't undo that
     sa.Column("revealed", _Json),  # the kinds of row values that its owner has confirmed: see domain.row_values
+    sa.Column("source_copies", _Json),  # paths of source files that equal an input's file; null before format 9
     sa.Column("erases_reports", sa.Boolean),  # of the trainings that read it; erasures before format 9 left them
     sa.UniqueConstraint("organisation", "name", "version"),
     sa.Index("assets_by_organisation", "organisation", "created", "id"),

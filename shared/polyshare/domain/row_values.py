@@ -38,6 +38,11 @@ def in_files(kind: Reveal, values: str, paths: Sequence[str]) -> list[Finding]:
     return [Finding(kind, printable(f"{values} in {few(paths, 3)}"))] if paths else []
 
 
+def in_source(copies: Sequence[str]) -> list[Finding]:
+    """`copies` are the paths of the source files that have the bytes of an input's file."""
+    return in_files(Reveal.ROWS, "a copy of an input's file", [f"the source's {path}" for path in copies])
+
+
 def shown_by_paths(paths: Iterable[str], unrecognised: Sequence[str]) -> list[Finding]:
     """The findings that need no file's content. `paths` are the model's, and `unrecognised` is of its run record."""
     examples = [path for path in paths if f"/{EXAMPLES}" in f"/{path}"]

@@ -44,6 +44,7 @@ def registration_document(connection: sa.Connection, row: Asset) -> dict[str, An
         "metadata": row.sealed.metadata,
         "request": row.request,
         "revealed": row.revealed,
+        "source_copies": row.source_copies,
         "job": dict(connection.execute(_JOB, mine).mappings().one()) if row.request is not None else None,
         "files": files_document(connection.execute(_FILES, mine).mappings()),
         # Idempotency keys work also after a rebuild.

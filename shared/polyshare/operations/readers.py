@@ -5,7 +5,6 @@ Its data are its inputs and those of the trainings that it resumes, without pack
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import NamedTuple
 
 import sqlalchemy as sa
@@ -64,7 +63,7 @@ EVERYBODY = Audience()
 
 def audiences_of(connection: sa.Connection, asset: Asset, now: float) -> list[Audience]:
     """Those that an asset's own visibility and grants admit."""
-    found = [Audience(partner) for partner in _partners(connection, asset, now)]
+    found = [Audience(partner) for partner in sorted(partners_of(connection, asset, now))]
     if asset.visibility != Visibility.PRIVATE:
         found.insert(0, Audience.of(asset.visibility, asset.organisation))
     return list(dict.fromkeys(found))
@@ -77,18 +76,21 @@ def default_visibility(connection: sa.Connection, model: str, organisation: str,
 
 
 def recorded_row_values(model: Asset) -> list[Finding]:
-    """The findings of a model's training. Trainings before format 9 have recorded none."""
-    if model.kind != Kind.MODEL or model.result_metadata is None:
-        return []
-    return row_values.from_field(str(Metadata.from_json(model.result_metadata).values().get(row_values.FIELD, "")))
+    """The findings of a model's registration and training. Those before format 9 have recorded none."""
+    findings = row_values.in_source(model.source_copies or [])
+    if model.kind == Kind.MODEL and model.result_metadata is not None:
+        result = Metadata.from_json(model.result_metadata).values()
+        findings += row_values.from_field(str(result.get(row_values.FIELD, "")))
+    return findings
 
 
-def withhold(connection: sa.Connection, ports: Ports, model: Asset, findings: Sequence[Finding]) -> bool:
-    """Take a locked model from the readers who can't read its data, unless its owner has confirmed these findings.
+def withhold(connection: sa.Connection, ports: Ports, model: Asset) -> bool:
+    """Take a locked model from the readers who can't read its data, unless its owner has confirmed its row values.
 
     Returns whether it has lost readers.
     """
     now = ports.clock.now()
+    findings = recorded_row_values(model)
     unconfirmed = [finding for finding in findings if finding.kind not in (model.revealed or ())]
     if not unconfirmed:
         return False
@@ -105,13 +107,14 @@ def withhold(connection: sa.Connection, ports: Ports, model: Asset, findings: Se
         f"Only readers of its data can read {model.reference}, because it contains {row_values.listed(unconfirmed)}."
         f" To give it more readers anyway, run polyshare {command} {options}"
     )
-    partners = [partner for partner in _partners(connection, model, now) if Audience(partner) in outsiders]
+    partners = sorted(partner for partner in partners_of(connection, model, now) if Audience(partner) in outsiders)
     note(connection, REGISTRY, "withhold", model, now, detail={"from": ", ".join(map(str, outsiders))})
     change = ReadersWithheld(at=now, visibility=visibility, partners=partners, reason=reason)
     journal.record(connection, ports, model, change)
     return True
 
 
-def _partners(connection: sa.Connection, asset: Asset, now: float) -> list[str]:
-    rows = connection.execute(sa.select(grants).where(grants.c.asset == asset.id).order_by(grants.c.organisation))
-    return [row.organisation for row in rows if row.expires is None or row.expires > now]
+def partners_of(connection: sa.Connection, asset: Asset, now: float) -> set[str]:
+    """The organisations that have a current grant to read an asset."""
+    rows = connection.execute(sa.select(grants).where(grants.c.asset == asset.id))
+    return {row.organisation for row in rows if row.expires is None or row.expires > now}

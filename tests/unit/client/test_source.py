@@ -11,7 +11,6 @@ from polyshare.catalogue.assets import get_asset
 from polyshare.disk.packs import FEWEST
 from polyshare.disk.progress import Silent
 from polyshare.errors import Conflict, Invalid
-from polyshare.operations.uploads.source_copies import source_copies
 from tests.support.worlds.world import IMAGE
 from tests.support.worlds.world_server import serving
 
@@ -74,8 +73,7 @@ def files_of(client, model):
 
 def copies_in(server, model):
     with server.world.catalogue.reading() as connection:
-        asset = get_asset(connection, model.id)
-    return source_copies(server.world.ports, asset)
+        return get_asset(connection, model.id).source_copies
 
 
 @pytest.mark.parametrize("is_archive", [False, True])

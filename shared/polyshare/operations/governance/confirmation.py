@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Collection, Sequence
 
 import sqlalchemy as sa
@@ -21,16 +22,11 @@ from polyshare.operations.readers import Audience, recorded_row_values
 from polyshare.operations.rule import models_of
 
 
-def known_row_values(ports: Ports, model: Asset) -> list[Finding]:
-    """This can read the store, so it must hold no lock."""
-    return row_values_of(ports, model)
-
-
 def findings_about(ports: Ports, caller: Caller, reference: str) -> list[Finding]:
-    """As `known_row_values`, for an asset that the caller governs. A translation has those of its model."""
+    """As `row_values_of`, for an asset that the caller governs. A translation has those of its model."""
     with ports.catalogue.reading() as connection:
         model = _model_of(connection, find_to_govern(connection, caller, reference, ports.clock.now()))
-    return known_row_values(ports, model)
+    return row_values_of(ports, model)
 
 
 def revealed_to(
@@ -69,7 +65,8 @@ def confirm(
     if set(kinds) - set(confirmed) and not any(audience.reads(connection, form.id, now) for form in forms):
         raise Conflict(
             f"{describe(connection, caller, asset, revealed, now)}. This would reveal them to {audience},"
-            f" beyond the readers of its data: to confirm that, add {row_values.as_options(kinds)}",
+            f" beyond the readers of its data: to confirm that, add {row_values.as_options(kinds)}"
+            f" (in Python or HTTP, `reveal` with {json.dumps(kinds)})",
             reveal=kinds,
         )
     earlier = asset.revealed or []

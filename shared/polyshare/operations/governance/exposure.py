@@ -13,8 +13,8 @@ from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Kind, State
 from polyshare.domain.training_log import LOG_FILE
-from polyshare.operations.governance.confirmation import known_row_values
 from polyshare.operations.governance.following import translations_of
+from polyshare.operations.governance.leaks import row_values_of
 from polyshare.operations.governance.work_copies import holders_of
 from polyshare.operations.readers import EVERYBODY, audiences_of
 from polyshare.operations.rule import LEFT_REPORTS, NOT_ERASED
@@ -51,7 +51,7 @@ def exposures(ports: Ports) -> Iterator[Exposure]:
             model = get_asset(connection, model_id)
             forms = [model, *translations_of(connection, model_id)]
             readers = [_extra_readers(connection, form, model, ports.clock.now()) for form in forms]
-        findings = known_row_values(ports, model) if any(readers) else []
+        findings = row_values_of(ports, model) if any(readers) else []
         for form, extra in zip(forms, readers, strict=True):
             if extra:
                 unconfirmed = [finding.text for finding in findings if finding.kind not in (form.revealed or ())]

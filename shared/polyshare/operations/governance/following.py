@@ -12,6 +12,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Access, State, Visibility
 from polyshare.operations import journal
 from polyshare.operations.journal.changes import VisibilitySet
+from polyshare.operations.readers import partners_of
 from polyshare.operations.rule import its_model, models, models_of, translates
 
 
@@ -55,7 +56,7 @@ def wider_translations(connection: sa.Connection, model: Asset, now: float) -> d
         return {}
     found = {}
     for one in translations_of(connection, model.id):
-        readers = sorted(_partners(connection, one, now) - _partners(connection, model, now))
+        readers = sorted(partners_of(connection, one, now) - partners_of(connection, model, now))
         if one.access == Access.OWN and one.visibility.exceeds(model.visibility):
             readers.insert(0, "everybody" if one.visibility == Visibility.PUBLIC else one.organisation)
         elif one.access == Access.OWN and model.visibility == Visibility.PRIVATE and one.owner != model.owner:
@@ -80,18 +81,14 @@ def undecided(connection: sa.Connection, now: float) -> list[tuple[str, str]]:
     for row in rows:
         model = models_of(connection, [row])[row.id]
         command = f"polyshare visibility {model.id} {model.visibility}"
+        lacking_partners = partners_of(connection, model, now) - partners_of(connection, row, now)
         if model.erased is not None:
             case, command = "its model was erased, but its files are still stored", f"polyshare erase {row.id}"
         elif row.visibility.exceeds(model.visibility):
             case = f"it was {row.visibility}, and is {model.visibility} like its model now"
-        elif row.visibility != model.visibility or _partners(connection, model, now) - _partners(connection, row, now):
+        elif row.visibility != model.visibility or lacking_partners:
             case = "it has fewer readers than its model"
         else:
             continue
         found.append((f"{row.id} of {model.owner} in {model.organisation}: {case}", command))
     return found
-
-
-def _partners(connection: sa.Connection, asset: Asset, now: float) -> set[str]:
-    rows = connection.execute(sa.select(grants).where(grants.c.asset == asset.id))
-    return {row.organisation for row in rows if row.expires is None or row.expires > now}

@@ -26,9 +26,11 @@ from polyshare.domain.row_values import Finding, Reveal, in_files
 from polyshare.domain.saved import spare_checkpoints, unrecognised_files, was_searched_for_row_values
 from polyshare.errors import Invalid, NotFound, Unavailable
 from polyshare.operations.governance.following import translations_of
+from polyshare.operations.readers import recorded_row_values
+from polyshare.operations.uploads.source_copies import source_copies
+from polyshare.operations.uploads.stored_files import StoredFiles
 from polyshare.ports import Bucket
 
-LEAKING_RELEASES = {3: "0.6.0", 4: "0.7.0"}  # by their revision of the training contract
 _OBSERVED = "polyshare-observed/"
 _LOG = "run.log"
 _WARNING_BYTES = 500  # the launcher's warnings were cut to this size
@@ -51,14 +53,20 @@ Files = Mapping[str, sa.Row[Any]]  # by path
 
 
 def row_values_of(ports: Ports, model: Asset) -> list[Finding]:
-    """The findings about a trained model, which hold for its translations too. Other assets have none."""
+    """The findings about a trained model, which hold for its translations too. Other assets have none.
+
+    This can read the store, so it must hold no lock.
+    """
     if model.training_request is None:
         return []
-    if field := _field_of(model, row_values.FIELD):
-        return row_values.from_field(field)
-    if was_searched_for_row_values(model.run):
-        return []
-    return list(_of_earlier_training(ports, model, model.training_request.get("contract")))
+    findings = recorded_row_values(model)
+    if model.source_copies is None:  # it was registered before format 9
+        with ports.catalogue.reading() as connection:
+            source = StoredFiles.of_rows(file_rows(connection, model.id, ["source"]))
+        findings += row_values.in_source(source_copies(ports, model.id, source))
+    if not was_searched_for_row_values(model.run) and not _field_of(model, row_values.FIELD):
+        findings += _of_earlier_training(ports, model, model.training_request.get("contract"))
+    return findings
 
 
 def _of_earlier_training(ports: Ports, model: Asset, revision: int | None) -> Iterator[Finding]:

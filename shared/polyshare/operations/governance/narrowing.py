@@ -13,7 +13,7 @@ from polyshare.operations import journal
 from polyshare.operations.audit import REGISTRY, note
 from polyshare.operations.governance.following import pass_on
 from polyshare.operations.journal.changes import VisibilitySet
-from polyshare.operations.readers import default_visibility, recorded_row_values, withhold
+from polyshare.operations.readers import default_visibility, withhold
 
 
 def narrow_descendants(connection: sa.Connection, ports: Ports, source: Asset) -> list[Asset]:
@@ -30,7 +30,7 @@ def narrow_descendants(connection: sa.Connection, ports: Ports, source: Asset) -
         if model is None or model.erased is not None:
             continue
         has_followed = _follow_inputs(connection, ports, model)
-        is_withheld = withhold(connection, ports, get_asset(connection, model_id), recorded_row_values(model))
+        is_withheld = withhold(connection, ports, get_asset(connection, model_id))
         if has_followed or is_withheld:
             narrowed.append(get_asset(connection, model_id))
             pass_on(connection, ports, narrowed[-1], older=False)

@@ -48,7 +48,7 @@ from polyshare.operations.jobs import checkpoints
 from polyshare.operations.jobs.requests import authenticate, authorised, upload_of, uploads_of
 from polyshare.operations.jobs.stopping import stop_reason
 from polyshare.operations.journal.changes import JobEnded
-from polyshare.operations.readers import recorded_row_values, withhold
+from polyshare.operations.readers import withhold
 from polyshare.operations.registration.declare import manifest_of
 from polyshare.operations.registration.register import acknowledge, freeze
 from polyshare.operations.uploads.blobs import Stored
@@ -352,8 +352,7 @@ def _accept(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, digest: 
             work=[item.row(WORK) for item in ending.work],
         )
         change.apply(connection, asset)  # this locks the asset, so `share` comes before or after both steps
-        ended = get_asset(connection, asset.id)
-        withhold(connection, ports, ended, recorded_row_values(ended))
+        withhold(connection, ports, get_asset(connection, asset.id))
 
 
 def _collected(ports: Ports, row: JobRow, asset: Asset, listed: list[File]) -> list[Stored]:

@@ -193,6 +193,7 @@ def _common_values(registration: Mapping[str, Any], state: AssetState, now: floa
         "erase_again": registration.get("erased"),
         "erases_reports": registration.get("erases_reports"),
         "revealed": registration.get("revealed"),
+        "source_copies": registration.get("source_copies"),
     }
 
 

@@ -32,7 +32,7 @@ from polyshare.catalogue.uploads import close_upload
 from polyshare.catalogue.writes import queue_write
 from polyshare.context import Ports
 from polyshare.domain import signature
-from polyshare.domain.assets import UNACKNOWLEDGED, Caller, State
+from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Kind, State
 from polyshare.domain.job_request import TRANSLATION_SCHEMA, request_root
 from polyshare.domain.listing import Contents
 from polyshare.domain.manifest import Manifest, commitment
@@ -42,6 +42,7 @@ from polyshare.ledger.record import Record, asset_address, trust_root
 from polyshare.operations import journal
 from polyshare.operations.access import organisation_of
 from polyshare.operations.documents import links_of, registration_document
+from polyshare.operations.readers import withhold
 from polyshare.operations.registration import definitions
 from polyshare.operations.registration.card import uploaded_card
 from polyshare.operations.registration.names import check_still_admitted
@@ -52,6 +53,8 @@ from polyshare.operations.uploads.checks import check_contents
 from polyshare.operations.uploads.lifecycle import StillChecking, collect, missing, put_inline, sign_first
 from polyshare.operations.uploads.repair import repair_with
 from polyshare.operations.uploads.reuse import drop_damaged, drop_erased, erased_blobs
+from polyshare.operations.uploads.source_copies import source_copies
+from polyshare.operations.uploads.stored_files import StoredFiles
 from polyshare.telemetry.tracing import traceparent
 
 _CHECK_SECONDS = 20.0  # in one request
@@ -148,7 +151,8 @@ def _confirm(
         contents = check_contents(ports, row.id, stored, upload.reused, _CHECK_SECONDS)
         if contents is None:
             return unfinished
-        row = freeze(ports, row.id, stored, contents, upload.reused)
+        copies = source_copies(ports, row.id, StoredFiles.of_upload(stored)) if row.kind == Kind.MODEL else None
+        row = freeze(ports, row.id, stored, contents, upload.reused, copies=copies)
     if row.state == State.REGISTERING:
         row = acknowledge(ports, row)
     return registered(row)
@@ -161,8 +165,12 @@ def freeze(
     contents: Contents,
     reused: Mapping[str, str],
     also: Callable[[sa.Connection], None] = lambda connection: None,
+    copies: list[str] | None = None,
 ) -> Asset:
-    """Fix the record and with it the contract's address. `also` runs in the same transaction."""
+    """Fix the record and with it the contract's address. `also` runs in the same transaction.
+
+    `copies` are the `source_copies` of a training.
+    """
     card = uploaded_card(ports, stored)
     with ports.catalogue.transaction() as connection:
         row = lock_asset(connection, asset)
@@ -178,7 +186,7 @@ def freeze(
         if row.request is not None:  # a request names the packs of its source, which a verifier finds in the document
             contents = replace(contents, root=Manifest.of(item.entry for item in stored).content_root)
         frozen = _frozen(connection, ports, row, contents)
-        freeze_asset(connection, row, frozen)
+        freeze_asset(connection, row, frozen | {"source_copies": copies})
         insert_files(connection, asset, [item.row(_part_of(row)) for item in stored])
         search.index(connection, asset, row.fields)
         close_upload(connection, asset)
@@ -209,6 +217,8 @@ def acknowledge(ports: Ports, row: Asset) -> Asset:
         if not move_asset(connection, row.id, state, only_from=State.REGISTERING):
             return get_asset(connection, row.id)
         add_stage(connection, row.id, State.REGISTERED, now)
+        if row.source_copies:
+            withhold(connection, ports, get_asset(connection, row.id))
         queue_registration(connection, ports, row)
         outbox.append(connection, events.ASSET_REGISTERED, subject=row.id, ports=ports)
         if row.request is not None:

@@ -55,4 +55,4 @@ def _names_of_data(connection: sa.Connection, model: str) -> set[tuple[str, str]
     inputs = sa.select(assets.c.organisation, sa.func.coalesce(assets.c.name, assets.c.id))
     inputs = inputs.join(parents, parents.c.parent == assets.c.id)
     inputs = inputs.where(parents.c.asset == model, parents.c.role.not_in((PACKAGES, RESUMED)))
-    return set(connection.execute(inputs).tuples())
+    return set(connection.execute(inputs))

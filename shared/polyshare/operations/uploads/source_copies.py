@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import sqlalchemy as sa
 
-from polyshare.catalogue.assets import Asset
-from polyshare.catalogue.files import file_rows
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
 from polyshare.domain.channels import PACKAGES
@@ -19,17 +17,16 @@ _INPUTS = (
 )
 
 
-def source_copies(ports: Ports, model: Asset) -> list[str]:
+def source_copies(ports: Ports, model: str, source: StoredFiles) -> list[str]:
     """The paths of a model's source files that are not empty, and have the bytes of a file of one of its inputs.
 
     Packages don't count, and an erased input has no digests to compare. This reads the store: release the database.
     """
-    with ports.catalogue.reading() as connection:
-        source = StoredFiles.of_rows(file_rows(connection, model.id, ["source"]))
-        inputs = connection.scalars(_INPUTS, {"model": model.id}).all()
     digests = {file.path: file.sha256 for file in source.each(ports) if file.size}
     if not digests:
         return []
+    with ports.catalogue.reading() as connection:
+        inputs = connection.scalars(_INPUTS, {"model": model}).all()
     wanted = set(digests.values())
     shared: set[str] = set()
     for asset in inputs:

@@ -162,3 +162,31 @@ def test_python_and_scripts_are_refused_and_a_terminal_asks(late, capsys, monkey
             monkeypatch.setattr(stream, "isatty", lambda: True)
         main(["visibility", model, "public"])
         assert late.world.readers(model) == readers
+
+
+def with_copy(world, of_data="private", **more):
+    data = world.dataset({"rows.csv": b"ann,4"}, name="data", visibility=of_data).id
+    return world.model(data, source={"train.py": b"pass", "mine.csv": b"ann,4"}, name="m", **more).id
+
+
+def test_a_source_with_a_copy_of_the_data_is_withheld_before_the_training(database):
+    world = World(settings={"database": database})
+    model = with_copy(world, visibility="public")
+    assert world.readers(model) == ONLY_ALICE
+    assert "a copy of an input's file in the source's mine.csv" in withheld(world, model)
+    assert world.readers(with_copy(world, visibility="public", reveal=["rows"])) == EVERYBODY
+
+
+def test_a_source_with_a_copy_needs_a_confirmation_even_after_the_erasure_of_the_data(world):
+    model = with_copy(world)
+    world.settle()
+    world.govern("erase", "acme/data", {"confirm": world.get("query_status", "/acme/data").id})
+    with pytest.raises(Conflict, match=r"the source's mine\.csv"):
+        rebuilt(world).govern("visibility", model, {"visibility": "public"})
+
+
+def test_a_source_with_a_copy_loses_its_chosen_readers_with_the_data(world):
+    model = with_copy(world, "public", visibility="public")
+    assert world.readers(model) == EVERYBODY
+    world.govern("visibility", "acme/data", {"visibility": "organisation"})
+    assert world.readers(model) == ACME

@@ -13,6 +13,7 @@ from tests.support.worlds.world import ADMIN, ALICE, BOB, CAROL, IMAGE, World, r
 ONLY_ALICE = {"alice"}
 ACME = {"alice", "bob", "rita", "ada"}
 EVERYBODY = {*ACME, "carol", "dave", ""}
+TRANSLATABLE = {"framework": "sklearn"}
 
 
 def data(world, visibility, name="data"):
@@ -28,12 +29,12 @@ def test_trainings_imports_and_translations_have_the_readers_of_their_data(datab
     world = World(settings={"database": database})
     rows, shared = data(world, of_data), data(world, "public", "shared")
     made = [
-        world.model(rows, name="m"),
+        world.model(rows, name="m", parameters=TRANSLATABLE),
         world.model(shared, inputs={"test": rows}),
         world.imported(trained_on=[shared, rows]),
     ]
     world.settle()
-    translation = world.get("query_status", "/acme/m").translation
+    translation = world.post("translate", "/", {"model": "acme/m"}).id
     tuned = world.model(shared, inputs={"base": "acme/m"})
     for asset in (*(one.id for one in made), translation, tuned.id):
         assert world.readers(asset) == readers
@@ -88,14 +89,14 @@ def test_like_of_a_private_model_is_private(world):
 def test_models_with_the_default_follow_their_data_when_those_narrow(database):
     world = World(settings={"database": database})
     rows = data(world, "organisation")
-    model = world.model(rows, name="m").id
+    model = world.model(rows, name="m", parameters=TRANSLATABLE).id
     chosen = world.model(rows, visibility="organisation").id
     of_bob = world.model(rows, BOB).id
     world.settle()
     tuned = world.model(data(world, "public", "other"), inputs={"base": model}, name="tuned").id
     answer = world.govern("visibility", rows, {"visibility": "private"})
     assert (answer.narrowed, answer.narrowed_unlisted) == (["acme/m@1", "acme/tuned@1"], 1)
-    translation = world.get("query_status", f"/{model}").translation
+    translation = world.post("translate", "/", {"model": model}).id
     expected = {model: ONLY_ALICE, translation: ONLY_ALICE, tuned: ONLY_ALICE, of_bob: {"bob"}, chosen: ACME}
     assert {asset: world.readers(asset) for asset in expected} == expected
     world.govern("visibility", rows, {"visibility": "public"})
@@ -131,7 +132,9 @@ def test_the_page_and_the_original_api_have_the_same_default(tmp_path):
     assert world.readers("acme/m@2") == ACME
     parameters = {"developer_id": "1", "organization_id": "acme", "train_image": IMAGE}
     answer = http.call("mlaas", "POST", "/model", {"model_params": parameters, "data_params": {"dataset_id": rows}})
-    assert world.readers(answer.json["id"]) == ONLY_ALICE
+    model = answer.json["model_id"]
+    http.call("mlaas", "POST", f"/train/{model}", {"params": {}})
+    assert world.readers(model) == ONLY_ALICE
 
 
 @pytest.mark.parametrize(

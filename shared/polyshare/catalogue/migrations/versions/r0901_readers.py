@@ -1,4 +1,4 @@
-"""The row values that an owner has confirmed, and whether an erasure covers the reports of trainings."""
+"""The row values of a model's source, those that its owner has confirmed, and the reach of an erasure."""
 
 from __future__ import annotations
 
@@ -11,4 +11,5 @@ down_revision = "0702"
 
 def upgrade() -> None:
     op.add_column("assets", sa.Column("revealed", sa.JSON(none_as_null=True)))
+    op.add_column("assets", sa.Column("source_copies", sa.JSON(none_as_null=True)))
     op.add_column("assets", sa.Column("erases_reports", sa.Boolean))
