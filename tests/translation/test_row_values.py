@@ -90,7 +90,7 @@ ESTIMATORS = {
 
 
 def kinds(trained, case=""):
-    findings = find_row_values(trained.root / "model" / case, trained.data.parent)
+    findings = find_row_values(trained.root / "model" / case, trained.data.parent, trained.root / "output/metrics.json")
     assert not any("could not" in finding.text for finding in findings)
     return {finding.kind for finding in findings}
 

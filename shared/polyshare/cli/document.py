@@ -76,8 +76,8 @@ def _own_metadata(document: AssetDocument) -> dict[str, Scalar]:
 
 def whole_report(client: Client, document: AssetDocument) -> StoredReport:
     """The report on a training's data, with the lines for the readers of those data if the user is one."""
-    public = data_report(document)
-    return StoredReport(client.reader_messages(document.id) or public.text) if public.text else public
+    messages = client.reader_messages(document.id) if document.kind == "model" else ""
+    return StoredReport(messages) if messages else data_report(document)
 
 
 def failure_of(client: Client, found: Status) -> str:

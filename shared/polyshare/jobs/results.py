@@ -20,6 +20,8 @@ from polyshare.jobs.launcher.arguments import WARNING
 from polyshare.sandbox.run import Finished
 from polyshare.toolkit.reports import MESSAGES, Line, Topic
 
+METRICS = "metrics.json"  # in the output folder, as is the next
+_DATA_REPORT = "data-report.txt"
 _MOST_METRICS = 128
 _MAX_BYTES = 1024 * 1024
 _MAX_WARNINGS = 1500  # bytes
@@ -37,16 +39,10 @@ _NO_NETWORK = (
 
 
 def metadata(layout: JobFolders) -> dict[str, Any]:
-    """The model's metadata: the numbers in metrics.json, how the data were read, and the framework."""
+    """The model's metadata: the numbers in metrics.json, and the framework."""
     from polyshare.translation import isolated_find  # late: other steps start faster without it
 
     fields = _metrics(layout)
-    if report := outputs.read_small(layout.output, "data-report.txt", _MAX_BYTES):
-        lines = [printable(line)[:1000] for line in report.decode(errors="replace").splitlines()[:200]]
-        lines = _with_shadowed(layout, lines, with_names=False)
-        while len(json.dumps(lines)) > LONGEST_VALUE:  # a report starts with the facts and ends with the warnings
-            lines[len(lines) // 2 - 1 : len(lines) // 2 + 1] = [str(Line(Topic.NOTICE, "the log has more lines"))]
-        fields[DATA_REPORT] = "\n".join(lines)
     with suppress(Invalid):  # a translation reports an invalid signature
         signature = _object(layout.model, "signature.json", _MAX_SIGNATURE)
         for name in ("framework", "framework_version"):
@@ -57,12 +53,21 @@ def metadata(layout: JobFolders) -> dict[str, Any]:
     return fields
 
 
+def public_report(layout: JobFolders) -> dict[str, str]:
+    """The field with a built-in trainer's report on its data, in the lines that quote nothing."""
+    lines = [line[:1000] for line in _lines(layout, _DATA_REPORT)[:200]]
+    if not lines:
+        return {}
+    lines = _with_shadowed(layout, lines, with_names=False)
+    while len(json.dumps(lines)) > LONGEST_VALUE:  # a report starts with the facts and ends with the warnings
+        lines[len(lines) // 2 - 1 : len(lines) // 2 + 1] = [str(Line(Topic.NOTICE, "the log has more lines"))]
+    return {DATA_REPORT: "\n".join(lines)}
+
+
 def reader_messages(layout: JobFolders) -> str:
-    """The whole report of a built-in trainer, with the reader's error if it failed. It can quote the data."""
-    text = (outputs.read_small(layout.output, MESSAGES, _MAX_BYTES) or b"").decode(errors="replace")
-    if not text:
-        return ""
-    return "\n".join(_with_shadowed(layout, list(map(printable, text.splitlines())), with_names=True))
+    """The whole report of a built-in trainer with its reader's error, or a program's own. It can quote the data."""
+    lines = _lines(layout, MESSAGES) or _lines(layout, _DATA_REPORT)
+    return "\n".join(_with_shadowed(layout, lines, with_names=True)) if lines else ""
 
 
 def note_shadowed(layout: JobFolders, paths: list[str]) -> None:
@@ -107,6 +112,11 @@ def failure(layout: JobFolders, finished: Finished, *, is_trainer: bool) -> Fail
     return Failure(f"{reason}. {_NO_NETWORK}" if _FAILED_DOWNLOAD.search(cause) else reason, cause)
 
 
+def _lines(layout: JobFolders, name: str) -> list[str]:
+    text = (outputs.read_small(layout.output, name, _MAX_BYTES) or b"").decode(errors="replace")
+    return list(map(printable, text.splitlines()))
+
+
 def _with_shadowed(layout: JobFolders, report: list[str], *, with_names: bool) -> list[str]:
     """A report on the data with a line about the files of `note_shadowed`, before its notices and warnings."""
     noted = layout.shadowed
@@ -122,7 +132,7 @@ def _with_shadowed(layout: JobFolders, report: list[str], *, with_names: bool) -
 def _metrics(layout: JobFolders) -> dict[str, Scalar]:
     """A field for each number in metrics.json. The field metrics_left_out names the other values."""
     try:
-        document = _object(layout.output, "metrics.json")
+        document = _object(layout.output, METRICS)
     except Invalid as error:
         return {"metrics_left_out": f"all: {error.message}"}
     fields: dict[str, Scalar] = {}

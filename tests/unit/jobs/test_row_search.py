@@ -23,7 +23,7 @@ def search(tmp_path):
             for path, data in files.items():
                 (tmp_path / folder / path).parent.mkdir(parents=True, exist_ok=True)
                 (tmp_path / folder / path).write_bytes(data)
-        return list(map(str, find_row_values(tmp_path / "model", tmp_path / "data")))
+        return list(map(str, find_row_values(tmp_path / "model", tmp_path / "data", tmp_path / "metrics.json")))
 
     return found
 
@@ -42,6 +42,14 @@ def test_copies_of_the_data_count_unless_they_are_empty(search, tmp_path):
     inputs = {"train/staff.csv": TABLE, "train/done": b"", "test/scans.zip": zipped(tmp_path, "a/1.png", b"pixels")}
     model = {"lookup.bin": TABLE, "scan": b"pixels", "done": b"", "other": b"voxels"}
     assert search(model, inputs) == ["rows: the copy of an input's file in lookup.bin, scan"]
+
+
+@pytest.mark.parametrize(("column", "has_rare"), [("name", True), ("team", False)])
+def test_names_of_metrics_count_but_their_lists_do_not(search, tmp_path, column, has_rare):
+    errors = dict.fromkeys(staff()[column], 0.5)
+    (tmp_path / "metrics.json").write_text(json.dumps({"test": {"errors": errors}, "worst": json.loads(NAMES)}))
+    findings = search({"model.bin": b"1"}, {"train/staff.csv": TABLE})
+    assert findings == ["categories: rare texts of the data in the names of its metrics"] * has_rare
 
 
 def test_files_of_a_base_model_are_no_rows(search):

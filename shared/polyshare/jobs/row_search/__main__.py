@@ -1,4 +1,4 @@
-"""`python -m polyshare.jobs.row_search MODEL CHANNELS` prints the findings, within limits on CPU time and memory."""
+"""`python -m polyshare.jobs.row_search MODEL CHANNELS METRICS` prints the findings, with limited time and memory."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 
 from polyshare.domain.row_values import Finding, Reveal, as_field, in_files
 from polyshare.jobs.row_search.data import Data
-from polyshare.jobs.row_search.suspects import Origin, Suspect, suspects_in
+from polyshare.jobs.row_search.suspects import Origin, Suspect, suspects_in, suspects_in_metrics
 from polyshare.toolkit.model_files import content
 
 _LIMITS = {resource.RLIMIT_CPU: 120, resource.RLIMIT_DATA: 1024**3, resource.RLIMIT_CORE: 0}
@@ -17,10 +17,11 @@ _COMMON_ROWS = 10  # a value that so many rows share identifies nobody
 _LEAST_FOUND = 0.9  # the share of a collection's values that the data must have, if its origin is unknown
 
 
-def search(model: Path, channels: Path) -> list[Finding]:
+def search(model: Path, channels: Path, metrics: Path) -> list[Finding]:
     data = Data(channels)
     files = {file: file.relative_to(model).as_posix() for file in sorted(model.rglob("*")) if content.is_file(file)}
     suspects = [(path, suspect) for file, path in files.items() for suspect in suspects_in(file, path)]
+    suspects += [("the names of its metrics", suspect) for suspect in suspects_in_metrics(metrics)]
     values = {value for _, suspect in suspects for value in suspect.values}
     needed = {value for _, suspect in suspects if suspect.origin is not Origin.UNKNOWN for value in suspect.values}
     data.count(values, needed, _COMMON_ROWS)
@@ -59,4 +60,4 @@ if __name__ == "__main__":
     for limited, limit in _LIMITS.items():
         hard = resource.getrlimit(limited)[1]
         resource.setrlimit(limited, (limit if hard == resource.RLIM_INFINITY else min(limit, hard), hard))
-    sys.stdout.buffer.write(as_field(search(Path(sys.argv[1]), Path(sys.argv[2]))).encode(errors="replace"))
+    sys.stdout.buffer.write(as_field(search(*map(Path, sys.argv[1:]))).encode(errors="replace"))

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 from polyshare.domain.row_values import Reveal
 from polyshare.domain.saved import OBSERVED
 from polyshare.jobs.row_search.data import Value, Word, value_of, words_of
+from polyshare.toolkit.model_files import content
 from polyshare.toolkit.model_files.formats import Format, format_of
 from polyshare.toolkit.model_files.outline import Array, Instance, Unread, outline, unwrapped
 
@@ -63,6 +64,15 @@ def suspects_in(file: Path, path: str) -> set[Suspect]:
         return {one for one in _of_file(file, path) if one.values or one.origin is Origin.CERTAIN}
     except Exception:  # a file can have any structure
         return {Suspect(Reveal.ROWS, "any values that polyshare could not read")}
+
+
+def suspects_in_metrics(file: Path) -> Iterator[Suspect]:
+    """A program can report a score for each person. Only the names in nested objects are published, and no list."""
+    waiting = [outline(file)] if content.is_file(file) else []
+    while waiting:
+        if isinstance(members := waiting.pop(), dict):
+            yield from _of_collection(list(members))
+            waiting += members.values()
 
 
 def _of_file(file: Path, path: str) -> Iterator[Suspect]:

@@ -192,14 +192,15 @@ class Attempt:
         self.record.checkpoints = saved.checkpoints_root(entries)
         return entries
 
-    def publish_work(self) -> None:
+    def publish_work(self, *, has_messages: bool = False) -> None:
         """Keep the rest of the working folder. The model's readers see the warnings, so these name no file."""
         self._work = []
         kept = []
+        renewed = {saved.NOT_KEPT, MESSAGES} if has_messages else {saved.NOT_KEPT}  # a resumed training has old ones
         for folder, found in saved.work(self.layout, self.limits.disk_bytes):
-            found.files = [file for file in found.files if file.path != saved.NOT_KEPT]  # of a resumed training
+            found.files = [file for file in found.files if file.path not in renewed]
             kept += self.publish_privately(folder, found)
-        self._report_not_kept([path for path in saved.not_kept(self.layout, kept) if path != saved.NOT_KEPT])
+        self._report_not_kept([path for path in saved.not_kept(self.layout, kept) if path not in renewed])
         if (spare := saved.launchers_list(self.layout, TAKEN)) is not None:
             self.record.spare_checkpoints = {one.path: str(one.digest) for one in self._work if one.path in spare}
             self.record.unrecognised = sorted(saved.launchers_list(self.layout, UNRECOGNISED) or ())

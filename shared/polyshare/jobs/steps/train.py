@@ -170,10 +170,11 @@ def _publish(attempt: Attempt, finished: Finished) -> CompleteJob:
     results.keep_evaluation(attempt.layout, attempt.log.parent)
     if finished.status != "done":
         working_state.reopen(attempt.layout)
-    attempt.publish_work()
+    messages = "" if finished.status == "cancelled" else results.reader_messages(attempt.layout)
+    attempt.publish_work(has_messages=bool(messages))
     if work_advice := attempt.work_advice:
         attempt.add_to_log(work_advice)
-    messages_advice = "" if finished.status == "cancelled" else _publish_messages(attempt)
+    messages_advice = _publish_messages(attempt, messages) if messages else ""
     try:
         entries = _publish_model(attempt, finished, failure.reason)
     except Invalid as error:
@@ -182,6 +183,8 @@ def _publish(attempt: Attempt, finished: Finished) -> CompleteJob:
         return attempt.failure("; ".join(reasons) + messages_advice, report)
     report = _publish_report(attempt, saved.BESIDE_A_MODEL)
     metadata = results.metadata(attempt.layout)
+    if is_trainer:
+        metadata |= results.public_report(attempt.layout)
     if warnings := [*attempt.record.warnings, *results.warnings(attempt.layout)]:
         metadata["warnings"] = "\n".join(map(printable, warnings))
     if attempt.record.resumed_from:
@@ -192,17 +195,16 @@ def _publish(attempt: Attempt, finished: Finished) -> CompleteJob:
 def _row_values(attempt: Attempt, entries: list[Entry]) -> dict[str, str]:
     """The result's field with the values of rows that the model contains; no field if there are none."""
     findings = row_values.shown_by_paths((entry.path for entry in entries), attempt.record.unrecognised)
-    findings += find_row_values(attempt.layout.model, attempt.layout.data)
+    findings += find_row_values(attempt.layout.model, attempt.layout.data, attempt.layout.output / results.METRICS)
     attempt.record.is_searched_for_row_values = True
     return {row_values.FIELD: row_values.as_field(findings)} if findings else {}
 
 
-def _publish_messages(attempt: Attempt) -> str:
-    """Keep the whole report of a built-in trainer. Returns the end of a failure's reason."""
+def _publish_messages(attempt: Attempt, text: str) -> str:
+    """Keep the whole report on the data. Returns the end of a failure's reason."""
     folder = attempt.place.work / "messages"
     folder.mkdir(exist_ok=True)
-    if attempt.document.program is None and (text := results.reader_messages(attempt.layout)):
-        (folder / MESSAGES).write_text(text + "\n", "utf-8")
+    (folder / MESSAGES).write_text(text + "\n", "utf-8")
     return attempt.publish_messages(folder)
 
 
