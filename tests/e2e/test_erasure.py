@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import secrets
 import shutil
 import signal
 import time
-import zlib
 from collections.abc import Iterator
 from contextlib import suppress
 from hashlib import sha256
@@ -19,6 +17,7 @@ import pytest
 
 from polyshare.catalogue.stages import ERASURE_COMPLETE, PURGED
 from polyshare.stack.seaweedfs.weed import index_draft
+from tests.support.access.planted import unzipped
 from tests.support.machines.machine import PARTS, Machine, s3, wait_until
 
 pytestmark = pytest.mark.slow
@@ -109,14 +108,6 @@ class Datasets:
             self.machine.polyshare("fetch", name, "-o", f"fetched-{number}")  # it checks all digests
         assert self.inbox.get_object(Bucket=self.bucket, Key=self.key)["Body"].read().count(b"\n") == 5000
         assert self.machine.json("status", self.names[1])["version"] == 1  # not ingested again
-
-
-def unzipped(data: bytes) -> Iterator[bytes]:
-    """The bytes, and those of all gzip streams in them."""
-    yield data
-    for start in re.finditer(b"\x1f\x8b\x08", data):
-        with suppress(zlib.error):
-            yield from unzipped(zlib.decompressobj(31).decompress(data[start.start() :]))
 
 
 @pytest.fixture

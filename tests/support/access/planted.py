@@ -96,6 +96,14 @@ def decoded(data):
         yield from decoded(part)
 
 
+def unzipped(data):
+    """The bytes, and those of all gzip streams in them."""
+    yield data
+    for start in re.finditer(b"\x1f\x8b\x08", data):
+        with suppress(zlib.error):
+            yield from unzipped(zlib.decompressobj(31).decompress(data[start.start() :]))
+
+
 # Files beside `people.csv` that no program opens, from the table and its owners.
 UNOPENED = {
     "people as keys": lambda table, owners: {"diagnoses.json": json.dumps(dict.fromkeys(owners, "asthma"))},
