@@ -21,9 +21,9 @@ BATCH = "/apis/batch/v1/namespaces/polyshare"
 PODS = "/api/v1/namespaces/polyshare/pods"
 DATABASE = {"what": "database", "well": True, "found": "revision 0501", "advice": "", "warning": False}
 DAMAGE = {"subject": "acme/digits@1", "problem": "a file is missing", "key": "acme/abc"}
-LEAK = ["rows", "the training rows in model.joblib"]
-EXPOSED = {"model": "acme/m@1", "translation": None, "owner": "al", "readers": ["x"], "leaks": [LEAK], "remedy": "y"}
+EXPOSED = {"model": "acme/m@1", "translation": None, "owner": "al", "readers": ["x"], "unconfirmed": ["the rows"]}
 CHECKED = {"well": False, "assets": 2, "objects": 3, "bytes": 40, "damage": [DAMAGE], "exposed": [EXPOSED]}
+CHECKED["left_reports"] = []
 
 
 @dataclass

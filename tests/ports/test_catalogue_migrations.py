@@ -90,7 +90,8 @@ def test_migration_finds_the_set_visibilities_in_the_audit_log(empty_database):
     world.govern("visibility", narrowed.id, {"visibility": "organisation"})
     world.govern("share", world.dataset(name="shared").id, {"organisation": "other"})
     with world.catalogue.transaction() as connection:
-        connection.execute(sa.text("ALTER TABLE assets DROP COLUMN is_visibility_set"))
+        for later in ("is_visibility_set", "revealed", "source_copies", "erases_reports"):
+            connection.execute(sa.text(f"ALTER TABLE assets DROP COLUMN {later}"))
         connection.execute(tables.revisions.update().values(version_num="0701"))
     migrate.upgrade(url)
     assert world.rows(sa.select(tables.assets.c.name).where(tables.assets.c.is_visibility_set)) == [("narrowed",)]

@@ -78,7 +78,9 @@ def meets(asset: sa.ColumnClause[str], *conditions: sa.ColumnElement[bool]) -> s
 def _readable() -> sa.ColumnElement[bool]:
     def admits(row: sa.FromClause) -> sa.ColumnElement[bool]:
         is_from_inbox = row.c.owner == sa.literal_column(f"'{INBOX_OWNER}'", sa.String) + row.c.organisation
-        owns = (row.c.owner == CALLER) | (is_from_inbox & in_list(row.c.organisation, "caller_is_admin_in"))
+        is_version = row.c.version.is_not(None)  # a rebuild withdraws a repeated one from everybody
+        is_admin = in_list(row.c.organisation, "caller_is_admin_in")
+        owns = (row.c.owner == CALLER) | (is_from_inbox & is_version & is_admin)
         inside = (row.c.visibility == written(Visibility.ORGANISATION)) | owns
         return sa.or_(row.c.visibility == written(Visibility.PUBLIC), is_callers(row.c.organisation) & inside)
 

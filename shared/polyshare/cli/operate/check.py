@@ -70,8 +70,8 @@ def check(
             echo("To repair a file, register it again in the same organisation, under any name.")
 
     counts = {"assets": checked.assets, "objects": checked.objects, "bytes": checked.bytes}
-    privacy = {"exposed": checked.exposed, "left_reports": checked.left_reports}
-    out.answer({"well": not damage, **counts, "damage": damage, **privacy}, print_text)
+    exposed, left = checked.exposed, checked.left_reports
+    out.answer({"well": not damage, **counts, "damage": damage, "exposed": exposed, "left_reports": left}, print_text)
     return 1 if damage else 0
 
 
