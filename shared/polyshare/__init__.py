@@ -21,7 +21,6 @@ from polyshare.errors import (
     Unavailable,
     Undecided,
 )
-from polyshare.toolkit import old_paths
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -52,7 +51,6 @@ _MODULES = {
     "Model": "serving.model",
     "load": "serving.model",
 }
-old_paths.keep()
 
 
 def __getattr__(name: str) -> object:

@@ -2,7 +2,6 @@
 
 import json
 import os
-import shutil
 import signal
 import subprocess
 from contextlib import ExitStack
@@ -14,7 +13,6 @@ from azure.storage.blob import CorsRule
 
 from polyshare.ports import Bucket
 from polyshare.store.probe import as_store
-from tests.support.machines import releases
 from tests.support.machines.machine import Machine, polyshare_command, wait_until
 from tests.support.paths import ROOT
 from tests.support.samples.folders import write
@@ -186,20 +184,6 @@ def test_a_killed_restore_continues_in_its_buckets(emulator, tmp_path):
 def on_azurite(emulator, tmp_path_factory):
     with Registry(tmp_path_factory.mktemp("registry"), emulator("azurite")).running() as running:
         yield running
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("number", releases.SINCE_FORMAT_2)
-def test_released_client(number, on_azurite, tmp_path):
-    commit = releases.RELEASES[number]
-    shutil.copytree(on_azurite.home / ".config", tmp_path / ".config")
-    old = Machine(tmp_path, on_azurite.layout.data, **releases.environ(commit))
-    quickstart = ["sh", str(releases.checkout(commit) / "examples/quickstart.sh")]
-    done = subprocess.run(quickstart, env=old.environ, capture_output=True, text=True, timeout=600)
-    assert done.returncode == 0, done.stdout + done.stderr
-    write_mixed(tmp_path / f"mixed-{number}")
-    old.polyshare("dataset", "add", f"mixed-{number}", "--name", f"mixed-{number}")
-    check_fetched(old, f"local/mixed-{number}", tmp_path / f"mixed-{number}")
 
 
 @pytest.mark.exhaustive

@@ -11,7 +11,6 @@ import pytest
 
 from polyshare.errors import Mismatch
 from polyshare.verify.document import signed_by
-from tests.support.machines import releases
 from tests.support.machines.machine import Machine
 from tests.support.samples import wheels
 
@@ -101,7 +100,6 @@ def test_many_source_files_travel_in_packs(stack: Machine, add: tuple[str, ...],
     assert seen(stack, first) == seen(stack, stack.json(*add[:6], "--like", first, sign)["id"]) == ["301"]
     assert len(json.loads((stack.home / first / "polyshare.json").read_text())["source"]) < 10
     stack.polyshare("reproduce", first)
-    stack.polyshare("verify", first, environ=releases.environ(releases.RELEASES[2]))
 
 
 def test_unusual_output_names_do_not_cost_the_model(stack: Machine, add: tuple[str, ...], code: Path) -> None:
@@ -123,7 +121,6 @@ def test_arguments_are_signed_and_repeated(stack: Machine, add: tuple[str, ...],
     assert seen(stack, like) == ["fit", "--name", "$HOME"]
     assert "fit --name '$HOME'" in stack.polyshare("show", like).stdout
     stack.polyshare("reproduce", like)
-    stack.polyshare("verify", like, environ=releases.environ(releases.RELEASES[2]))
     with stack.client() as client:
         document = client.document(like)
     assert document.request.request["observe"] is False

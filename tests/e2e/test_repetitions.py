@@ -10,7 +10,6 @@ import pytest
 
 from polyshare.errors import Mismatch
 from polyshare.verify.document import signed_by
-from tests.support.machines import releases
 from tests.support.machines.machine import Machine, wait_until
 from tests.support.samples.parcels import write
 
@@ -92,7 +91,7 @@ def test_each_training_gets_a_seed_and_the_programs_own_wins(trainer, stack, tmp
     assert "--param seed=3" in stack.polyshare(*trainer.command[:5], "--seed=3", expect=1).stderr
 
 
-def test_another_date_is_the_same_model_and_no_verifier_misreads_that(trainer, stack):
+def test_another_date_is_the_same_model(trainer, stack):
     program = RIDGE.format("model.saved = time.strftime('%Y-%m-%d %H:%M:%S'); time.sleep(1)")
     program += "open('threshold.txt', 'w').write('0.2')"
     model = trainer.train(program, "--visibility=public")["id"]
@@ -101,15 +100,13 @@ def test_another_date_is_the_same_model_and_no_verifier_misreads_that(trainer, s
     assert "model.pkl: differs only in times and random ids" in found
     assert "SAME-MODEL: " in found
 
-    def claim(environ):
-        claims = json.loads(stack.polyshare("verify", model, "--json", environ=environ).stdout)["claims"]
+    def claim():
+        claims = json.loads(stack.polyshare("verify", model, "--json").stdout)["claims"]
         return next(((one["outcome"], one["detail"]) for one in claims if one["name"] == "reproduced"), None)
 
     stack.polyshare("fetch", model, "-o", model)
-    wait_until(lambda: claim({}))
-    assert "the same model in other bytes: by 1 (repeater)" in claim({})[1]
-    for number in (2, 5):
-        assert claim(releases.environ(releases.RELEASES[number])) == ("open", "by nobody, contradicted by nobody")
+    wait_until(claim)
+    assert "the same model in other bytes: by 1 (repeater)" in claim()[1]
 
 
 @pytest.mark.exhaustive

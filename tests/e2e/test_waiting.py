@@ -1,15 +1,13 @@
-"""Followers with their default options, on a real stack, and with the newest release on either side."""
+"""Followers with their default options, on a real stack."""
 
 import asyncio
 import json
-import sys
 from contextlib import ExitStack, contextmanager
 from urllib.parse import urlsplit
 
 import pytest
 
 from tests.support.clients.fleet import Line, devices, meter, watcher
-from tests.support.machines import releases
 from tests.support.machines.machine import Machine, wait_until
 from tests.support.servers.pooler import pooler
 from tests.support.servers.served import FunctionHost
@@ -40,11 +38,11 @@ class Publisher:
         self.client.set_alias(f"local/rules@{version}", "production")
 
     @contextmanager
-    def follower(self, *options, port=None, environ=()):
+    def follower(self, *options, port=None):
         trust = self.machine.home / "trust.json"
         trust.write_text(json.dumps(self.client.profile.ledger))
         url = self.client.profile.url.replace(f":{self.port}", f":{port or self.port}")
-        device = {**self.machine.environ, **dict(environ), "POLYSHARE_URL": url, "POLYSHARE_TOKEN": self.token}
+        device = {**self.machine.environ, "POLYSHARE_URL": url, "POLYSHARE_TOKEN": self.token}
         with watcher(device, REF, self.link, "--trust", str(trust), *options):
             yield
 
@@ -103,18 +101,3 @@ async def test_two_instances_behind_a_pooler_stop_a_fleet_with_one_token(tmp_pat
         async with devices([(publisher.port, "/prove"), (second, "")], [publisher.token] * 280, REF, contract) as stops:
             await asyncio.to_thread(publisher.client.revoke, "local/rules@1", "wrong rules")
             assert all(await stops())
-
-
-@pytest.mark.exhaustive
-@pytest.mark.parametrize("released", ["registry", "follower"])
-async def test_release_and_this_checkout_work_together(tmp_path, released):
-    old, new = releases.environ(releases.RELEASES[5]), {"PYTHONPATH": ":".join(sys.path)}
-    with Machine(tmp_path, **(old if released == "registry" else new)).running() as machine:
-        publisher = Publisher(machine)
-        with publisher.follower(environ=old if released == "follower" else new):
-            await publisher.sees("1")
-            publisher.move(2)
-            await publisher.sees("2")
-            publisher.client.revoke_token("device")
-            publisher.client.revoke("local/rules@2", "wrong rules")
-            await publisher.sees(None)

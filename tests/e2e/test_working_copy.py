@@ -15,8 +15,6 @@ from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict, PolyshareError
 from polyshare.integrations.fsspec.filesystem import FileSystem
 from tests.support.clients.traffic import counting
-from tests.support.machines import releases
-from tests.support.machines.machine import Machine
 
 pytestmark = pytest.mark.slow
 MANY = {f"{part}/{n}.txt": f"{part} {n}\n" * 400 for part in ("train", "test") for n in range(200)}
@@ -148,22 +146,6 @@ def test_fetch_edit_and_register_the_next_version(stack, client, tmp_path):
         client.fetch("local/cycle", theirs)
     assert read(theirs) == read(mine)
     assert 0 < sum(moved.received) < 150_000, "of 1.5 MB"
-
-
-@pytest.mark.exhaustive
-def test_a_released_registry_and_its_folders_work(tmp_path):
-    """It takes no patches, and its client wrote the folder's document."""
-    old = Machine(tmp_path, **releases.environ(releases.RELEASES[2]))
-    with old.running():
-        old.polyshare("dataset", "add", str(write(tmp_path / "first", MANY)), "--name", "old")
-        for folder in ("mine", "theirs"):
-            old.polyshare("fetch", "local/old", "-o", folder)
-        (write(tmp_path / "mine", {"train/1.txt": "new"}) / "test/2.txt").unlink()
-        with old.client() as client:
-            assert client.add_dataset(tmp_path / "mine").version == 2
-            assert client.fetch("local/old", tmp_path / "theirs").removed == 1
-        assert read(tmp_path / "theirs") == read(tmp_path / "mine")
-        old.polyshare("verify", "theirs")
 
 
 def test_a_grown_file_transfers_only_its_new_parts(client, tmp_path):

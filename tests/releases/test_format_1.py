@@ -28,7 +28,7 @@ from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import Rpc
 from polyshare.ports import Bucket
 from polyshare.stack.layout import read_json
-from polyshare.verify import Found, verify, verify_document
+from polyshare.verify import LocalFiles, verify, verify_document
 from tests.releases.pages import check_pages
 from tests.releases.registries import check_refused
 from tests.support.machines.format_1 import Cluster, Embedded
@@ -192,7 +192,7 @@ def check_new_work(registry: Embedded, me: Client, before: Before) -> None:
     assert verify(registry.home / model.id, me.profile, client=me).verdict == "verified"
     assert verify(registry.home / model.id, profile=me.trusted()).verdict == "verified"
     root = bytes.fromhex((document := me.document(model.id)).result.content.root)
-    verdicts = [verify_document(Found(document, [], one), me.trusted()).verdict for one in (root, bytes(32))]
+    verdicts = [verify_document(LocalFiles(document, [], one), me.trusted()).verdict for one in (root, bytes(32))]
     assert verdicts == ["verified", "mismatch"]
     assert "the node" in str(me.verify(registry.home / model.id, rpc=me.chain().rpc).vouched)
     assert me.verify(registry.home / model.id, rpc=me.profile.url.format(function="none")).verdict == "undecided"

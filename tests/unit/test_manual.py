@@ -2,22 +2,22 @@
 
 import re
 
-from tests.support.documentation.manual import DOCS, PAGES, POINTERS, pages_named_in, source_files
+from tests.support.documentation.manual import DOCS, PAGES, pages_named_in, source_files
 from tests.support.paths import ROOT
 
 
 def test_the_index_links_to_every_page():
     linked = set(re.findall(r"\]\(([^)#]+\.md)", PAGES["README.md"]))
-    assert linked == PAGES.keys() - POINTERS - {"README.md"}
+    assert linked == PAGES.keys() - {"README.md"}
 
 
 def test_the_sites_navigation_has_every_page():
     listed = set(re.findall(r"- docs/(\S+)", (ROOT / "mkdocs.yml").read_text("utf-8")))
-    assert listed == PAGES.keys() - POINTERS
+    assert listed == PAGES.keys()
 
 
 def test_pages_that_the_code_names_exist():
-    assert pages_named_in(ROOT) <= PAGES.keys() - POINTERS
+    assert pages_named_in(ROOT) <= PAGES.keys()
 
 
 def test_troubleshooting_quotes_messages_that_exist():

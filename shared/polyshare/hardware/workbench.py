@@ -110,8 +110,6 @@ class Workbench:
                 raise NotRun(f"the run left no usable answer: {error.message}") from error
         return collected
 
-    lay, take = add, collect  # their names in release 0.1.0
-
     def read(self, path: Path, kind: type[_T]) -> _T:
         """Read a JSON document that a program wrote."""
         try:

@@ -21,7 +21,6 @@ LOCK = "requirements.txt"
 CONTENTS = "programs.toml"  # see docs/development.md
 NAME = re.compile(r"[a-z0-9](?:[a-z0-9-]{0,62}[a-z0-9])?")
 _FOR_ENTRY = (
-    "polyshare.toolkit.old_paths",
     "polyshare.toolkit.programs.entry",
     "polyshare.toolkit.programs.exchange",
     "polyshare.toolkit.programs.paths",
@@ -58,8 +57,7 @@ def pin(reference: str) -> str:
 def environment_folder(name: str) -> Path:
     """The folder of `uv:<name>`: <name> or trainer-<name> in shared/environments. Raises NotFound."""
     if NAME.fullmatch(name):
-        renamed = re.sub("^verify", "gate", name)  # its name in format 1
-        for folder in (_root() / renamed, _root() / f"trainer-{name}"):
+        for folder in (_root() / name, _root() / f"trainer-{name}"):
             if (folder / LOCK).is_file():
                 return folder
     known = ", ".join(f"uv:{known}" for known in names() if not known.startswith(("gate", "translator")))

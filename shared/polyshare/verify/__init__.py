@@ -45,7 +45,6 @@ from polyshare.verify.report import Outcome as Outcome
 from polyshare.verify.report import Report as Report
 from polyshare.verify.steps import Steps
 
-Found = LocalFiles  # its name in release 0.1.0
 _WORST_FIRST = ("mismatch", "revoked", "undecided", "verified")
 
 
@@ -190,7 +189,7 @@ def verify_document(
 
 
 def _root_and_node(trusted: TrustRoot | Profile | None, rpc: str | None) -> tuple[TrustRoot | None, str | None]:
-    """Programs for release 0.1.0 pass a profile in the place of the trust root. A profile also has a default node."""
+    """A profile supplies its trust root, and a default node."""
     if trusted is None or isinstance(trusted, TrustRoot):
         return trusted, rpc
     return trusted.trust_root(), rpc or trusted.rpc

@@ -28,8 +28,6 @@ class Outcome(enum.StrEnum):
     PROVEN = "proven"
     REFUTED = "refuted"
     OPEN = "open"
-    ESTABLISHED = PROVEN  # the names in release 0.1.0
-    FAILED = REFUTED
 
 
 class CheckName(enum.StrEnum):

@@ -8,7 +8,6 @@ from tests.support.paths import ROOT
 
 DOCS = ROOT / "docs"
 PAGES = {str(page.relative_to(DOCS)): page.read_text("utf-8") for page in DOCS.rglob("*.md")}
-POINTERS = {name for name, text in PAGES.items() if re.fullmatch(r"# .*\n\nThis page has moved to .*\n", text)}
 _INSTALLED = {"node_modules", "__pycache__", ".terraform"}
 
 

@@ -24,7 +24,7 @@ RELEASES = {  # the commit that released each format
     7: "2ac6c9760618e67df7b290142ca0afd5ef538575",
     8: "bb008ceefb1f7447a50901328d6f67a8f595851d",
 }
-SINCE_FORMAT_2 = [number for number in RELEASES if number > 1]  # their programs must keep working
+SINCE_FORMAT_2 = [number for number in RELEASES if number > 1]  # `up` migrates their data
 
 
 class Patch(NamedTuple):

@@ -68,10 +68,9 @@ def test_trainers_keep_the_top_level_modules_of_the_last_release(name):
     assert released <= files_of(name).keys()
 
 
-@pytest.mark.parametrize("package", ["polyshare.toolkit.programs", "polyshare.programs"])
-def test_top_level_name_is_the_module_itself(tmp_path, package):
+def test_top_level_name_is_the_module_itself(tmp_path):
     environment.copy_files("sklearn", tmp_path)
-    program = f"import data; from {package}.trainers.common import data as own; print(data is own, own.__file__)"
+    program = "import data, polyshare.toolkit.programs.trainers.common.data as own; print(data is own, own.__file__)"
     assert python(tmp_path, "-c", program) == f"True {tmp_path}/polyshare/toolkit/programs/trainers/common/data.py\n"
 
 

@@ -5,13 +5,11 @@ from __future__ import annotations
 import importlib
 import sys
 
-from polyshare.toolkit import old_paths
 from polyshare.toolkit.starting import lasting_imports
 
 
 def enter(name: str, module: str) -> None:
     """Run the module's `main` if the file was started as a program. If it was imported, let `name` be the module."""
-    old_paths.keep()
     if name != "__main__":
         sys.modules[name] = importlib.import_module(module)
         return

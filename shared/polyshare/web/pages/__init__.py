@@ -1,1 +1,0 @@
-"""Only the former path of `python -m polyshare.page.runtime`."""
