@@ -161,11 +161,11 @@ class Ranked(Struct):
     rank: int | None
     """Equal scores share a rank. A revoked model has none."""
     evaluation: Evaluation
-    """Its `scores` has the ranking's metric, and the other metrics that all places have."""
+    """Its `scores` also has the ranking's metric, even if that is the metric of one class."""
     overlaps: list[int] = []
     """The better ranks whose confidence intervals overlap with this one: those differences can be chance."""
     scores: dict[str, Score] = {}
-    """All scores of this place."""
+    """The scores that can be compared with those of the other places."""
 
 
 class Ranking(Struct):
@@ -179,7 +179,7 @@ class Ranking(Struct):
         """Each metric that any place has, with the score of the first such place. The ranking's metric comes first."""
         found = {self.metric: self.places[0].evaluation.scores[self.metric]}
         for place in self.places:
-            for metric, score in (place.scores or place.evaluation.scores).items():
+            for metric, score in place.scores.items():
                 found.setdefault(metric, score)
         return found
 

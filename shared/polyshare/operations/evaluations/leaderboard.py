@@ -76,16 +76,15 @@ def _ranking(comparable: list[Evaluation], wanted: str) -> Ranking:
 
 
 def _places(comparable: list[Evaluation], metric: str) -> list[Ranked]:
-    """Places without ranks. The client of 0.4 looks up each metric of the first evaluation in all others."""
-    each = [one.scores | {metric: score} for one in comparable if (score := one.score(metric))]
-    shared = [name for name in each[0] if all(name in scores for scores in each)]
-    if len({one.positive for one in comparable if one.positive}) > 1:
-        shared = [name for name in shared if name not in OF_POSITIVE]
-        each = [{name: scores[name] for name in scores if name not in OF_POSITIVE} for scores in each]
-    return [
-        Ranked(None, replace(one, scores={name: scores[name] for name in shared}), scores=scores)
-        for one, scores in zip(comparable, each, strict=True)
-    ]
+    """Places without ranks. Scores of different positive classes can't be compared, so they get no column."""
+    has_one_positive = len({one.positive for one in comparable if one.positive}) <= 1
+    places = []
+    for evaluation in comparable:
+        if ranked_score := evaluation.score(metric):
+            scores = evaluation.scores | {metric: ranked_score}
+            columns = {name: score for name, score in scores.items() if has_one_positive or name not in OF_POSITIVE}
+            places.append(Ranked(None, replace(evaluation, scores=scores), scores=columns))
+    return places
 
 
 def _overlap(one: Score, other: Score) -> bool:

@@ -23,9 +23,4 @@ def evaluation(ports: Ports, caller: Caller, evaluation_id: str) -> Evaluation:
     if found.rounded or not found.scores:
         return found
     data = read_file(ports, caller, found.id, FILE, limit=MAX_BYTES)
-    details = decoding.decode(data, Scoring)
-    # A group of one class has no ROC AUC, and the client of 0.4 looks up each of these metrics in each group.
-    shared = {
-        name: score for name, score in details.scores.items() if all(name in one.scores for one in details.groups)
-    }
-    return replace(found, details=replace(details, scores=shared))
+    return replace(found, details=decoding.decode(data, Scoring))

@@ -101,7 +101,7 @@ def test_its_readers_can_read_both_inputs_or_govern_the_dataset(world, of_model,
             world.govern(action, found.id, body)
 
 
-def test_lists_and_lineages_for_released_clients_leave_evaluations_out(world):
+def test_lists_and_lineages_leave_evaluations_out(world):
     dataset = add_rows(world)
     found = evaluate(world, add_model(world), dataset)
     assert found.id not in [one.id for one in world.get("catalogue", "/").assets]
@@ -190,13 +190,14 @@ def test_a_leaderboard_ranks_by_the_new_metrics_and_by_those_of_a_class(world):
         world.get("evaluate", f"/{dataset.id}/leaderboard?sort=f1:yes")
 
 
-def test_evaluations_with_fewer_metrics_share_a_ranking_that_released_clients_can_print(world):
+def test_evaluations_with_fewer_metrics_share_a_ranking_in_which_each_keeps_its_scores(world):
     dataset = add_rows(world)
     new, old = evaluate(world, add_model(world), dataset), evaluate(world, add_bad_model(world), dataset)
     with_released_metrics(world, old)
     (ranking,) = world.get("evaluate", f"/{dataset.id}/leaderboard").rankings
-    assert [list(one.evaluation.scores) for one in ranking.places] == [["accuracy", "balanced_accuracy", "f1"]] * 2
-    assert ranking.places[0].scores == ranking.columns == new.scores
+    first, second = ranking.places
+    assert first.evaluation.scores == first.scores == ranking.columns == new.scores
+    assert list(second.evaluation.scores) == ["accuracy", "balanced_accuracy", "f1"]
     rankings = world.get("evaluate", f"/{dataset.id}/leaderboard?sort=roc_auc").rankings
     assert [(one.metric, one.places[0].evaluation.id) for one in rankings] == [
         ("roc_auc", new.id),
@@ -204,9 +205,11 @@ def test_evaluations_with_fewer_metrics_share_a_ranking_that_released_clients_ca
     ]
 
 
-def test_details_list_only_the_metrics_that_every_group_has(world):
+def test_details_have_all_metrics_even_if_a_group_lacks_some(world):
     found = evaluate(world, add_model(world), add_rows(world), by="late")
-    assert ("roc_auc" in found.scores, list(found.details.scores)) == (True, ["accuracy", "balanced_accuracy", "f1"])
+    assert ["roc_auc" in group.scores for group in found.details.groups] == [False, False]  # each has one class
+    assert "roc_auc" in found.details.scores
+    assert found.details.scores == found.scores
 
 
 def test_a_list_says_when_it_ranks_scores_from_different_rows(world):

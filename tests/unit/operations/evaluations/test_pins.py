@@ -52,7 +52,7 @@ def translate(world, model, caller=ALICE, opset=15):
 
 
 def served(world, model, caller=ALICE):
-    """Released clients ask for the translation by the version's id."""
+    """Clients can ask for the translation by the version's id."""
     return status(world.ports, caller, model.id).translation
 
 
