@@ -47,6 +47,7 @@ def test_training_of_a_release_repeats_with_its_reports_and_spare_checkpoints(nu
     finally:
         new.discard()
     assert found["outcome"] == "MATCH"
+    assert "contract" not in found["differs"]  # each release has spelled its revision in another way
     assert {"metrics.json", "config.json", "polyshare-observed/models.json"} <= found["files"].keys()
     assert ("epoch0.pkl" in found["files"]) == (number == 6)
 

@@ -278,7 +278,7 @@ class AuditLog(Struct):
     cursor: str | None
 
 
-Repeated = Literal["MATCH", "MISMATCH", "DIFFERENT-ENVIRONMENT"]
+Repeated = Literal["MATCH", "SAME-MODEL", "MISMATCH", "DIFFERENT-ENVIRONMENT"]
 Machine = Annotated[dict[Text, Text], Meta(min_length=1, max_length=20)]
 
 
@@ -287,7 +287,7 @@ class Attest(Request, kw_only=True):
 
     outcome: Repeated
     """MISMATCH if files or answers differ from the registered ones; DIFFERENT-ENVIRONMENT if the machines differ too,
-    so that this proves nothing."""
+    so that this proves nothing. SAME-MODEL if a training gave the same model in other bytes."""
     machine: Machine
     """The class of the machine, by property."""
     detail: Text = ""

@@ -14,9 +14,8 @@ import click
 from polyshare.cli.output import Output, echo, heading, style, table
 
 if TYPE_CHECKING:
-    from polyshare.api import AssetDocument, Attestation
+    from polyshare.api import AssetDocument, Attestation, Repeated
     from polyshare.client import Client
-    from polyshare.verify.attestations import Reproduced
 
 COLOURS = {"MATCH": "green", "SAME-MODEL": "green", "MISMATCH": "red", "DIFFERENT-ENVIRONMENT": "yellow"}
 
@@ -30,7 +29,7 @@ class AttestOptions:
     sign: Path | None
 
     def __call__(
-        self, client: Client, document: AssetDocument, outcome: Reproduced, machine: Mapping[str, str], detail: str = ""
+        self, client: Client, document: AssetDocument, outcome: Repeated, machine: Mapping[str, str], detail: str = ""
     ) -> Attestation | None:
         """Record the outcome, if the user wants that."""
         if not self.wanted:

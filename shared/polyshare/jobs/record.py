@@ -22,7 +22,7 @@ STATEMENT = "https://in-toto.io/Statement/v1"
 PREDICATE = "https://slsa.dev/provenance/v1"
 START = "start"  # in the class of a run that nobody can repeat, because its first checkpoints are gone
 SANDBOX = "sandbox"  # in the class of a machine without namespaces
-CONTRACT = "contract"  # in the class of a run that older clients would start in another way
+CONTRACT = "contract"  # in the class of a run with a source: the revision of the rules by which it ran
 MACHINE_CORES = "machineCores"
 
 
@@ -85,12 +85,12 @@ class RunRecord:
             internal[MACHINE_CORES] = self.machine_cores
         if self.resumed_from:
             internal["resumedFrom"] = self.resumed_from
-        if self.resumed_from == LOST_ATTEMPT:  # `reproduce` of every release calls other bytes no proof then
+        if self.resumed_from == LOST_ATTEMPT:  # `reproduce` calls other bytes no proof then
             internal["class"][START] = f"the checkpoints of {LOST_ATTEMPT}"
         if self.sandbox == PLAIN_PROCESS:  # its paths differ in each run, and can end up in the files
             internal["class"][SANDBOX] = PLAIN_PROCESS
-        if self.contract >= 3 or self.arguments or self.seed is not None:
-            internal["class"][CONTRACT] = contract_class(self.contract)
+        if self.contract > 1:
+            internal["class"][CONTRACT] = str(self.contract)
         external: dict[str, Any] = {"asset": self.asset, "parameters": dict(self.parameters), "program": self.program}
         if self.arguments:
             external["arguments"] = list(self.arguments)
@@ -183,11 +183,9 @@ def _time(seconds: float) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds))
 
 
-def contract_class(revision: int) -> str:
-    """A revision in a machine's class. A client that lacks it must find another class, or it would accuse a training.
-
-    Release 0.6.0 takes any bare number for its own, and release 0.7.0 any text such as "revision 5".
-    """
-    if revision <= 3:
-        return str(revision)
-    return "revision 4" if revision == 4 else f"the rules of revision {revision}"
+def class_of(recorded: Mapping[str, str]) -> dict[str, str]:
+    """A stored class of any format. Formats 7 and 8 have words before the contract's revision: "revision 4"."""
+    found = dict(recorded)
+    if CONTRACT in found:
+        found[CONTRACT] = found[CONTRACT].rpartition(" ")[2]
+    return found

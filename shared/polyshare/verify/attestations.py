@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping
 from hashlib import sha256
-from typing import Final, Literal
+from typing import Final
 
 import msgspec
 import rfc8785
@@ -21,19 +21,17 @@ MATCH: Final = "MATCH"
 MISMATCH: Final = "MISMATCH"
 DIFFERENT: Final = "DIFFERENT-ENVIRONMENT"
 SAME_MODEL: Final = "SAME-MODEL"
-# Released verifiers refuse a fourth outcome. They read this form as "other bytes, which prove nothing".
+# Up to format 8, SAME-MODEL was stored as DIFFERENT-ENVIRONMENT, with a detail that begins like this.
 _SAME_MODEL_DETAIL = f"{SAME_MODEL}: "
 
-Reproduced = Repeated | Literal["SAME-MODEL"]
 
-
-def as_recorded(outcome: Reproduced, detail: str) -> tuple[Repeated, str]:
+def as_recorded(outcome: Repeated, detail: str) -> tuple[Repeated, str]:
     """The outcome and the detail of an attestation."""
     return (DIFFERENT, _SAME_MODEL_DETAIL + detail) if outcome == SAME_MODEL else (outcome, detail)
 
 
-def outcome_of(made: Attestation) -> Reproduced:
-    """The reverse of `as_recorded`."""
+def outcome_of(made: Attestation) -> Repeated:
+    """The outcome of an attestation of any format."""
     return SAME_MODEL if made.outcome == DIFFERENT and made.detail.startswith(_SAME_MODEL_DETAIL) else made.outcome
 
 
@@ -66,7 +64,7 @@ def check_attestations(
     shown = [one for one in document.attestations if digest(one) in digests]
     trusted = {parse_key(line) for line in signers.values()}
     owners: dict[bytes, str] = {}
-    named: dict[Reproduced, set[str]] = {MATCH: set(), SAME_MODEL: set(), MISMATCH: set(), DIFFERENT: set()}
+    named: dict[Repeated, set[str]] = {MATCH: set(), SAME_MODEL: set(), MISMATCH: set(), DIFFERENT: set()}
     for one in shown:
         key = signed_by(document.address, one)
         if not trusted or key in trusted:

@@ -1,8 +1,12 @@
 from __future__ import annotations
 
+from dataclasses import replace
+
+import pytest
+
 from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.manifest import Entry
-from polyshare.jobs.record import RunRecord, comparable
+from polyshare.jobs.record import RunRecord, class_of, comparable
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Wheel
 
@@ -42,3 +46,13 @@ def test_run_comparison_ignores_job_ids_and_times() -> None:
     one, other = (comparable(record(job, t).statement(outputs)) for job, t in (("a", 0.0), ("b", 9.0)))
     assert one == other
     assert comparable(record("a", 0, threads="2").statement(outputs))[0] != one[0]
+
+
+def test_class_has_the_number_of_the_contracts_revision() -> None:
+    conditions, _ = comparable(replace(record("j", 0), contract=6).statement([]))
+    assert conditions["class"] == {"threads": "1", "contract": "6"}
+
+
+@pytest.mark.parametrize(("stored", "number"), [("3", "3"), ("revision 4", "4"), ("the rules of revision 5", "5")])
+def test_stored_spellings_of_a_revision_are_read(stored: str, number: str) -> None:
+    assert class_of({"cpu": "x86-64 v3", "contract": stored}) == {"cpu": "x86-64 v3", "contract": number}

@@ -13,12 +13,12 @@ from typing import Any
 import msgspec
 import pytest
 
-from polyshare.api import AssetDocument, Attestation
+from polyshare.api import AssetDocument, Attestation, Repeated
 from polyshare.client.auth.signing import sign
 from polyshare.domain.assets import Kind
 from polyshare.domain.job import PLAIN_PROCESS
 from polyshare.ledger.record import trust_root_document
-from polyshare.verify.attestations import as_recorded, statement
+from polyshare.verify.attestations import statement
 from tests.support.attackers.attacks import Case
 from tests.support.proofs.verdicts import in_javascript, judge
 from tests.support.worlds.proven_world import attestation
@@ -74,8 +74,14 @@ def test_organisations_count_once_and_the_own_one_is_named(world: Any, tmp_path:
     assert found["exit"] == ("0", "verified")
 
 
-def test_the_same_model_in_other_bytes_is_named_but_is_no_match(world: Any, tmp_path: Path) -> None:
-    outcome, detail = as_recorded("SAME-MODEL", "equal translations")
+@pytest.mark.parametrize(
+    ("outcome", "detail"),
+    [("SAME-MODEL", "equal translations"), ("DIFFERENT-ENVIRONMENT", "SAME-MODEL: equal translations")],
+    ids=["format 9", "format 8"],
+)
+def test_the_same_model_in_other_bytes_is_named_but_is_no_match(
+    outcome: Repeated, detail: str, world: Any, tmp_path: Path
+) -> None:
     document = world.attested(world.model, attestation("globex", outcome, detail=detail))
     assert claims(world, tmp_path, document)["reproduced"] == (
         "open",

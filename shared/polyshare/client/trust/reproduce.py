@@ -10,6 +10,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from polyshare import api
 from polyshare.api import AssetDocument
 from polyshare.client.local import translation
 from polyshare.client.repetition import causes, environments, files
@@ -27,10 +28,10 @@ from polyshare.domain.saved import OBSERVED
 from polyshare.errors import Erased, Invalid, NotFound
 from polyshare.hardware import conform
 from polyshare.jobs.contract import Invocation
-from polyshare.jobs.record import CONTRACT, MACHINE_CORES, SANDBOX, START, contract_class
+from polyshare.jobs.record import CONTRACT, MACHINE_CORES, SANDBOX, START, class_of
 from polyshare.sandbox.environment import machine_class
 from polyshare.translation.options import ConversionOptions
-from polyshare.verify.attestations import DIFFERENT, MATCH, MISMATCH, SAME_MODEL, Reproduced
+from polyshare.verify.attestations import DIFFERENT, MATCH, MISMATCH, SAME_MODEL
 from polyshare.verify.document import files_of, job_request_of
 
 if TYPE_CHECKING:
@@ -52,7 +53,7 @@ class Repetition:
     A run that resumed from a lost attempt is a class of its own: its repetition has to start at the beginning.
     """
 
-    outcome: Reproduced
+    outcome: api.Repeated
     files: dict[str, bool]  # by path, whether the bytes are the same
     machine: dict[str, str]  # the class of this machine
     differs: dict[str, str] = field(default_factory=dict)  # from the first machine, by property
@@ -109,7 +110,7 @@ def _by_bytes(recorded: Recorded, repeated: Repeated) -> Repetition:
     if repeated.job.sandbox_name == PLAIN_PROCESS:
         machine[SANDBOX] = PLAIN_PROCESS
     differs = _other_conditions(recorded, repeated, machine)
-    outcome: Reproduced
+    outcome: api.Repeated
     if not differences:
         outcome = MATCH
     elif differs:
@@ -125,9 +126,9 @@ def _digests(document: AssetDocument) -> dict[str, str]:
 
 def _other_conditions(recorded: Recorded, repeated: Repeated, machine: Mapping[str, str]) -> dict[str, str]:
     """By property, how the first run's conditions differ from the repetition's."""
-    first = {START: RECORDED_START, **recorded.build["class"]}
+    first = {START: RECORDED_START, **class_of(recorded.build["class"])}
     ours = {**machine, "cores": str(recorded.cores), START: repeated.start}
-    ours[CONTRACT] = contract_class(min(Invocation.of(recorded.request).revision, CONTRACT_REVISION))
+    ours[CONTRACT] = str(min(Invocation.of(recorded.request).revision, CONTRACT_REVISION))
     if recorded.saw_unknown_cores:
         first["cores"] = "all of a cluster's node"
     if MACHINE_CORES in recorded.build and causes.first_use("cpu_count", repeated.job.source):

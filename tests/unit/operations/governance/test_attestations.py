@@ -51,6 +51,12 @@ def recorded(world: World, ref: str) -> list[bytes]:
     return ProvenState(proof, Header(proof.block.header)).attestations(address)
 
 
+def test_the_same_model_is_an_outcome_of_its_own(world: World, model: str) -> None:
+    made = [attest(world, model, outcome=outcome) for outcome in ("DIFFERENT-ENVIRONMENT", "SAME-MODEL")]
+    assert [one.outcome for one in shown(world, model)] == ["DIFFERENT-ENVIRONMENT", "SAME-MODEL"]
+    assert recorded(world, model) == [digest(one) for one in made]
+
+
 def test_readers_attest_and_the_ledger_has_the_digests(world: World, model: str) -> None:
     world.govern("share", model, {"organisation": "other"})
     mine, theirs = attest(world, model, READER), attest(world, model, CAROL, outcome="MISMATCH", detail="model.bin")
