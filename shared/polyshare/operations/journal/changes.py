@@ -32,6 +32,7 @@ from polyshare.domain.channels import EXAMPLES
 from polyshare.domain.row_values import Reveal
 from polyshare.domain.saved import WORK_PRUNED
 from polyshare.domain.training_log import LOG_FILE
+from polyshare.errors import Conflict
 from polyshare.operations.documents import lasting_fields, own_fields
 
 
@@ -179,7 +180,7 @@ class JobEnded(Change, frozen=True, kw_only=True, omit_defaults=True, tag="resul
     run: dict[str, Any]
     provenance: str
     files: list[FileRow]
-    work: list[FileRow] = []  # not in `files`, so that a rebuild by release 0.6.0 leaves them out
+    work: list[FileRow] = []
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
         result = JobResult(
@@ -255,15 +256,6 @@ class ErasureBegun(Change, frozen=True, kw_only=True, omit_defaults=True, tag="e
         add_stage(connection, asset.id, "erased", self.time)
 
 
-class UnknownChange(Change, frozen=True, kw_only=True):
-    """A change of a newer release, which a rebuild meets after a rollback."""
-
-    name: str
-
-    def apply(self, connection: sa.Connection, asset: Asset) -> None:
-        pass
-
-
 KINDS: tuple[type[Change], ...] = (
     Shared,
     SharedToEvaluate,
@@ -287,10 +279,16 @@ _BY_TAG = {kind.tag(): kind for kind in KINDS}
 
 
 def read_change(document: Mapping[str, Any]) -> Change:
-    """The change in a document of the journal. Raises msgspec.ValidationError if a known one is malformed."""
-    tag = str(document.get("change"))
+    """The change in a document of the journal. Raises msgspec.ValidationError if it is malformed.
+
+    Raises Conflict for an unknown kind. To skip it could give back something that was withdrawn.
+    """
+    tag = decoding.convert(document.get("change"), str)
     if tag not in _BY_TAG:
-        return UnknownChange(at=0.0, name=tag)
+        raise Conflict(
+            f"the journal has the change {tag[:100]!r}, which this release doesn't know:"
+            " install the newer release that last ran it"
+        )
     return decoding.convert(document, _BY_TAG[tag])
 
 

@@ -51,7 +51,6 @@ from polyshare.operations.journal.changes import (
     Change,
     JobEnded,
     RequirementSet,
-    UnknownChange,
 )
 from polyshare.operations.recovery.outdated import REBUILDING, newest_mark
 from polyshare.operations.registration.register import queue_registration
@@ -165,7 +164,7 @@ def _restore(
         result.apply(connection, row)
     for change in (*_changes_before_erasure(registration), *changes):
         if not isinstance(change, JobEnded):
-            _replay(connection, row, change)
+            change.apply(connection, row)
 
 
 def _changes_before_erasure(registration: Mapping[str, Any]) -> list[Change]:
@@ -173,12 +172,6 @@ def _changes_before_erasure(registration: Mapping[str, Any]) -> list[Change]:
     moves = decoding.convert(registration.get("aliases", []), list[AliasMoved])
     requirements = decoding.convert(registration.get("requirements", []), list[RequirementSet])
     return [*moves, *requirements]
-
-
-def _replay(connection: sa.Connection, row: Asset, change: Change) -> None:
-    change.apply(connection, row)
-    if isinstance(change, UnknownChange):
-        _log.warning("%s has the change %r, which only a newer release can apply", row.reference, change.name)
 
 
 def _common_values(registration: Mapping[str, Any], state: AssetState, now: float) -> dict[str, Any]:

@@ -11,7 +11,6 @@ from polyshare.cli import main
 from polyshare.disk.progress import Silent
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict, Forbidden
-from polyshare.operations import journal
 from polyshare.operations.governance.prune import prune
 from polyshare.operations.jobs.cancel import cancel
 from polyshare.operations.reading.fetch_asset import read_file
@@ -141,7 +140,6 @@ def test_they_survive_a_rebuild_but_no_erasure(world, ending):
     if ending == "cancelled":
         cancel(world.ports, ALICE, model)
     job.complete(MODEL, work=WORK, outcome="failed" if ending == "failed" else "trained")
-    assert "holdout" not in str(journal.read(world.ports, model)[1][-1].files), "release 0.6.0 rebuilds from these"
     assert read(rebuilt(world), model, "holdout.csv") == ROWS
     (row,) = world.rows(sa.select(files).where(files.c.path == "holdout.csv"))
     world.govern("erase", model, {"confirm": model})

@@ -8,8 +8,8 @@ import pytest
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import get_asset
-from polyshare.catalogue.tables import files
-from polyshare.errors import Mismatch
+from polyshare.catalogue.tables import assets, files
+from polyshare.errors import Conflict, Mismatch
 from polyshare.operations import journal
 from polyshare.operations.journal.changes import KINDS, AliasMoved, read_change
 from polyshare.operations.recovery.rebuild import rebuild
@@ -65,14 +65,13 @@ def test_a_rebuild_restores_the_rows_of_every_kind_of_change(database, monkeypat
     assert restorable_state(world.catalogue) == live
 
 
-def test_a_rebuild_reports_an_unknown_change_and_applies_the_others(world, caplog):
-    dataset = world.dataset(name="digits", visibility="public")
+def test_a_rebuild_refuses_a_change_of_a_later_release(world):
+    dataset = world.dataset(visibility="public")
     world.store.put(Bucket.JOURNAL, f"{dataset.id}/change-000000-00", b'{"change": "embargo", "until": 5}')
-    world.govern("visibility", dataset.id, {"visibility": "private"})
     world.lose_database()
-    rebuild(world.ports)
-    assert "acme/digits@1 has the change 'embargo'" in caplog.text
-    assert world.readers(dataset.id) == {"alice"}
+    with pytest.raises(Conflict, match=r"the change 'embargo'.*install the newer release"):
+        rebuild(world.ports)
+    assert world.rows(sa.select(assets)) == []
 
 
 def test_a_rebuild_stops_at_a_malformed_change(world):
