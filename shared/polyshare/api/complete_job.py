@@ -137,8 +137,6 @@ class JobDocument(Struct, kw_only=True):
     """The origin of the checkpoints in the channel `resumed from`: a model's id, or `a lost attempt`."""
     gate: str | None = None
     """The gate's environment; only of translations."""
-    verifier: str | None = None
-    """The same as gate."""
     translate: dict[str, Any] | UnsetType = UNSET
     """Options; only of translations."""
     bases: dict[str, str] = {}

@@ -32,10 +32,11 @@ class PageFunction(ApiFunction):
         request.state.issuer = bool(ports.settings.oidc_client)  # a page then offers to sign in there
         if "authorization" in headers:
             return headers["authorization"]
-        token = cookie(headers, COOKIE)  # cookies of earlier releases have the token itself
-        if token.startswith(sessions.PREFIX):
-            token = await in_thread(partial(sessions.token_of, ports, token))
-        return f"Bearer {token}" if token else None
+        session = cookie(headers, COOKIE)
+        if not session:
+            return None
+        token = await in_thread(partial(sessions.token_of, ports, session))
+        return f"Bearer {token}"
 
     def query(self, request: Request, route: Route) -> Query:
         """Browsers also send the empty fields of a form."""

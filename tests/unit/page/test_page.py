@@ -18,7 +18,7 @@ from polyshare.domain.signature import statement
 from tests.support.clients.page_requests import EVIL, get, send, tab
 from tests.support.fakes.runner import entry_of
 from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.world import ADMIN, ANONYMOUS, CAROL, READER, Files
+from tests.support.worlds.world import ADMIN, ALICE, ANONYMOUS, CAROL, READER, Files
 
 PNG = b"\x89PNG\r\n\x1a\n" + bytes(20)
 
@@ -165,6 +165,12 @@ def test_link_signs_a_browser_in_once(http: HttpWorld) -> None:
     expired = get(http, "/", None, headers=session)
     assert expired.status == 401
     assert 'polyshare=""' in expired.headers["set-cookie"], "an expired session does not hide public assets"
+
+
+def test_a_token_is_no_session(http: HttpWorld) -> None:
+    refused = get(http, "/", None, headers={"cookie": f"polyshare={http.token(ALICE)}"})
+    assert refused.status == 401
+    assert 'polyshare=""' in refused.headers["set-cookie"]
 
 
 def test_forms_of_other_sites_are_refused(http: HttpWorld) -> None:

@@ -147,12 +147,6 @@ def test_terminal_signs_in_with_pkce_and_the_scopes_that_it_can_have(issuer: Iss
     assert issuer.asked["scope"] == scope
 
 
-def test_older_clients_get_the_scope_openid_from_the_registry(issuer: Issuer) -> None:
-    issuer_shown = links.invitation(issuer.http.world.ports).issuer
-    assert issuer_shown is not None
-    assert issuer_shown.scope == "openid groups"
-
-
 def test_links_and_cookies_are_for_the_address_that_a_gateway_names(issuer: Issuer) -> None:
     def through(address: str, path: str) -> Reply:
         headers = {"accept": "text/html", "polyshare-address": address}

@@ -7,7 +7,6 @@ from hashlib import sha256
 import pytest
 
 from polyshare import api
-from polyshare.catalogue.tables import idempotency
 from polyshare.errors import Invalid
 from polyshare.integrations.huggingface.bodies import Operation
 from tests.support.worlds.http_world import HttpWorld
@@ -77,12 +76,9 @@ def test_quoted_idempotency_key_is_the_same_key(http, bare, quoted):
     assert register(http, idempotency_key=quoted).json == register(http, idempotency_key=bare).json
 
 
-def test_key_that_an_earlier_release_stored_with_its_quotes_still_matches(http):
-    first = register(http, idempotency_key="k")
-    with http.world.catalogue.transaction() as connection:
-        connection.execute(idempotency.update().values(key='"k"'))
-    assert register(http, idempotency_key='"k"').json == first.json
-    assert register(http, DATASET | {"name": "other"}, idempotency_key='"k"').status == 409
+def test_idempotency_key_is_refused_for_a_request_that_now_states_its_visibility(http):
+    register(http, idempotency_key="k")
+    assert register(http, DATASET | {"visibility": "organisation"}, idempotency_key="k").status == 409
 
 
 @pytest.mark.parametrize(

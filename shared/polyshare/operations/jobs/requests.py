@@ -121,7 +121,7 @@ def _add_request(document: JobDocument, request: JobRequest) -> None:
         document.observe = request.get("observe", True)
         document.seed = request.get("seed")
     elif request["schema"] == TRANSLATION_SCHEMA:
-        document.gate = document.verifier = request["gate"]
+        document.gate = request["gate"]
         document.translate = {name: request.get(name) for name in _TRANSLATION_OPTIONS if name in request}
         document.bases = request.get("bases", {})
     else:

@@ -192,11 +192,7 @@ def ledger_result(asset: Asset) -> Result:
 
 
 def _digest_of(body: CompleteJob) -> bytes:
-    """Without work files, it equals the digest of earlier releases, so a job can repeat its call after an upgrade."""
-    fields = msgspec.structs.asdict(body)
-    if not body.work:
-        del fields["work"]
-    return sha256(msgspec.json.encode(fields)).digest()
+    return sha256(msgspec.json.encode(body)).digest()
 
 
 def _result_of(asset: Asset) -> JobResult:

@@ -40,24 +40,6 @@ from polyshare.operations.tallies import counting_refusal
 from polyshare.operations.uploads.reuse import reusable
 
 _MOST_FIELDS = 240  # of a request; the registry adds up to 10, and seals at most 256
-# With these defaults, a request has the fingerprint that it had before the fields existed.
-_LATER_FIELDS: Mapping[str, object] = {"resume": None, "arguments": [], "observe": True, "seed": None, "like": None}
-
-_UNDER_KEY = (
-    idempotency.c.subject == sa.bindparam("subject"),
-    (idempotency.c.key == sa.bindparam("key")) | (idempotency.c.key == sa.bindparam("quoted")),
-)
-_FIND_REQUEST = sa.select(idempotency.c.asset).where(*_UNDER_KEY, idempotency.c.request == sa.bindparam("request"))
-_INSERT_KEY = (
-    idempotency.insert()
-    .from_select(
-        list(idempotency.c),
-        sa.select(*(sa.bindparam(column.name, type_=column.type) for column in idempotency.c)).where(
-            ~sa.exists().where(*_UNDER_KEY)
-        ),
-    )
-    .execution_options(preserve_rowcount=True)
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -193,22 +175,18 @@ def _claim_key(connection: sa.Connection, entry: Mapping[str, Any]) -> str | Non
     Raises Conflict if that request was different.
     """
     lock(connection, f"idempotency {entry['subject']} {entry['key']}")
-    escaped = entry["key"].replace("\\", "\\\\").replace('"', '\\"')
-    values = {**entry, "quoted": f'"{escaped}"'}  # earlier releases stored a key with the quotes of its header
-    if connection.execute(_INSERT_KEY, values).rowcount:
-        return None
-    earlier = connection.scalar(_FIND_REQUEST, values)
+    same_key = idempotency.c.subject == entry["subject"], idempotency.c.key == entry["key"]
+    earlier = connection.execute(sa.select(idempotency).where(*same_key)).first()
     if earlier is None:
+        connection.execute(idempotency.insert(), entry)
+        return None
+    if earlier.request != entry["request"]:
         raise Conflict("this Idempotency-Key was used for another request: use a new one")
-    return str(earlier)
+    return str(earlier.asset)
 
 
 def _fingerprint(declaration: Declaration, organisation: str) -> bytes:
     request = msgspec.structs.asdict(declaration.registration)
-    request["visibility"] = request["visibility"] or Visibility.ORGANISATION  # as in the keys of format 2
-    for name, default in _LATER_FIELDS.items():
-        if request.get(name) == default:
-            request.pop(name, None)
     content = {"files": None, "source": None, "manifest": declaration.manifest.content_root.hex()}
     return sha256(msgspec.json.encode({**request, **content, "kind": declaration.kind, "for": organisation})).digest()
 

@@ -86,7 +86,7 @@ def _read(ports: Ports, key: str) -> tuple[bytes, _Tokens]:
     valid = sign_ins.c.code == _hash(key), sign_ins.c.expires > ports.clock.now()
     with ports.catalogue.reading() as connection:
         stored = connection.scalar(sa.select(sign_ins.c.token).where(*valid))
-    if stored is None:
+    if stored is None or not key.startswith(PREFIX):
         raise Unauthenticated(_ENDED)
     return stored, decode(_cipher(key).decrypt(stored), _Tokens)
 

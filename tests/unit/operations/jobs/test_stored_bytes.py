@@ -1,4 +1,4 @@
-"""The bytes of requests and completions. They are stored and hashed, so they must be the same in every release."""
+"""The bytes of requests. They are stored and hashed, so they must be the same in every release."""
 
 import json
 from hashlib import sha256
@@ -7,12 +7,12 @@ import msgspec
 import pytest
 
 from polyshare.catalogue.assets import read_asset
-from polyshare.catalogue.tables import assets, jobs
+from polyshare.catalogue.tables import assets
 from polyshare.domain.job_request import EvaluationRequest, TrainingRequest, TranslationRequest
 from polyshare.operations.registration.declare import commitment_of
 from polyshare.sandbox.environment import resolve
 from tests.support.worlds.scored_models import add_model, add_rows, translation
-from tests.support.worlds.world import ANONYMOUS, IMAGE, World
+from tests.support.worlds.world import IMAGE, World
 
 CODE = {"main.py": b"print(1)\n"}
 CODE_ROOT = "d4cd160c570444483ac523916bbea6976a51617b397554c2e33d2d74139c90df"
@@ -115,14 +115,3 @@ def test_request_of_an_evaluation(world):
     }
     body = {"model": model.id, "dataset": dataset.id, "parameters": {"target": "late"}}
     assert_stored(world, world.post("evaluate", "/", body), EvaluationRequest, expected)
-
-
-def test_digest_of_a_completion(world):
-    """A job that repeats its completion after an upgrade must be recognised by this digest."""
-    world.model(world.dataset().id)
-    world.deliver()
-    (job,) = world.runner.queue.values()
-    completion = {"reason": "no data", "outcome": "failed", "attempt": 1}
-    world.post("complete_job", f"/{job.id}/complete", completion, ANONYMOUS, token=job.token)
-    hashed = b'{"attempt":1,"outcome":"failed","reason":"no data","files":[],"report":[],"metadata":{},"run":{}}'
-    assert world.row(jobs, job.id).completion == sha256(hashed).digest()
