@@ -1,11 +1,8 @@
-"""The command line, the page and the API show the version of pyproject.toml, and Terraform knows the format."""
+"""The command line, the page and the API show the version of pyproject.toml."""
 
 import tomllib
 
-import pytest
-
 from polyshare.cli import main
-from polyshare.stack.formats import FORMAT
 from tests.support.paths import ROOT
 from tests.support.worlds.http_world import HttpWorld
 
@@ -22,10 +19,3 @@ def test_page_and_api(tmp_path):
     page = http.call("page", "GET", "/", headers={"accept": "text/html"}).body.decode()
     assert f"runs polyshare {VERSION}.</footer>" in page
     assert http.call("query_status", "GET", "/openapi.json").json["info"]["version"] == VERSION
-
-
-@pytest.mark.parametrize("example", ["kubernetes", "aws/workloads"])
-def test_the_rollback_guard_is_named_after_the_current_format(example):
-    guard = (ROOT / "infra/terraform/examples" / example / "rollback.tf").read_text()
-    resource = f"to_roll_back_keep_the_newer_modules_of_format_{FORMAT}_and_read_docs_upgrade_md"
-    assert f'"{resource}" {{\n  provider = terraform.format_{FORMAT}\n' in guard

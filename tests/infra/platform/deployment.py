@@ -73,14 +73,13 @@ class Deployment:
         """Whether the cluster has the modules and images of this commit."""
         return bool(self._progress.get("applied") == _commit())
 
-    def use(self, checkout: Path, images_of: Path | None = None) -> None:
+    def use(self, checkout: Path) -> None:
         """The next apply has the Terraform modules of a checkout, and its images. Publishes those if necessary."""
         self._checkout = checkout
         self._progress.set("checkout", str(checkout))
-        source = images_of or checkout
-        name = f"images of {_sources_of_images() if source == ROOT else source}"
+        name = f"images of {_sources_of_images() if checkout == ROOT else checkout}"
         if self._progress.get(name) is None:
-            self._progress.set(name, _publish_images(self.registry, source))
+            self._progress.set(name, _publish_images(self.registry, checkout))
         self._images = self._progress.get(name)
 
     def _create_secrets(self) -> None:

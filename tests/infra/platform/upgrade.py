@@ -9,7 +9,7 @@ import tomllib
 import pytest
 
 from tests.infra.platform.deployment import NAMESPACE, NEWEST_KNATIVE, installed_knative
-from tests.support.cluster.world import get, kubectl, wait
+from tests.support.cluster.world import kubectl, wait
 from tests.support.machines import releases
 from tests.support.paths import ROOT
 
@@ -69,40 +69,6 @@ def test_a_new_training_keeps_its_work_files(user, tmp_path):
     check_work_files(user, tmp_path / "work")
 
 
-def test_the_modules_of_the_release_refuse_before_any_change(deployment, checkout):
-    deployment.use(checkout)
-    try:
-        with pytest.raises(AssertionError, match="to_roll_back_keep_the_newer_modules"):
-            deployment.apply()
-    finally:
-        deployment.use(ROOT)
-
-
-def test_a_rollback_works(deployment, checkout, user, progress, tmp_path):
-    newer = catalogue_image()
-    deployment.use(ROOT, images_of=checkout)
-    if migrations_of(checkout) != migrations_of(ROOT):  # then the release's Job can't migrate the database
-        with pytest.raises(AssertionError, match="wait_seconds=0"):
-            deployment.apply()
-        assert catalogue_image() == newer
-
-    deployment.apply("-var", "wait_seconds=0")
-    wait(all_functions_are_current, 900)
-    assert catalogue_image() != newer
-    check_documents(user, progress)
-    user.verified("acme/own")
-    check_work_files(user, tmp_path / "work")
-    trained(user, "--name", "forest", "--param", "seed=3")
-
-
-def test_the_next_upgrade_keeps_everything(deployment, user, progress, tmp_path):
-    deployment.use(ROOT)
-    deployment.apply()
-    check_documents(user, progress)
-    check_work_files(user, tmp_path)
-    assert user.on_cluster("check")["damage"] == []
-
-
 def check_work_files(user, folder):
     user.polyshare("fetch", "acme/own", "--part", "work", "-o", str(folder))
     assert (folder / "notes.txt").read_text() == "rows"
@@ -118,24 +84,11 @@ def version_of(checkout):
     return tomllib.loads((checkout / "pyproject.toml").read_text())["project"]["version"]
 
 
-def migrations_of(checkout):
-    return {file.name for file in (checkout / "shared/polyshare/catalogue/migrations/versions").glob("*.py")}
-
-
 def check_documents(user, progress):
     for asset, document in progress.get("documents").items():
         shutil.rmtree(user.home / f"fetched-{asset}", ignore_errors=True)
         after = user.verified(asset)
         assert {key: after[key] for key in KEPT} == {key: document[key] for key in KEPT}
-
-
-def catalogue_image():
-    return get("-n", NAMESPACE, "ksvc", "catalogue")["spec"]["template"]["spec"]["containers"][0]["image"]
-
-
-def all_functions_are_current():
-    statuses = [service["status"] for service in get("-n", NAMESPACE, "ksvc")["items"]]
-    return all(status["latestReadyRevisionName"] == status["latestCreatedRevisionName"] for status in statuses)
 
 
 def trained(user, *options):

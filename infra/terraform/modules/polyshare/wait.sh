@@ -22,16 +22,6 @@ is_met() {  # is_met SECONDS CONDITION OBJECT…: after the deadline, it ends th
   return 1
 }
 
-refuse_rollback() {  # refuse_rollback JOB: ends the script if this is the migration of an earlier release
-  case $1 in */migrate-*) ;; *) return 0 ;; esac
-  # All releases use these words, and one exit code for every failure.
-  refusal=$(k logs "$1" --tail=5 --pod-running-timeout=5s 2>/dev/null | grep 'this release knows revisions up to') || return 0
-  echo "These images are older than the database ($refusal)." >&2
-  echo "The functions were not changed. To stay at the newer release, apply its images again." >&2
-  echo "To run the functions of the previous release on this database, apply with -var wait_seconds=0: see docs/upgrade.md." >&2
-  exit 1
-}
-
 failed_revisions() {
   k get configurations.serving.knative.dev -l app.kubernetes.io/part-of=polyshare -o go-template='
     {{- range .items}}{{$newest := .status.latestCreatedRevisionName}}
@@ -47,7 +37,6 @@ set-up)
   for job in $jobs; do
     case $job in */ledger-deploy-*) [ -n "$owner" ] || continue ;; esac
     until is_met 10 Complete "$job"; do
-      refuse_rollback "$job"
       echo "waiting for $job"
     done
   done
