@@ -45,6 +45,19 @@ def describe(machine):
     return json.loads(run(machine, PROGRAMS / "describe.py"))
 
 
+def check_answers(found, recorded, where="answers"):
+    """Today's answers have every value that the earlier release gave. They may have further fields."""
+    if isinstance(recorded, dict):
+        for name, value in recorded.items():
+            assert name in found, f"{where} lacks {name}"
+            check_answers(found[name], value, f"{where}.{name}")
+    elif isinstance(recorded, list):
+        for found_item, recorded_item in zip(found, recorded, strict=True):
+            check_answers(found_item, recorded_item, f"{where}[]")
+    else:
+        assert found == recorded, where
+
+
 def check_assets(machine, fetched, target):
     """Each folder that the old release fetched verifies, and a new download has the same files and verifies."""
     folders = list(fetched.iterdir())

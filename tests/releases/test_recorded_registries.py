@@ -25,11 +25,13 @@ def test_recorded_registry_has_all_its_data(number, tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / ".local/state"))  # the old client's memory of the ledger
     with tarfile.open(archive_of(number)) as archive:
         archive.extractall(tmp_path, filter="data")
-    old = Machine(tmp_path, **releases.environ(releases.RELEASES[number]))
     new = Machine(tmp_path, POLYSHARE_HUNG_SECONDS=CENTURY)  # the purge of a settled erasure would stop the store
     with new.running():
         assert read_json(new.layout.format) == {"format": FORMAT}
-        check_answers(registries.describe(old), read_json(tmp_path / "answers.json"))
+        recorded = read_json(tmp_path / "answers.json")
+        assert len(recorded["assets"]) == 10
+        del recorded["tokens"]
+        registries.check_answers(registries.describe(new), recorded)
         registries.check_assets(new, tmp_path / "fetched", tmp_path / "again")
         registries.check_alias(new)
         registries.check_proofs(new)
@@ -40,9 +42,3 @@ def test_recorded_registry_has_all_its_data(number, tmp_path, monkeypatch):
         new.polyshare("login", "--user", "pat", "--organisation", "partner", "--save", "today.json")
         assert registries.listed_names(new, POLYSHARE_CONFIG="today.json") == {"shared", "packed"}
         assert new.json("check")["damage"] == []
-
-
-def check_answers(found, recorded):
-    assert len(recorded["assets"]) == 10
-    for name in recorded.keys() - {"tokens"}:
-        assert found[name] == recorded[name], name

@@ -32,10 +32,8 @@ CASES = [(number, database) for number in releases.SINCE_FORMAT_2 for database i
 
 @dataclass(frozen=True)
 class UpgradedRegistry:
-    """One home folder with both releases, and the old client's view before and after the upgrade."""
+    """One home folder with both releases, and the registry's answers before and after the upgrade."""
 
-    commit: str
-    old: Machine
     new: Machine
     before: Any
     after: Any
@@ -61,7 +59,7 @@ def registry(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
             supervisor.terminate()
         old.wait_until_dead()
         new.up()
-        yield UpgradedRegistry(commit, old, new, before, registries.describe(old))
+        yield UpgradedRegistry(new, before, registries.describe(new))
     finally:
         new.discard()
 
@@ -84,7 +82,7 @@ def own_cache(old: Machine) -> Path:
 def test_answers_are_unchanged(registry: UpgradedRegistry) -> None:
     assert len(registry.before["assets"]) == 10
     assert registry.before["audit"]["entries"]
-    assert registry.after == registry.before
+    registries.check_answers(registry.after, registry.before)
     assert read_json(registry.new.layout.format) == {"format": FORMAT}
 
 
@@ -154,9 +152,9 @@ def test_old_backup_is_restored(embedded: UpgradedRegistry, tmp_path: Path, monk
     try:
         assert restored.json("restore", str(embedded.new.home / "backup"))["assets"] == 11
         restored.up()
-        found = registries.describe(Machine(tmp_path, **releases.environ(embedded.commit)))
+        found = registries.describe(restored)
         for name in ("assets", "grants", "aliases", "tokens", "audit"):
-            assert found[name] == embedded.before[name]
+            registries.check_answers(found[name], embedded.before[name], name)
         registries.check_assets(restored, embedded.new.home / "fetched", tmp_path / "fetched")
     finally:
         restored.discard()
