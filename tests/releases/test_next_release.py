@@ -66,14 +66,14 @@ def execute(url: str, *statements: str) -> list[Any]:
 
 
 def saved_database(saved: Layout, empty_database: MakeDatabase) -> str:
-    if saved.database.exists():
-        return f"sqlite:///{saved.database}"
+    if (saved.data / "own.sqlite").exists():
+        return f"sqlite:///{saved.data}/own.sqlite"
     url = empty_database()
     subprocess.run(["pg_restore", "-d", url.replace("+psycopg", ""), saved.data / "catalogue.dump"], check=True)
     return url
 
 
-def test_upgrade_rollback_and_restore(next_release: dict[str, str], tmp_path: Path) -> None:
+def test_upgrade_and_restore(next_release: dict[str, str], tmp_path: Path) -> None:
     this, later = Machine(tmp_path), Machine(tmp_path, **next_release)
     restored = Machine(tmp_path, tmp_path / "restored", **next_release)
     data = this.layout.data
@@ -92,14 +92,8 @@ def test_upgrade_rollback_and_restore(next_release: dict[str, str], tmp_path: Pa
         later.up()
         later.polyshare("fetch", "local/before")
         later.polyshare("verify", "before", "--rpc", read_json(later.layout.profile)["ledger"]["rpc"])
-        later.polyshare("dataset", "add", str(ROOT / "examples/digit.csv"), "--name", "after")
         later.polyshare("down")
         assert f"has format {NEXT}" in this.polyshare("up", expect=1).stderr
-
-        for path in data.glob("catalogue.sqlite-*"):
-            path.unlink()
-        shutil.copytree(data / f"saved/format-{FORMAT}", data, dirs_exist_ok=True)
-        assert this.json("rebuild")["assets"] == 2
     finally:
         this.clean()
     restored.polyshare("restore", "backup")

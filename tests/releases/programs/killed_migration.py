@@ -14,7 +14,7 @@ import psycopg  # noqa: F401
 from polyshare.stack.layout import Layout
 from polyshare.stack.migration import migrate
 
-TRACED = ("migrate", "_save", "_copy_sqlite", "write_private", "upgrade", "_upgrade")
+TRACED = ("migrate", "leave_earlier_format", "_save", "_copy_own_database", "write_private", "upgrade", "_upgrade")
 lines = itertools.count(1)
 
 
@@ -27,6 +27,6 @@ def trace(frame: Any, event: str, _argument: object) -> Any:
 while last := sys.stdin.readline():
     if os.fork() == 0:
         sys.settrace(trace)
-        migrate(Layout.find(sys.argv[1]), sys.argv[2], say=lambda text: None)
+        migrate(Layout.find(sys.argv[1]), sys.argv[2], has_own_store=False, say=lambda text: None)
         os._exit(0)
     print(os.waitstatus_to_exitcode(os.wait()[1]), flush=True)

@@ -33,7 +33,8 @@ def up(data: str | None, port: int | None, address: SiteAddress | None, detach: 
     layout = Layout.find(data)
     ensure_anvil(None if as_json else Bars())
     if detach:
-        _announce(up_detached(layout, port, address), layout.data, as_json, detached=True)
+        running = up_detached(layout, port, address, say=reporter(as_json))
+        _announce(running, layout.data, as_json, detached=True)
         return
     if not as_json:
         echo(f"starting in {layout.data} …", err=True)

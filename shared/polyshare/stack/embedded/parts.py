@@ -28,6 +28,7 @@ from polyshare.operations.recovery.outdated import OutdatedDatabase, check_datab
 from polyshare.sandbox.choose import TRUST_ALL
 from polyshare.settings import Settings
 from polyshare.stack import listening, start_part
+from polyshare.stack.earlier_format import leave_earlier_format
 from polyshare.stack.embedded import caddy
 from polyshare.stack.embedded.caddy import SiteAddress
 from polyshare.stack.embedded.issuer import issuer_url
@@ -126,15 +127,25 @@ class Stack:
     def has_embedded_store(self) -> bool:
         return not any(name in self._chosen for name in _OWN_STORES)
 
-    def start(self) -> None:
-        """Start all services. Raises Misconfigured if the database is missing, else Unavailable."""
+    def migrate(self) -> None:
+        """Migrate an existing registry. Raises Misconfigured if its database is missing, and as `migrate` does."""
         _check_same_store(self.layout, self._chosen.get("store_url", ""))
         database = self._chosen.get("database", f"sqlite:///{self.layout.database}")
         if self.layout.trust_root.exists() and "database" not in self._chosen:
             _check_database_file(self.layout)
         if "database" in self._chosen or self.layout.trust_root.exists():
-            migrate(self.layout, database, say=self.say)
+            migrate(self.layout, database, has_own_store=not self.has_embedded_store, say=self.say)
             _forget_comparison(database)
+
+    def leave_earlier_format(self) -> None:
+        """For a rebuild, which replaces the database instead of migrating it. Call this before `start_servers`."""
+        self._chosen = _own_parts(self.layout) | self._chosen
+        database = self._chosen.get("database", f"sqlite:///{self.layout.database}")
+        leave_earlier_format(self.layout, database, has_own_store=not self.has_embedded_store, say=self.say)
+
+    def start(self) -> None:
+        """Migrate the registry, and start all services. Raises as `migrate` does, and Unavailable."""
+        self.migrate()
         servers = self._prepare()
         if self.layout.trust_root.exists():  # all settings are known, so all services can start at once
             self._write_settings()

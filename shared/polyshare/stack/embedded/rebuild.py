@@ -13,6 +13,7 @@ import sqlalchemy as sa
 from sqlalchemy.exc import DBAPIError
 
 from polyshare.bootstrap import build
+from polyshare.catalogue.migrate import upgrade
 from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.errors import Unavailable
@@ -20,11 +21,11 @@ from polyshare.operations.recovery.outdated import is_outdated
 from polyshare.operations.recovery.rebuild import Rebuilt, empty_catalogue, rebuild
 from polyshare.settings import Settings
 from polyshare.stack import listening
+from polyshare.stack.database_dump import dump_postgresql
 from polyshare.stack.embedded.carry_over import carry_over
 from polyshare.stack.embedded.parts import Stack, hold
 from polyshare.stack.formats import check_format, write_format
 from polyshare.stack.layout import Layout
-from polyshare.stack.migration import dump_postgresql, migrate
 from polyshare.waiting import polls
 
 _PATIENCE = 60.0  # seconds: after a crash, the store accepts requests before it has loaded its data
@@ -44,6 +45,8 @@ def rebuild_database(layout: Layout, *, say: Say, is_restored: bool = False) -> 
     check_format(layout)
     with hold(layout):
         stack = Stack(layout, listening.choose_port(listening.functions_port(layout), exactly=False), say=say)
+        if not is_restored:  # a restore can be undone: its backup stays
+            stack.leave_earlier_format()
         try:
             stack.start_servers()
             settings = Settings.read({"POLYSHARE_SETTINGS": str(layout.settings)})
@@ -74,7 +77,7 @@ def _replace_file(layout: Layout, settings: Settings, is_restored: bool, say: Sa
 
 def _refill(layout: Layout, settings: Settings, say: Say) -> Rebuilt:
     """The operator's own database is rebuilt in its place."""
-    migrate(layout, settings.database, say=say)
+    upgrade(settings.database)
     keep_credentials = _are_credentials_current(settings, say)
     with closing(build(replace(settings, background=False))) as ports:
         _save_copy(layout, ports, say)

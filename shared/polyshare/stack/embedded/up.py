@@ -85,11 +85,19 @@ def up(
             _purge_stopped(layout, say)
 
 
-def up_detached(layout: Layout, port: int | None, address: SiteAddress | None = None) -> Running:
+def up_detached(
+    layout: Layout,
+    port: int | None,
+    address: SiteAddress | None = None,
+    *,
+    say: Callable[[str], None] = lambda text: None,
+) -> Running:
     """Start the stack in the background; returns when it is ready. Raises Unavailable with its error message."""
     check_format(layout)
     with hold(layout):  # raises Conflict if it is already running
-        log = layout.log / "up.log"
+        if (format_of(layout) or FORMAT) < FORMAT:  # this can take longer than a start may
+            Stack(layout, say=say).migrate()
+    log = layout.log / "up.log"
     error_reader, error_writer = os.pipe()
     with log.open("ab") as output:
         process = subprocess.Popen(

@@ -1,0 +1,100 @@
+"""An upgrade of the last release's registry is undone by the steps of docs/upgrade.md, or it is refused."""
+
+import os
+import shutil
+import subprocess
+import time
+
+import pytest
+
+from polyshare.stack.formats import FORMAT, format_of
+from polyshare.stack.layout import Layout
+from tests.releases import registries
+from tests.support.documentation.manual import blocks
+from tests.support.machines import releases
+from tests.support.machines.machine import Machine, wait_until
+from tests.support.paths import ROOT
+
+pytestmark = pytest.mark.slow
+
+EARLIER = max(number for number in releases.RELEASES if number < FORMAT)
+TRAIN = "model", "add", "--dataset", "local/digits", "--image", "uv:sklearn", "--no-translate", "--name", "queued"
+
+
+@pytest.fixture
+def machines(tmp_path):
+    """The running registry of the earlier release, with a dataset and a token, and this checkout in the same home."""
+    old, new = Machine(tmp_path, **releases.environ(releases.RELEASES[EARLIER])), Machine(tmp_path)
+    try:
+        old.up()
+        old.polyshare("dataset", "add", str(ROOT / "examples/digits"), "--name", "digits")
+        old.polyshare("fetch", "local/digits", "-o", "before")
+        (tmp_path / "ci.token").write_text(old.json("token", "create", "ci")["token"])
+        yield old, new
+    finally:
+        new.discard()
+
+
+def change_with_new_release(new):
+    new.up()
+    new.polyshare("dataset", "add", str(ROOT / "examples/digit.csv"), "--name", "later")
+    new.polyshare("fetch", "local/later", "-o", "later")
+    new.polyshare("token", "revoke", "ci")
+    digits = new.json("status", "local/digits@1")["id"]
+    new.polyshare("erase", digits, "--yes", digits)
+    new.polyshare("down")
+
+
+def check_earlier_registry(old, names):
+    old.up()
+    old.polyshare("trust", "accept", "--yes")
+    assert registries.listed_names(old, POLYSHARE_TOKEN=(old.home / "ci.token").read_text()) == names
+    old.polyshare("fetch", "local/digits", "-o", "again")
+    assert [old.json("verify", folder)["verdict"] for folder in ("before", "again")] == ["verified"] * 2
+    assert old.json("check")["damage"] == []
+    old.polyshare("dataset", "add", str(ROOT / "examples/digit.csv"), "--name", "new")
+
+
+def test_the_saved_copy_runs_with_the_earlier_release(machines):
+    old, new = machines
+    with old.without("runner"):
+        old.polyshare(*TRAIN, "--param", "estimator=random_forest", "--param", "n_estimators=2")
+        wait_until(lambda: old.json("status", "local/queued")["state"] == "queued")
+        old.supervisor().terminate()
+    old.wait_until_dead()
+    change_with_new_release(new)
+    assert f"has format {FORMAT}" in old.polyshare("up", expect=1).stderr
+
+    (steps,) = (block for _, block in blocks("docs/upgrade.md") if "saved/format-" in block)
+    subprocess.run(["sh", "-ec", steps.replace("/var/lib/polyshare", str(old.layout.data))], check=True, timeout=60)
+    check_earlier_registry(old, {"digits", "queued"})
+    wait_until(lambda: old.json("status", "local/queued")["state"] == "trained", 240)
+
+
+def test_without_room_for_a_copy_the_upgrade_needs_a_recent_backup(machines):
+    old, new = machines
+    old.polyshare("backup", "yesterday")
+    old.polyshare("down")
+    yesterday = time.time() - 25 * 3600
+    os.utime(old.layout.data / "backed-up", (yesterday, yesterday))
+    with (old.layout.store / "sparse").open("wb") as larger_than_the_disk:
+        larger_than_the_disk.truncate(shutil.disk_usage(old.home).total)
+    for command in (("up",), ("up", "--detach"), ("rebuild",)):
+        refusal = new.polyshare(*command, expect=1).stderr
+        assert "could not be undone: a copy of the registry needs" in refusal
+    assert format_of(old.layout) == EARLIER
+
+    new.polyshare("backup", "backup")
+    change_with_new_release(new)
+    old.layout.data.rename(old.home / "upgraded")
+    old.polyshare("restore", "backup")
+    check_earlier_registry(old, {"digits"})
+
+
+def test_a_rebuild_saves_the_registry_even_if_its_database_is_damaged(machines):
+    old, new = machines
+    old.polyshare("down")
+    old.layout.database.write_bytes(b"damaged")
+    assert new.json("rebuild")["assets"] == 1
+    saved = Layout(old.layout.data / f"saved/format-{EARLIER}")
+    assert (format_of(saved), saved.database.read_bytes()) == (EARLIER, b"damaged")
