@@ -107,7 +107,6 @@ class Unavailable(PolyshareError):
 class TooManyRequests(Unavailable):
     """The caller exceeded a rate limit. Retry after `retry_after` seconds."""
 
-    # Released clients read only the part after the slash, and retry only what they take for Unavailable.
     slug, status = "too-many-requests/unavailable", 429
 
 

@@ -114,11 +114,6 @@ def test_check_reports_the_damage_that_its_pod_finds(cluster: Cluster, capsys: p
     assert cluster.jobs == []
 
 
-def test_check_by_an_earlier_release_does_not_claim_that_nothing_is_exposed(cluster: Cluster, capsys) -> None:
-    cluster.log = json.dumps({name: value for name, value in CHECKED.items() if name != "exposed"})
-    assert check(capsys)[1]["exposed"] is None
-
-
 @pytest.mark.parametrize(("options", "started"), [((), 1), (("--restart",), 2)])
 def test_check_continues_with_the_job_of_an_interrupted_run(cluster: Cluster, capsys, options, started) -> None:
     cluster.log = json.dumps(CHECKED)

@@ -259,8 +259,3 @@ def test_a_rescue_reports_only_a_step_that_cannot_reach_the_volume(kube, tmp_pat
     assert runner.rescue("a") == ""
     pod(kube, "publish", problem="cordoned", volumes=claim)
     assert runner.rescue("a") == "cordoned"
-
-
-def test_a_rescue_without_the_right_names_the_fix(kube, tmp_path, caplog):
-    assert ArgoRunner(kube.api(tmp_path, token="earlier")).rescue("a") == ""
-    assert "infra/workflows" in caplog.text

@@ -12,7 +12,7 @@ Read = Callable[[str, int], LogPiece]  # such as `Client.log_piece`
 
 
 class LogReader:
-    """A job without such a log gives no lines: a translation, or any job of a registry before format 7."""
+    """A job without such a log gives no lines: a translation, or a training of a format before 7."""
 
     def __init__(self, read: Read, asset: str) -> None:
         self._read, self._asset = read, asset

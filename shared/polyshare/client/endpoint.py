@@ -158,7 +158,7 @@ def _problem(reply: Reply, url: str) -> PolyshareError:
     """The error described by a problem document (RFC 9457)."""
     try:
         document = json.loads(reply.body)
-        slug = str(document["type"]).rpartition(":")[2].rpartition("/")[2]
+        slug = str(document["type"]).rpartition(":")[2]
         detail = str(document["detail"])
     except (ValueError, KeyError, TypeError, RecursionError):
         detail = f"{url.partition('?')[0]} answered HTTP {reply.status} without a reason: is it a polyshare registry?"

@@ -11,7 +11,7 @@ from polyshare.client.endpoint import read, segment
 from polyshare.domain.assets import Reference
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
-from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Mismatch, NotFound, Unavailable
+from polyshare.errors import Conflict, Erased, Forbidden, Mismatch, NotFound, Unavailable
 from polyshare.toolkit.reports import MESSAGES
 
 _LONG_POLL = 25.0  # seconds
@@ -62,7 +62,7 @@ def reader_messages(connection: Connection, asset: str) -> str:
     path = f"{segment(asset)}/files/{MESSAGES}"
     try:
         reply = connection.endpoint.reply("GET", "fetch_asset", path, query={"part": "work"})
-    except (Conflict, Erased, Forbidden, Invalid, NotFound):  # a registry of release 0.6.0 has no such part
+    except (Conflict, Erased, Forbidden, NotFound):  # the job has no such file, or the caller can't read it
         return ""
     return reply.body.decode(errors="replace")
 

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from pathlib import Path
 
 from polyshare.domain.training_log import LOG_BYTES, PIECE_BYTES
-from polyshare.jobs.remote import Fenced, Remote
+from polyshare.jobs.remote import Remote
 
 
 class GrowingLog:
@@ -17,8 +16,7 @@ class GrowingLog:
         self._remote, self.path = remote, path
         self._sent, self.mark = 0, ""
         path.parent.mkdir(parents=True, exist_ok=True)
-        # A registry before format 7 lacks the route. If the attempt has really ended, its next request shows that.
-        with path.open("ab") as file, suppress(Fenced):
+        with path.open("ab") as file:
             while (stored := remote.exchange_log(file.tell())).data:
                 file.write(stored.data)
             self._sent, self.mark = stored.size, stored.mark

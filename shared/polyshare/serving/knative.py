@@ -55,8 +55,8 @@ def objects(
         "ports": [{"containerPort": _PORT}],
         "env": variables,
         "resources": {"requests": _REQUESTS},
-        # Knative holds all requests until a pod has its model, or knows that the model is recalled. An image of an
-        # earlier release ignores the query. Knative doesn't fill in this probe's port.
+        # Knative holds all requests until a pod has its model, or knows that the model is recalled.
+        # It doesn't fill in this probe's port.
         "startupProbe": {
             "httpGet": {"path": "/readyz?recalled=ok", "port": _PORT},
             "periodSeconds": 1,

@@ -40,7 +40,7 @@ class Evidence:
     is_batchwise: bool = False  # whether the answer to a row depends on the other rows of its batch
 
     def preprocessing(self) -> Preprocessing:
-        """It carries the warnings about the answers too, because released clients show only these."""
+        """Its warnings are all that a prediction shows, so they include those about the answers."""
         found = self._inputs()
         if self.checked is None or self.checked.problem:
             warnings = [*found.warnings, *self._transposed(), *self._step_on_target(), *self._left_out()]

@@ -174,7 +174,7 @@ class Signature(Description, frozen=True):
 
     @property
     def warnings(self) -> list[str]:
-        """Refusing these would break descriptions that earlier releases accepted."""
+        """Stored models can have descriptions with these flaws, and must still translate."""
         found = [*_unknown(self.stated, Description), *_unknown(self.stated.get("series") or {}, Series)]
         for one in self.stated.get("inputs", ()):
             found += _unknown(one, StatedInput)
@@ -197,7 +197,7 @@ def parse(stated: Mapping[str, Any], origin: str = "signature.json") -> Signatur
 
 
 def has_note_on_window(stated: Mapping[str, Any]) -> bool:
-    """Earlier releases ignored a field such as "window": 24, so it is no error."""
+    """A stored description can have a field such as "window": 24, so that is no error."""
     window = stated.get("window")
     return window is not None and not (isinstance(window, dict) and "rows" in window)
 

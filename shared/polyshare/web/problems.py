@@ -9,7 +9,6 @@ from starlette.responses import Response
 
 from polyshare.errors import (
     PolyshareError,
-    TooManyRequests,
     Unauthenticated,
     Unavailable,
 )
@@ -26,8 +25,6 @@ def problem(error: PolyshareError, headers: Mapping[str, str] | None = None) -> 
         "status": error.status,
         "detail": error.message,
     }
-    if isinstance(error, TooManyRequests):
-        document["asked_to_wait"] = error.retry_after  # clients of format 1 read Retry-After only with a 503
     extra = {**(headers or {}), **retry_headers(error)}
     if isinstance(error, Unauthenticated):
         extra.setdefault("www-authenticate", 'Bearer realm="polyshare"')

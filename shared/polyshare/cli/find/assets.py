@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Sequence
-from contextlib import suppress
 from typing import Any
 
 import click
@@ -27,7 +26,7 @@ from polyshare.cli.output import (
     with_json,
 )
 from polyshare.cli.share.aliases import current_aliases
-from polyshare.errors import NotFound, printable
+from polyshare.errors import printable
 
 
 @click.command("list")
@@ -121,9 +120,7 @@ def show(out: Output, ref: str, hashes: bool, files: bool) -> None:
             print_overview(client, document, aliases, hashes=hashes)
             return
         contract = client.contract(document.id)
-        conformance = None
-        with suppress(NotFound):  # a registry of release 0.2.0 lacks the route
-            conformance = client.conformance(document.id)
+        conformance = client.conformance(document.id)
     out.answer({"asset": document, "contract": contract, "aliases": aliases, "conformance": conformance}, lambda: None)
 
 

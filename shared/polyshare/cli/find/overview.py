@@ -75,7 +75,7 @@ def _optional(section: str) -> Iterator[None]:
     try:
         yield
     except NotFound:
-        pass  # an earlier release lacks the route, or the reader has no access
+        pass  # the reader has no access
     except PolyshareError as error:
         heading(section)
         echo(f"not available: {error.message}")

@@ -75,9 +75,7 @@ def check(
     return 1 if damage else 0
 
 
-def _print_exposed(exposed: list[Exposure] | None) -> None:
-    if exposed is None:
-        echo("This cluster's release can't list the models that may reveal their data: upgrade it, and check again.")
+def _print_exposed(exposed: list[Exposure]) -> None:
     if not exposed:
         return
     for exposure in exposed:
@@ -127,7 +125,7 @@ def _check_cluster(out: Output, namespace: str, restart: bool) -> tuple[CheckTal
     api = KubernetesApi.of_kubeconfig(namespace)
     try:
         return check_in_a_pod(api, restart, out.progress.note)
-    except NoPod as error:  # as with the account of an earlier release
+    except NoPod as error:  # the account may not create Jobs, or the cluster can't start the pod
         out.progress.note(f"checking from this machine, because {error.message}")
     with ForwardedServers(EarlierResults(api, deployed_functions(api))).ports() as ports:
         return _check_registry(out, ports, restart)

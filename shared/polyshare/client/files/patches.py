@@ -22,7 +22,6 @@ class Patcher:
     def __init__(self, previous: Previous | None) -> None:
         self._read = previous
         self._old: ListedFile | None = None
-        self.is_accepted = True  # older registries take no patches
 
     def ranges(self, pack: LocalSource) -> list[PackRange]:
         """The ranges of a pack that the previous version has; none unless they are most of it."""
@@ -42,7 +41,7 @@ class Patcher:
 
     def patch(self, data: bytes, ranges: list[PackRange]) -> PackPatch | None:
         """The patch for a pack with these bytes."""
-        if not ranges or not self.is_accepted:
+        if not ranges:
             return None
         rest = bytearray(data)
         for one in ranges:

@@ -21,11 +21,9 @@ from polyshare.domain.hashing import part_range
 from polyshare.errors import (
     Conflict,
     Erased,
-    Invalid,
     Mismatch,
     NotFound,
     PolyshareError,
-    TooLarge,
     Unauthenticated,
     Unavailable,
 )
@@ -167,11 +165,7 @@ class _Upload:
             contents.append(data)
             parts.append(part)
             patched.append(msgspec.structs.replace(part, patch=self.patcher.patch(data, ranges)))
-        try:
-            urls = self._urls(patched)
-        except (Invalid, TooLarge):
-            urls = self._urls(parts)
-            self.patcher.is_accepted = False
+        urls = self._urls(patched)
         for part, data, signed in zip(parts, contents, urls, strict=True):
             renewing(partial(self._put_pack, data), signed, partial(self._url, part))
 

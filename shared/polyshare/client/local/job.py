@@ -26,7 +26,7 @@ from polyshare.jobs import contract, imported_code, sizing, working_state
 from polyshare.jobs.record import checkpoints_of
 from polyshare.jobs.saved import checkpoints_root
 from polyshare.sandbox import gpus, machine
-from polyshare.sandbox.choose import NEEDS_ISOLATION, choose
+from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Prepared, Run, Sandbox, ignore_log
 from polyshare.sandbox.supervision import scratch
@@ -182,9 +182,8 @@ class LocalJob:
 
 
 def _origin_of(asset: AssetDocument) -> Origin:
-    """A registry of release 0.7.0 states no origin. It may have refused the training, or kept a recorded origin."""
-    was_refused = NEEDS_ISOLATION in (asset.reason or "")
-    assumed = Origin(author="" if was_refused else author_digest(asset.registrant), foreign_inputs=False)
+    """The registry states an origin only to its machine's user. Requests before format 8 record none."""
+    assumed = Origin(author=author_digest(asset.registrant), foreign_inputs=False)
     request = asset.request.request if asset.request else {}
     return asset.origin or request.get("origin") or assumed
 

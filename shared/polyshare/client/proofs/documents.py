@@ -100,10 +100,10 @@ def _resolve_again(
 
 
 def _without_alias(ref: str, report: Report, max_age: float | None) -> Report:
-    """The report if the alias can't be proven: the registry is of an earlier release, or no ledger is pinned."""
+    """The report if the alias can't be proven: its move has no record yet, or no ledger is pinned."""
     detail = f"only the registry says that {ref} points to this version"
     if max_age is not None:
-        raise Undecided(f"{detail}: it sent no proof of the alias, as releases before format 4 do")
+        raise Undecided(f"{detail}: it sent no proof of the alias")
     return replace(report, checks=(*report.checks, Check(CheckName.ALIAS, Outcome.OPEN, detail, needed=False)))
 
 

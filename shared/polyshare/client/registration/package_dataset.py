@@ -124,15 +124,4 @@ def _environment(connection: Connection, image: str) -> Environment:
     try:
         return queries.environment(connection, image)
     except NotFound as error:
-        if _describes_environments(connection):
-            raise Unresolvable(error.message) from error
-        raise Unresolvable("this registry can't install packages: upgrade it") from error
-
-
-def _describes_environments(connection: Connection) -> bool:
-    """A registry before format 3 lacks the route. It answers NotFound even for an environment of all releases."""
-    try:
-        queries.environment(connection, "uv:sklearn")
-    except NotFound:
-        return False
-    return True
+        raise Unresolvable(error.message) from error

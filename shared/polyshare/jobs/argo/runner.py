@@ -27,7 +27,7 @@ from polyshare.domain.assets import Action
 from polyshare.domain.job import NO_ROOM, Job, RunnerState, RunState
 from polyshare.errors import Conflict, Invalid
 from polyshare.jobs.argo import lost_nodes, queues
-from polyshare.jobs.argo.kubernetes import PODS, SECRETS, WORKFLOWS, AccountRefused, KubernetesApi
+from polyshare.jobs.argo.kubernetes import PODS, SECRETS, WORKFLOWS, KubernetesApi
 
 _JOB, _ATTEMPT = "polyshare.job", "polyshare.attempt"
 _QUEUE = "polyshare.queue"
@@ -98,12 +98,8 @@ class ArgoRunner:
 
     def rescue(self, job_id: str) -> str:
         """See job.Runner."""
-        try:
-            pods = self._api.list(PODS, f"{_JOB}={_checked(job_id)}")
-            lost_nodes.release(self._api, pods)
-        except AccountRefused as error:  # the role of an earlier release
-            _log.warning("jobs can't leave a lost node until infra/workflows is applied again: %s", error.message)
-            return ""
+        pods = self._api.list(PODS, f"{_JOB}={_checked(job_id)}")
+        lost_nodes.release(self._api, pods)
         return lost_nodes.volume_problem(pods)
 
     def _failure(self, name: str) -> RunnerState:

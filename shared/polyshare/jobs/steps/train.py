@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -20,7 +19,6 @@ from polyshare.domain.selection import few
 from polyshare.errors import Invalid, printable
 from polyshare.jobs import contract, files, inputs, packages, results, saved, sizing, working_state
 from polyshare.jobs.growing_log import GrowingLog
-from polyshare.jobs.remote import Fenced
 from polyshare.jobs.row_search import find_row_values
 from polyshare.jobs.steps.attempt import Attempt
 from polyshare.jobs.steps.place import log_path
@@ -60,8 +58,7 @@ def prepare(attempt: Attempt) -> PreparedTraining:
     """Prepare the environment and the inputs of a training that runs elsewhere."""
     log = _continue_log(attempt)
     run = _prepare_run(attempt, log)
-    with suppress(Fenced):  # see GrowingLog
-        log.send()
+    log.send()
     return PreparedTraining(run, attempt.document, attempt.record.begun())
 
 

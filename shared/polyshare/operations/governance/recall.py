@@ -63,7 +63,7 @@ def revoke(ports: Ports, caller: Caller, reference: str, body: Revoke) -> Govern
         unrevoked = sa.select(assets.c.id).order_by(assets.c.id)
         unrevoked = unrevoked.where(family(asset.id), GOVERNABLE_WITH_EVALUATIONS, assets.c.revoked.is_(None))
         values = caller_values(caller, now)
-        # Verifiers of format 2 read only a translation's own contract.
+        # A translation's own revocation announces it to webhooks, and to programs that read only its contract.
         for translation in connection.scalars(unrevoked.where(translates([asset.id])), values).all():
             _lock_and_revoke(connection, ports, caller, translation, body.reason)
         descendants = connection.scalars(unrevoked, values).all() if body.descendants else []

@@ -62,7 +62,7 @@ class CheckTally(msgspec.Struct):
     last_asset: str = ""
     damaged_keys: list[str] = []
     damaged_assets: list[str] = []
-    exposed: list[Exposure] | None = None  # no damage; None until the end, and from a cluster of an earlier release
+    exposed: list[Exposure] = []  # no damage
     left_reports: list[LeftReport] = []  # no damage either
 
 

@@ -20,7 +20,7 @@ _REGISTRY_SECONDS = 5.0
 def pin(ports: Ports, caller: Caller, image: str) -> str:
     """Resolve an image to a pinned environment, see `sandbox.environment.resolve`.
 
-    The environments of earlier releases remain valid: their clients name them by digest when they sign a training.
+    The environments of earlier releases remain valid, because `like` names the one of a stored training by its digest.
     So does any other that an asset or a reservation of the caller's organisations uses.
     """
     # This file imports the sandbox late because it loads httpx, which slows the start of a function.

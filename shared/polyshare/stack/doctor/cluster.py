@@ -201,7 +201,7 @@ def _volumes(seen: EarlierResults) -> Iterator[Finding]:
 
 
 def _skipped(what: str, error: AccountRefused) -> Finding:
-    """For a check whose rights are optional, so that an account made for an earlier release still passes."""
+    """An account that lacks the rights for one check still gets the findings of the others."""
     return Finding(what, True, f"not checked: {error.message}", "give the account this right", warning=True)
 
 

@@ -214,7 +214,7 @@ def test_move_between_document_and_proof_is_no_lie(registry):
 
 def test_pending_move_is_awaited(registry, monkeypatch):
     registry.world.govern("alias", "acme/late@2", {"alias": "production"})
-    assert registry.client.document(REF).version == 2, "released clients get it at once"
+    assert registry.client.document(REF).version == 2
     with monkeypatch.context() as impatient:
         impatient.setattr(documents, "_ANCHOR_SECONDS", 0)
         with pytest.raises(Conflict, match="not on the ledger yet"):

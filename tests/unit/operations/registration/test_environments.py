@@ -97,7 +97,7 @@ def test_a_model_says_why_a_cluster_cannot_translate_it(images, present, missing
 
 
 def test_environment_of_a_release_is_accepted_but_no_other_digest():
-    """A released client names it when it signs a training."""
+    """`like` names it, also if the earlier training is another organisation's."""
     world = World()
     dataset = world.dataset().id
     released = json.loads((ROOT / "shared/polyshare/sandbox/released.json").read_bytes())["0.3.0"]
