@@ -20,15 +20,12 @@ from pathlib import Path
 from polyshare.errors import Invalid, Unavailable
 from polyshare.sandbox import gpus, image_tags, sources
 from polyshare.sandbox.definitions import LOCK, NAME, environment_folder, names, pin
-from polyshare.sandbox.definitions import folder_digest as folder_digest
 from polyshare.sandbox.installer import WHEELS, install
 from polyshare.sandbox.isolation import container, host
 from polyshare.sandbox.processor import cpu_level
 from polyshare.sandbox.run import ENVIRONMENT, PROGRAMS, Mount, Prepared, Wheel, ignore_log
-from polyshare.sandbox.sources import releases_with as releases_with
 from polyshare.transport.destinations import Destinations
 
-SOURCES = sources.FOLDER
 _IMAGE = re.compile(  # the grammar of distribution/reference, with host and name in lower case
     r"[a-z0-9][a-z0-9._-]*(:[0-9]{1,5}(?=/))?(/[a-z0-9][a-z0-9._-]*)*(:[A-Za-z0-9_][A-Za-z0-9_.-]{0,127})?"
     r"(@sha256:[0-9a-f]{64})?"

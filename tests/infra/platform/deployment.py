@@ -106,9 +106,6 @@ class Deployment:
         network: dict[str, Any] = {
             "registry": {"cidr": f"{ipaddress.ip_address(socket.gethostbyname(host))}/32", "port": port},
         }
-        if not (self._checkout / "infra/terraform/modules/api-server").exists():  # format 3 asks for its address
-            api = get("-n", "default", "endpointslice", "kubernetes")
-            network["api"] = {"cidr": f"{api['endpoints'][0]['addresses'][0]}/32", "port": api["ports"][0]["port"]}
         controllers = None
         if not self.installs_controllers:
             theirs = get("-n", "knative-serving", "configmap", "config-network")["data"]
@@ -138,9 +135,6 @@ class Deployment:
 
     def _next_knative(self) -> str:
         """The version that the next apply should install."""
-        pinned = json.loads((self._checkout / "infra/terraform/modules/controllers/releases.json").read_text())
-        if "serving" in pinned:  # format 4 has one version
-            return str(pinned["serving"]["version"].removeprefix("v").rpartition(".")[0])
         installed = installed_knative()
         return f"1.{NEWEST_KNATIVE if installed is None else min(installed + 1, NEWEST_KNATIVE)}"
 

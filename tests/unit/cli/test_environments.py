@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from polyshare.cli import main
-from polyshare.sandbox.environment import folder_digest
+from polyshare.sandbox.definitions import folder_digest
 from tests.support.machines.machine import polyshare_command
 
 

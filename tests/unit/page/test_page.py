@@ -210,8 +210,8 @@ def test_pages_have_json_twins_and_errors_are_pages(http: HttpWorld) -> None:
     dataset = http.world.dataset(name="digits")
     twin = http.call("page", "GET", f"/assets/{dataset.id}", headers={"accept": "application/json"})
     assert twin.json["status"]["id"] == dataset.id
-    released = "document problem grants signer title curves facts files preview agreement generations children versions"
-    assert twin.json.keys() >= {*released.split(), "data_report", "runnable"}
+    fields = "document problem grants signer title curves facts files preview agreement generations children versions"
+    assert twin.json.keys() >= {*fields.split(), "data_report", "runnable"}
     missing = get(http, "/assets/acme%2Fnothing")
     assert (missing.status, missing.headers["content-type"]) == (404, "text/html; charset=utf-8")
     assert "Sign out (alice)" in missing.body.decode()

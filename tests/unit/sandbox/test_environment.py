@@ -98,7 +98,7 @@ def test_environment_of_another_release_runs_from_unmodified_sources(tmp_path: P
     reference, cache = f"uv:small@sha256:{digest}", tmp_path / "cache"
     with pytest.raises(Unavailable, match=f"small-{digest[:32]} from a machine that has it"):
         environment.prepare(reference, cache)
-    kept = shutil.copytree(small, cache / environment.SOURCES / f"small-{digest[:32]}")
+    kept = shutil.copytree(small, cache / sources.FOLDER / f"small-{digest[:32]}")
     (kept / "train.py").write_text("another")
     with pytest.raises(Unavailable, match="small"):
         environment.prepare(reference, cache)
