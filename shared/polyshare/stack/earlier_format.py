@@ -60,8 +60,12 @@ def _obstacle_to_copy(layout: Layout, saved: Layout, has_own_store: bool) -> str
     if has_own_store:
         return "the registry's files are in your own store"
     shutil.rmtree(saved.data, ignore_errors=True)  # of an interrupted start
-    space = Space.of(layout.volumes)
-    needed = sum(path.stat().st_size for path in _state(layout) if path.is_file()) + space.kept_free
+    try:
+        space = Space.of(layout.volumes)
+        size = sum(path.stat().st_size for path in _state(layout) if path.is_file())
+    except OSError as error:
+        return f"the registry can't be copied ({error})"
+    needed = size + space.kept_free
     if space.free < needed:
         return f"a copy of the registry needs {show_bytes(needed)}, and its disk has {show_bytes(space.free)} free"
     return None
@@ -94,7 +98,7 @@ def _state(layout: Layout) -> Iterator[Path]:
 
 
 def _walk(path: Path) -> Iterator[Path]:
-    """Sockets are left out. Raises OSError for a folder that can't be read."""
+    """Sockets are left out. Raises OSError for a folder that can't be read, which `Path.rglob` would skip."""
     if path.is_dir():
         yield path
         for entry in path.iterdir():
