@@ -19,6 +19,8 @@ class Translate(Request, omit_defaults=True):
 
     model: Ref
     example: Ref | None = None
+    charset: Annotated[str, Meta(min_length=1, max_length=50)] | None = None
+    """The character set of the example or the model's own dataset, such as cp1252, unless it is Unicode."""
     opset: Annotated[int, Meta(ge=9, le=26)] | None = None
     dtype: Literal["float32", "float64", "float16", "int8"] | None = None
     allow_revoked: bool = False

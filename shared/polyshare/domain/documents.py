@@ -2,25 +2,22 @@
 
 from __future__ import annotations
 
-import codecs
 import re
 from typing import Any
 
+import webencodings
+
 MAX_YAML_BYTES, _MAX_DEPTH = 128 * 1024, 20  # parsing YAML is slow, and slower the deeper it is nested
-_MARKS = {
-    "utf-8-sig": (codecs.BOM_UTF8,),
-    "utf-32": (codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE),  # the first begins like a mark of UTF-16
-    "utf-16": (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE),
-}
 
 
 def utf8(data: bytes) -> bytes:
     """A document in UTF-8 without a byte order mark. Raises ValueError if it is not Unicode."""
     try:
-        return data if data.isascii() else data.decode(_encoding(data)).encode()
+        text: str = webencodings.decode(data, webencodings.UTF8, "strict")[0]
     except UnicodeDecodeError as error:
-        line = data.count(b"\n", 0, error.start) + 1
+        line = error.object.count(b"\n", 0, error.start) + 1
         raise ValueError(f"line {line} has an unknown character set: save it as UTF-8") from error
+    return text.encode()
 
 
 def json_problem(error: Exception, data: bytes) -> str:
@@ -33,10 +30,8 @@ def json_problem(error: Exception, data: bytes) -> str:
 
 
 def prose(data: bytes) -> str:
-    """The text of a document that may be cut off. One without any UTF-8 character is in Windows-1252."""
-    text = codecs.getincrementaldecoder(_encoding(data))("replace").decode(data)
-    if _encoding(data) == "utf-8" and "\ufffd" in text and data.decode(errors="ignore").isascii():
-        text = data.decode("cp1252", "replace")
+    """The text of a document that is never refused. A replacement character shows each byte that isn't Unicode."""
+    text: str = webencodings.decode(data, webencodings.UTF8, "replace")[0]
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
@@ -61,7 +56,3 @@ def yaml_mapping(data: bytes, *, typed: bool) -> dict[Any, Any]:
     if not isinstance(document, dict):
         raise ValueError("it is not a mapping")
     return document
-
-
-def _encoding(data: bytes) -> str:
-    return next((name for name, marks in _MARKS.items() if data.startswith(marks)), "utf-8")

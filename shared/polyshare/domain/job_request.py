@@ -74,6 +74,7 @@ class TranslationOptions(_Source):
     file: NotRequired[str]
     max_loss: NotRequired[float]
     example: NotRequired[Literal[True]]  # the caller chose the input `dataset`
+    charset: NotRequired[str]  # of the input `dataset`
     signature: NotRequired[dict[str, Any]]  # the model's description, as in signature.json
 
 

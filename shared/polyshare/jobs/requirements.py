@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import codecs
 import re
 import tomllib
 from dataclasses import dataclass, field
@@ -10,6 +9,7 @@ from pathlib import Path
 
 import msgspec
 
+from polyshare.domain.documents import prose
 from polyshare.errors import Invalid
 from polyshare.sandbox.run import Wheel
 
@@ -65,9 +65,8 @@ def read(file: Path, *, inside: Path | None = None) -> Requirements:
 
 
 def text_of(data: bytes) -> str:
-    """PowerShell writes UTF-16. Other encodings than UTF-8 usually concern only comments."""
-    is_wide = data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    return data.decode("utf-16" if is_wide else "utf-8-sig", errors="replace").replace("\0", "")
+    """Bytes that aren't Unicode usually stand in comments, so they are not refused."""
+    return prose(data).replace("\0", "")
 
 
 def lines_of(data: bytes) -> list[str]:

@@ -1,9 +1,10 @@
-"""The messages of the data's reader, and the report that a training stored with its result."""
+"""The messages and the character sets of the data's reader, and the report that a training stored with its result."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
+from polyshare.toolkit.data.charset_names import encoding_of, is_charset
 from polyshare.toolkit.data.report import (
     MESSAGES,
     Line,
@@ -26,6 +27,8 @@ __all__ = [
     "Unreadable",
     "counted",
     "encodable",
+    "encoding_of",
+    "is_charset",
     "respelled",
 ]
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path, PurePosixPath
 from typing import Any, Literal
 
@@ -118,3 +118,11 @@ def read(folder: Path) -> list[ObservedModel]:
         return decoding.decode(content.head(folder / FILE, _MAX_BYTES), _Document).models
     except (ValueError, RecursionError):
         return []
+
+
+def charsets(folder: Path) -> Iterator[str]:
+    """The character sets in which the training of each observed model read its tables. They are not checked."""
+    for model in read(folder):
+        match model.signature:
+            case {"reading": {"parameters": {"charset": str(charset)}}}:
+                yield charset

@@ -8,6 +8,7 @@ from typing import Any
 
 from polyshare.domain.job_request import TrainedBy
 from polyshare.errors import Invalid
+from polyshare.toolkit.reports import is_charset
 from polyshare.translation import agreement
 from polyshare.translation.agreement import Tolerance
 
@@ -24,6 +25,7 @@ class ConversionOptions:
     tolerances: Mapping[str, Tolerance] = field(default_factory=lambda: agreement.TOLERANCES)
     most_affected: float = agreement.MAX_AFFECTED
     example: bool = False  # the user chose the data: the translation fails if they can't be read
+    charset: str | None = None  # of the data; default: that of the training for its own dataset, else UTF-8
     file: str | None = None  # the model's file or folder, if there are several
     max_loss: float | None = None  # of a reduced model
     signature: Mapping[str, Any] | None = None  # the model's description in the request
@@ -37,6 +39,8 @@ class ConversionOptions:
             raise Invalid(f"dtype {str(self.dtype)[:50]!r} is not float32, float64, float16 or int8")
         if self.max_loss is not None and self.dtype not in REDUCED:
             raise Invalid("a bound of the loss needs --dtype float16 or int8: other translations must agree")
+        if self.charset is not None and not is_charset(self.charset):
+            raise Invalid(f"charset is a character set, such as cp1252, not {self.charset[:50]!r}")
         if self.rows is not None and not agreement.MIN_ROWS <= self.rows <= 100_000:
             raise Invalid(f"rows must be {agreement.MIN_ROWS} to 100000, not {self.rows}")
         if not 0 <= self.most_affected <= agreement.MAX_AFFECTED:
@@ -50,7 +54,7 @@ class ConversionOptions:
     def from_json(cls, document: Mapping[str, Any]) -> ConversionOptions:
         """Read a job document's options; raises Invalid on unknown names and wrong types."""
         kinds = {"opset": int, "dtype": str, "rows": int, "most_affected": (int, float), "tolerances": dict}
-        kinds |= {"file": str, "max_loss": (int, float), "signature": dict, "trained_by": str}
+        kinds |= {"file": str, "max_loss": (int, float), "signature": dict, "trained_by": str, "charset": str}
         known = {name: value for name, value in document.items() if value is not None}
         example = known.pop("example", False) is True
         packages_last = known.pop("packages_last", False) is True

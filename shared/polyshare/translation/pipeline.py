@@ -6,6 +6,7 @@ between them, and judges the measures.
 
 from __future__ import annotations
 
+import re
 import shutil
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack
@@ -121,7 +122,8 @@ def translate(
 
     examples = data if gated.facts.has_answers else of_program(runs, work_files)
     if examples:
-        checked = runs.check_answers(result, runs.write("rules.json", document.rules()), examples, Checked)
+        charset = options.charset if gated.facts.has_answers else None  # a program writes its examples in Unicode
+        checked = runs.check_answers(result, runs.write("rules.json", document.rules()), examples, charset, Checked)
         if checked.problem and not may_differ(options, are_of_user=gated.facts.has_answers):
             raise OtherAnswers(checked, evidence.likely_causes())
         evidence = replace(evidence, checked=checked)
@@ -260,7 +262,7 @@ def _pass(
 ) -> _Gated:
     if converted.processing and options.tolerances == agreement.TOLERANCES:
         options = replace(options, tolerances=agreement.pretrained_tolerances(converted.processing.noise))
-    chosen = {name: getattr(options, name) for name in ("rows", "example", "reduced", "tolerances")}
+    chosen = {name: getattr(options, name) for name in ("rows", "example", "charset", "reduced", "tolerances")}
     chosen["opset"] = options.opset or runs.native.translator.opset
     described = runs.native.signature
     document = {**msgspec.to_builtins(converted), "target": described.only_target, "reading": described.reading}
@@ -278,14 +280,19 @@ def _pass(
     request = runs.write(f"gate-{attempt}.json", {"do": "gate"})
     answer = gate.ask({**files, "json": request}, ["json"], optional=["model.onnx", DATA, "inputs.npz"])
     result = _decode(answer["json"], _Passed)
-    runs.tell_privately(dict.fromkeys(result.messages), Topic.UNUSED)
+    runs.tell_privately(dict.fromkeys(map(_with_own_option, result.messages)), Topic.UNUSED)
     if result.unreadable:
-        runs.tell_privately([result.unreadable], Topic.ERROR)
+        runs.tell_privately([_with_own_option(result.unreadable)], Topic.ERROR)
         raise LimitExceeded("the example can't be used")
     if result.facts is None or "model.onnx" not in answer or "inputs.npz" not in answer:
         raise TranslationFailed(". ".join([*converted.caveats, f"the gate refused the model: {result.refused}"]))
     made = answer["model.onnx"], answer.get(DATA), answer["inputs.npz"]
     return _Gated(gate, converted, reason, signature, *made, result.facts, options)
+
+
+def _with_own_option(message: str) -> str:
+    """The reader advises a parameter, but `translate` has an option for the character set."""
+    return re.sub(r"(--param )?\bcharset=", "--charset ", message)
 
 
 @dataclass(frozen=True, slots=True)

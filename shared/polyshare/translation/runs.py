@@ -126,11 +126,12 @@ class Runs:
         limits = {"npz": MAX_ARRAYS, "json": MAX_JSON}
         return Dialogue(start, self.work / name, limits, concurrent=self.concurrent and not stages)
 
-    def check_answers(self, translation: Path, rules: Path, examples: Path, result: type[T]) -> T:
+    def check_answers(self, translation: Path, rules: Path, examples: Path, charset: str | None, result: type[T]) -> T:
         """Run the predictor. Neither the converter nor the native model ever sees a program's examples."""
         out = self._folder("examples-out")
         paths = {"model": (translation, "model"), "rules": (rules, "rules.json"), "examples": (examples, "examples")}
-        self._run("the check of the examples", self.gate_environment, "check_answers.py", paths, out, never)
+        flags = (f"--charset={charset}",) if charset else ()
+        self._run("the check of the examples", self.gate_environment, "check_answers.py", paths, out, never, flags)
         return untrusted_files.decode(out / "checked.json", MAX_JSON, result)
 
     def write(self, name: str, document: object) -> Path:

@@ -426,6 +426,12 @@ def test_readings_get_an_answer_for_each_window(machine: Machine, page: Page) ->
     expect(page.locator("#answers td")).to_have_text([f"logits: {answer:.6g}" for answer in model.answers(table)])
     expect(page.locator("#answers th").last).to_have_text(f"line 40, {table.pump[39]}, {table['at'][39]}")
     expect(page.locator("#trial")).to_contain_text("windows span a gap in time")
+    table.assign(note="Plzeň").to_csv(machine.home / "czech.csv", index=False, encoding="cp1250")
+    page.get_by_label("File of readings").set_input_files(machine.home / "czech.csv")
+    expect(page.locator("#trial")).to_contain_text("Line 2 is not utf-8")
+    page.get_by_label("Character set").fill("cp1250")
+    page.get_by_label("Character set").blur()
+    expect(page.get_by_label("Readings", exact=True)).to_have_value(re.compile("Plzeň"))
     for rows, refusal in ((table[:2], "needs 3 consecutive rows"), (table[::-1], "is not later than")):
         page.get_by_label("Readings", exact=True).fill(rows.to_csv(index=False))
         page.get_by_role("button", name="Run").click()

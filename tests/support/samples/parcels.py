@@ -61,11 +61,11 @@ def text(rows, header=HEADER, **dialect):
     return file.getvalue()
 
 
-def from_german_excel(rows, header=HEADER):
+def from_german_excel(rows, header=HEADER, charset="utf-8-sig"):
     rows = changed(rows, "shipped", lambda day: f"{day:%d.%m.%Y}")
     rows = changed(rows, "weight", lambda weight: str(weight).replace(".", ","))
     rows = changed(rows, "price", lambda price: f"{price:,}".replace(",", "."))
-    return text(rows, header, delimiter=";", lineterminator="\r\n").encode("cp1252")
+    return text(rows, header, delimiter=";", lineterminator="\r\n").encode(charset)
 
 
 def parquet(rows, header=HEADER):

@@ -76,6 +76,18 @@ def copies_in(server, model):
         return get_asset(connection, model.id).source_copies
 
 
+@pytest.mark.parametrize("charset", ["utf-8-sig", "utf-16"])
+def test_gitignore_can_have_a_byte_order_mark(client, project, charset):
+    (project / ".gitignore").write_text(PROJECT[".gitignore"], charset)
+    assert files_of(client, train(client, project)) == KEPT
+
+
+def test_gitignore_in_another_character_set_is_refused(client, project):
+    (project / ".gitignore").write_text("*.yaml\ndonnées/\n", "cp1252")
+    with pytest.raises(Invalid, match="line 2 has an unknown character set: save it as UTF-8"):
+        train(client, project)
+
+
 @pytest.mark.parametrize("is_archive", [False, True])
 def test_ignored_files_and_copies_are_left_out_and_listed(server, client, project, is_archive):
     source = shutil.make_archive(str(project), "gztar", project) if is_archive else project

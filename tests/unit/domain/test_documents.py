@@ -15,15 +15,19 @@ from polyshare.translation.model_search import framework_of
 from tests.support.worlds.world import ALICE, World
 
 CARD = "---\nlicense: mit\nlanguage: no\nversion: 1.10\ntags:\n- tabular\n- café\nconfigs:\n- name: a\n---\n# Parcels\n"
-MARKED = ["utf-8-sig", "utf-16", "utf-32"]
+MARKED = ["utf-8-sig", "utf-16"]
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "cp1252", *MARKED])
+@pytest.mark.parametrize("encoding", ["utf-8", *MARKED])
 @pytest.mark.parametrize("newline", ["\n", "\r\n", " \n"])
 def test_front_matter_becomes_fields(encoding: str, newline: str) -> None:
     card = Card.read(CARD.replace("\n", newline).encode(encoding))
     assert card.fields == {"licence": "mit", "language": "no", "version": "1.10", "tags": "tabular, café"}
     assert card.markdown.strip() == "# Parcels"
+
+
+def test_card_in_another_character_set_shows_which_letters_are_unknown() -> None:
+    assert Card.read("# Třebíč".encode("cp1250")).markdown == "# T\ufffdeb\ufffd\ufffd"
 
 
 @pytest.mark.parametrize(

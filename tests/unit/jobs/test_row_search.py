@@ -18,12 +18,13 @@ NAMES = json.dumps(staff().name.tolist()).encode()
 
 @pytest.fixture
 def search(tmp_path):
-    def found(model, inputs):
+    def found(model, inputs, charset="utf-8"):
         for folder, files in (("model", model), ("data", inputs)):
             for path, data in files.items():
                 (tmp_path / folder / path).parent.mkdir(parents=True, exist_ok=True)
                 (tmp_path / folder / path).write_bytes(data)
-        return list(map(str, find_row_values(tmp_path / "model", tmp_path / "data", tmp_path / "metrics.json")))
+        findings = find_row_values(tmp_path / "model", tmp_path / "data", tmp_path / "metrics.json", charset)
+        return list(map(str, findings))
 
     return found
 
@@ -50,6 +51,17 @@ def test_names_of_metrics_count_but_their_lists_do_not(search, tmp_path, column,
     (tmp_path / "metrics.json").write_text(json.dumps({"test": {"errors": errors}, "worst": json.loads(NAMES)}))
     findings = search({"model.bin": b"1"}, {"train/staff.csv": TABLE})
     assert findings == ["categories: rare texts of the data in the names of its metrics"] * has_rare
+
+
+@pytest.mark.parametrize(
+    ("saved", "stated", "surname"),
+    [("cp1250", "cp1250", "Dvořák"), ("utf-16", "utf-8", "Dvořák"), ("cp1250", "utf-8", "Smith")],
+)
+def test_names_are_found_in_any_character_set(search, saved, stated, surname):
+    names = [f"{surname} {number}" for number in range(40)]
+    table = "name,town\n" + "".join(f"{name},Třebíč\n" for name in names)
+    (finding,) = search({"names.json": json.dumps(names).encode()}, {"train/a.csv": table.encode(saved)}, stated)
+    assert finding.endswith("in names.json")
 
 
 def test_files_of_a_base_model_are_no_rows(search):

@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 import polyshare
 from polyshare.client import Client
 from polyshare.toolkit.data.report import as_typed, respelled
-from tests.support.worlds.served_model import LABELS, REF, ROWS, call
+from tests.support.worlds.served_model import REF, ROWS, call
 
 UNSURE = ROWS[0] | {"shipped": "03/04/2024"}
 PLAIN = ROWS[0] | {"shipped": "2024-04-03"}
@@ -40,27 +40,17 @@ def test_any_name_survives(name):
     assert respelled(f"with --param numbers={as_typed(name)}. Or", as_pair) == f"with <numbers:{name}>. Or"
 
 
-def test_python_has_keyword_arguments(late, tmp_path):
+def test_python_has_keyword_arguments(late):
     model = polyshare.load(REF)
     with pytest.raises(polyshare.Invalid, match='with dates="dmy" or dates="mdy"'):
         model.predict(UNSURE)
     assert Client().predict(REF, UNSURE, dates="dmy").records() == model.predict(PLAIN).records()
-
-    pd.DataFrame(ROWS).assign(note="é").to_csv(tmp_path / "rows.csv", index=False, encoding="cp1252")
-    with pytest.warns(UserWarning, match=r'\(charset="NAME"\)|left out'):
-        answers = model.predict(tmp_path / "rows.csv", header=True)
-    assert answers.outputs["label"].tolist() == LABELS
-    assert '(charset="NAME")' in "".join(answers.notices)
 
 
 def test_http_has_the_query(late):
     model = polyshare.load(REF)
     assert "with ?dates=dmy or ?dates=mdy" in call(model, "/predict", json=UNSURE).json()["detail"]
     assert call(model, "/predict?dates=dmy", json=UNSURE).json() == call(model, "/predict", json=PLAIN).json()
-
-    body = pd.DataFrame(ROWS).assign(note="é").to_csv(index=False).encode("cp1252")
-    answer = call(model, "/predict", content=body, headers={"content-type": "text/csv"})
-    assert "(?charset=NAME)" in "".join(answer.json()["notices"])
 
 
 def test_open_inference_has_the_query_and_the_parameters_of_its_body(late):

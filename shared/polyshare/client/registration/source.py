@@ -17,6 +17,7 @@ from polyshare.disk.folder import LocalSource
 from polyshare.disk.progress import Progress
 from polyshare.disk.scan import scan
 from polyshare.domain.channels import PACKAGES
+from polyshare.domain.documents import utf8
 from polyshare.domain.gitignore import GitIgnore
 from polyshare.domain.program import check_program
 from polyshare.domain.selection import Selection, few, is_hidden
@@ -65,9 +66,11 @@ def _read_gitignore(root: Path, subfolder: str) -> str:
     for file in (root / subfolder / GITIGNORE, root / unicodedata.normalize("NFD", subfolder) / GITIGNORE):
         try:
             if file.is_file():
-                return unicodedata.normalize("NFC", file.read_text("utf-8", errors="replace"))
+                return unicodedata.normalize("NFC", utf8(file.read_bytes()).decode())
         except OSError as error:
             raise Invalid(f"{file} can't be read: {error.strerror}") from error
+        except ValueError as error:  # a garbled pattern would let its files through
+            raise Invalid(f"{file} can't be read: {error}") from error
     return ""
 
 

@@ -19,13 +19,13 @@ _SMALL_ARROW = {"OMP_NUM_THREADS": "1", "OPENBLAS_NUM_THREADS": "1", "ARROW_DEFA
 _NOT_SEARCHED = Finding(Reveal.ROWS, "any values in the model's files, which polyshare could not search")
 
 
-def find_row_values(model: Path, channels: Path, metrics: Path) -> list[Finding]:
+def find_row_values(model: Path, channels: Path, metrics: Path, charset: str = "utf-8") -> list[Finding]:
     """`channels` has a folder for each input. The model's readers get the names in the file `metrics`, if it exists.
 
     If the search fails, that is a finding too.
     """
     environ = {name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "LD_"))} | _SMALL_ARROW
-    command = [sys.executable, "-P", "-m", __name__, str(model), str(channels), str(metrics)]
+    command = [sys.executable, "-P", "-m", __name__, str(model), str(channels), str(metrics), charset]
     try:
         done = subprocess.run(command, env=environ, capture_output=True, timeout=_TIMEOUT, check=True)
     except (subprocess.SubprocessError, OSError):

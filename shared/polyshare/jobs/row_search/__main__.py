@@ -1,4 +1,4 @@
-"""`python -m polyshare.jobs.row_search MODEL CHANNELS METRICS` prints the findings, with limited time and memory."""
+"""`python -m polyshare.jobs.row_search MODEL CHANNELS METRICS CHARSET` prints the findings. It limits its resources."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ _COMMON_ROWS = 10  # a value that so many rows share identifies nobody
 _LEAST_FOUND = 0.9  # the share of a collection's values that the data must have, if its origin is unknown
 
 
-def search(model: Path, channels: Path, metrics: Path) -> list[Finding]:
-    data = Data(channels)
+def search(model: Path, channels: Path, metrics: Path, charset: str | None = None) -> list[Finding]:
+    data = Data(channels, charset)
     files = {file: file.relative_to(model).as_posix() for file in sorted(model.rglob("*")) if content.is_file(file)}
     suspects = [(path, suspect) for file, path in files.items() for suspect in suspects_in(file, path)]
     suspects += [("the names of its metrics", suspect) for suspect in suspects_in_metrics(metrics)]
@@ -60,4 +60,6 @@ if __name__ == "__main__":
     for limited, limit in _LIMITS.items():
         hard = resource.getrlimit(limited)[1]
         resource.setrlimit(limited, (limit if hard == resource.RLIM_INFINITY else min(limit, hard), hard))
-    sys.stdout.buffer.write(as_field(search(*map(Path, sys.argv[1:]))).encode(errors="replace"))
+    model, channels, metrics = map(Path, sys.argv[1:4])
+    findings = search(model, channels, metrics, charset=sys.argv[4])
+    sys.stdout.buffer.write(as_field(findings).encode(errors="replace"))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import csv
 import hashlib
 import io
@@ -17,9 +18,12 @@ from functools import partial
 from pathlib import Path, PurePath
 from typing import IO, Any, NamedTuple
 
+import webencodings
+
 from polyshare.domain.channels import PACKAGES
 from polyshare.toolkit.model_files import content
 from polyshare.toolkit.model_files.formats import PRETRAINED_WEIGHTS
+from polyshare.toolkit.reports import encoding_of
 
 _BRIEF_READ, _LONG_READ = 4_000_000, 64_000_000  # characters
 _BATCH = 1000  # rows
@@ -49,7 +53,8 @@ class _File(NamedTuple):
 class Data:
     """The inputs in the folder `channels`, without packages and base models."""
 
-    def __init__(self, channels: Path) -> None:
+    def __init__(self, channels: Path, charset: str | None = None) -> None:
+        self._charset = charset
         self._files: list[_File] = []
         for channel in sorted(channels.iterdir()):
             is_model = channel.name not in ("train", "test") and _has_model(str(channel))
@@ -73,7 +78,10 @@ class Data:
             if has_words:
                 words = Counter(itertools.chain.from_iterable(map(words_of, batch)))
                 self.rows.update({Word(word): count for word, count in words.items() if Word(word) in values})
-            size += sum(len(",".join(row)) + 1 for row in batch)
+            text = ",".join(itertools.chain.from_iterable(batch))
+            if "\N{REPLACEMENT CHARACTER}" in text:  # another character set: only the values in ASCII are counted
+                self.is_complete = False
+            size += len(text)
             is_settled = size > _BRIEF_READ and all(self.rows[value] >= enough for value in needed)
             if is_settled or size > _LONG_READ:
                 self.is_complete = False
@@ -91,7 +99,7 @@ class Data:
             if (mimetypes.guess_type(file.name)[0] or "").startswith(_WITHOUT_CELLS):
                 continue
             try:
-                for number, row in enumerate(_rows_of(file)):
+                for number, row in enumerate(_rows_of(file, self._charset)):
                     if number == 0 and len(row) > 1:
                         self.names.update(map(value_of, row), map(Word, words_of(row)))
                     self.width = max(self.width, len(row))
@@ -134,16 +142,19 @@ def _members(path: Path) -> Iterator[_File]:
             yield _File(PurePath(member.filename).name, member.file_size, partial(archive.open, member))
 
 
-def _rows_of(file: _File) -> Iterator[Sequence[str]]:
+def _rows_of(file: _File, charset: str | None) -> Iterator[Sequence[str]]:
     """A cluster's runner has no Arrow, so the standard library reads the usual tables."""
     with file.open() as opened:
         if not _DELIMITED.search(file.name):
             from polyshare.toolkit.data import text_rows
 
-            yield from text_rows.read(file.name, _whole(opened))
+            yield from text_rows.read(file.name, _whole(opened), charset)
             return
-        lines = io.TextIOWrapper(content.unpacked(opened), "utf-8-sig", newline="")
-        first = lines.readline()
+        unpacked = content.unpacked(opened)
+        _, encoding = webencodings.decode(unpacked.read(len(codecs.BOM_UTF8)), encoding_of(charset), "replace")
+        unpacked.seek(0)
+        lines = io.TextIOWrapper(unpacked, encoding.codec_info.name, "replace", newline="")
+        first = lines.readline().removeprefix("\N{BYTE ORDER MARK}")
         separator = max(",;\t|", key=first.count)
         yield from csv.reader(itertools.chain([first], lines), delimiter=separator if separator in first else " ")
 

@@ -24,7 +24,8 @@ from polyshare.jobs.steps.attempt import Attempt
 from polyshare.jobs.steps.place import log_path
 from polyshare.sandbox.run import Finished, Prepared, Run
 from polyshare.sandbox.supervision import scratch
-from polyshare.toolkit.reports import MESSAGES
+from polyshare.toolkit.reports import MESSAGES, is_charset
+from polyshare.translation import observed
 
 
 @dataclass(frozen=True, slots=True)
@@ -192,9 +193,16 @@ def _publish(attempt: Attempt, finished: Finished) -> CompleteJob:
 def _row_values(attempt: Attempt, entries: list[Entry]) -> dict[str, str]:
     """The result's field with the values of rows that the model contains; no field if there are none."""
     findings = row_values.shown_by_paths((entry.path for entry in entries), attempt.record.unrecognised)
-    findings += find_row_values(attempt.layout.model, attempt.layout.data, attempt.layout.output / results.METRICS)
+    layout = attempt.layout
+    findings += find_row_values(layout.model, layout.data, layout.output / results.METRICS, _charset(attempt))
     attempt.record.is_searched_for_row_values = True
     return {row_values.FIELD: row_values.as_field(findings)} if findings else {}
+
+
+def _charset(attempt: Attempt) -> str:
+    """The character set in which the training read its data, by the observer or by its parameter."""
+    stated = [*observed.charsets(attempt.layout.model), attempt.document.parameters.get("charset")]
+    return next(filter(is_charset, map(str, stated)), "utf-8")
 
 
 def _publish_messages(attempt: Attempt, text: str) -> str:

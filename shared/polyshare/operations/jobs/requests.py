@@ -60,7 +60,17 @@ from polyshare.operations.uploads.blobs import key_of, part_digests
 from polyshare.operations.uploads.parts import Wanted, sign_parts
 from polyshare.ports import Bucket
 
-_TRANSLATION_OPTIONS = "opset", "dtype", "example", "file", "max_loss", "signature", "trained_by", "packages_last"
+_TRANSLATION_OPTIONS = (
+    "opset",
+    "dtype",
+    "example",
+    "charset",
+    "file",
+    "max_loss",
+    "signature",
+    "trained_by",
+    "packages_last",
+)
 _HAS_ACCESS = READABLE | evaluable_by(evaluation_grants.c.organisation == sa.bindparam("partner"))
 _INPUTS = (
     sa.select(assets, parents.c.role, _HAS_ACCESS.label("readable"))

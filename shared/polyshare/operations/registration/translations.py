@@ -52,7 +52,18 @@ from polyshare.translation.options import REDUCED, ConversionOptions
 from polyshare.translation.translators import GATE, Translator, named
 
 # The fields of a request that decide its result.
-_DECISIVE = ("schema", "environment", "gate", "opset", "dtype", "file", "max_loss", "signature", "packages_last")
+_DECISIVE = (
+    "schema",
+    "environment",
+    "gate",
+    "opset",
+    "dtype",
+    "charset",
+    "file",
+    "max_loss",
+    "signature",
+    "packages_last",
+)
 
 
 def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered | Uploading, bool]:
@@ -151,7 +162,7 @@ def translate_trained(ports: Ports, asset: str) -> None:
 
 
 def _check_options(body: Translate) -> None:
-    ConversionOptions(dtype=body.dtype, max_loss=body.max_loss)  # checks the combination
+    ConversionOptions(dtype=body.dtype, max_loss=body.max_loss, charset=body.charset)  # checks them
     if body.signature is not None:
         requested_signature.check(body.signature, body.file)
 
@@ -230,6 +241,8 @@ def _options(body: Translate, translator: Translator) -> TranslationOptions:
     options: TranslationOptions = {"opset": body.opset or translator.opset}
     if body.dtype:
         options["dtype"] = body.dtype
+    if body.charset:
+        options["charset"] = body.charset
     if body.file:
         options["file"] = body.file
     if body.max_loss is not None:

@@ -46,10 +46,11 @@ _EVALUATION, _LOG_SHOWN = 2 * 1024 * 1024, 50_000  # bytes
 
 
 class AssetQuery(Query, frozen=True):
-    """The tab; the metric of the leaderboard; and the part, the filter and the first row of the files."""
+    """The tab; the metric of the leaderboard; the preview's charset; the part, filter and first row of the files."""
 
     tab: str = ""
     sort: str = ""
+    charset: Annotated[str, Meta(max_length=50)] = ""
     part: str = ""
     q: str = ""
     start: Annotated[int, Meta(ge=0, le=10**8)] = 0
@@ -163,12 +164,12 @@ def _finished_translation(call: Call, status: api.Status) -> api.Status | None:
     return translation if translation.state == "translated" else None
 
 
-def _card(call: Call, status: api.Status, document: api.AssetDocument) -> dict[str, Any]:
-    preview = sections.preview(call.ports, call.caller, document)
+def _card(call: Call[None, AssetQuery], status: api.Status, document: api.AssetDocument) -> dict[str, Any]:
+    preview = sections.preview(call.ports, call.caller, document, call.query.charset)
     if preview.card or preview.table:
         note_read(call.ports, call.caller, document.id)
     has_trained_card = status.kind == "model" and not preview.card
-    values = {"preview": preview, "has_trained_card": has_trained_card}
+    values = {"preview": preview, "has_trained_card": has_trained_card, "charset": call.query.charset}
     if has_trained_card:
         values |= {"inputs": inputs_of(document), **_scores(call, status)}
     return values

@@ -242,6 +242,16 @@ const fromText = (name, type, count) => {
 
 const LARGEST_READINGS = 2 ** 20;  // bytes
 
+// A byte order mark overrides the character set. Unlike fetch, TextDecoder doesn't look for one.
+const decoded = (data, charset) => {
+  const name = { "255,254": "utf-16le", "254,255": "utf-16be", "239,187": "utf-8" }[data.slice(0, 2).join()] ?? charset;
+  const text = new TextDecoder(name).decode(data);
+  if (!text.includes("\ufffd")) return text;
+  const line = text.slice(0, text.indexOf("\ufffd")).split(/\r\n?|\n/).length;
+  throw new Error(`Line ${line} is not ${name}: save the file as UTF-8, or enter its character set. `
+    + "The CSV files of Excel have cp1252 in western Europe and the Americas, and cp1250 in central Europe.");
+};
+
 // Its values are the windows of a table.
 const fromReadings = () => {
   const { window: { rows: length }, series, numbered_columns: numbered } = trial;
@@ -249,9 +259,16 @@ const fromReadings = () => {
   const names = new Set([series.group ?? [], series.time ?? [], encoding.map(({ column }) => column)].flat());
   if (!numbered.length) area.value = `${[...names].join(",")}\n`;
   const file = make("input", { type: "file", ariaLabel: "File of readings" });
-  file.onchange = async () => {
-    if (file.files[0]?.size > LARGEST_READINGS) return say("This page takes files of up to 1 MiB. For more, use polyshare run.", "bad");
-    area.value = await file.files[0]?.text() ?? "";
+  const charset = make("input", { placeholder: "utf-8", size: 10 });
+  file.onchange = charset.onchange = async () => {
+    if (!file.files[0]) return undefined;
+    if (file.files[0].size > LARGEST_READINGS) return say("This page takes files of up to 1 MiB. For more, use polyshare run.", "bad");
+    try {
+      area.value = decoded(new Uint8Array(await file.files[0].arrayBuffer()), charset.value.trim() || "utf-8");
+    } catch (error) {
+      area.value = "";
+      return say(error.message, "bad");
+    }
     return run();
   };
   const values = () => {
@@ -260,7 +277,7 @@ const fromReadings = () => {
     return cut.windows;
   };
   const hint = make("p", { className: "quiet" }, `Paste at least ${length} consecutive rows, or choose a CSV file.`);
-  return { element: make("div", {}, hint, area, make("br"), file), values };
+  return { element: make("div", {}, hint, area, make("br"), file, make("label", {}, "Character set ", charset)), values };
 };
 
 const USUAL_IMAGE_SIDE = 224, SMALLEST_DRAWING = 8, LARGEST_DRAWING = 64;  // in pixels

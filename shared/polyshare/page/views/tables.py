@@ -42,6 +42,7 @@ class Excerpt(msgspec.Struct, frozen=True):
     cells: list[list[str]] = []
     notices: list[str] = []
     pandas: str = ""  # a call that reads the file at URL, if it is a simple one
+    needs_charset: bool = False  # whether the file is in another character set than it was read with
     encoding: list[Feature] = []
     x: list[list[float | None]] = []
 
@@ -56,6 +57,7 @@ def excerpt(
     document: AssetDocument,
     sizes: Mapping[str, int],
     rules: Rules | None = None,
+    charset: str = "",
 ) -> Excerpt | None:
     """Of the first training table among the files in `sizes`, if there is one; with `rules`, as a model's input."""
     source = _first(sizes, is_dataset=document.kind == "dataset")
@@ -64,7 +66,7 @@ def excerpt(
     path, limit = source.name, LARGEST_WHOLE if source.suffix in _WHOLE else BEGINNING
     if source.suffix in _WHOLE and sizes[path] > limit:
         return Excerpt(path, notices=[f"notice: {source.suffix} files over {limit >> 20} MiB have no preview"])
-    request = {"name": path, "partial": sizes[path] > limit, "rules": rules}
+    request = {"name": path, "partial": sizes[path] > limit, "rules": rules, "charset": charset}
     key = document.address, sha256(msgspec.json.encode(request)).digest()
     found = _known.get(key)
     if found is None and _reading.acquire(timeout=_SECONDS):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Mapping
+from email.message import Message
 from typing import Any
 from urllib.parse import quote
 
@@ -13,8 +14,8 @@ from starlette.responses import Response
 from polyshare.domain import decoding
 from polyshare.errors import Invalid
 from polyshare.serving.model import Model
-from polyshare.toolkit.inference import Answers
-from polyshare.toolkit.reports import respelled
+from polyshare.toolkit.inference import Answers, decode_text
+from polyshare.toolkit.reports import is_charset, respelled
 
 LARGEST_BODY = 8 * 1024**2  # bytes
 MOST_ROWS = 100_000  # as JSON, the answers to short rows take a hundred times their memory
@@ -33,8 +34,8 @@ class ModelCall(msgspec.Struct):
         self.far_values = answers.far_values
         return answers
 
-    def predict_file(self, name: str, content: bytes) -> Answers:
-        answers = self.model.predictor.predict_file(name, content, self.query, most_rows=MOST_ROWS)
+    def predict_file(self, name: str, content: bytes, parameters: Mapping[str, str]) -> Answers:
+        answers = self.model.predictor.predict_file(name, content, parameters, most_rows=MOST_ROWS)
         self.far_values = answers.far_values
         return answers
 
@@ -50,14 +51,27 @@ def for_http(message: str) -> str:
     return respelled(message, _as_query)
 
 
-def read_json(body: bytes) -> Any:
+def stated_charset(content_type: str, parameters: Mapping[str, str]) -> str | None:
+    """The character set of a body: that of the parameters, or else of its content type. Raises Invalid."""
+    charset = parameters.get("charset")
+    if charset is None and ";" in content_type:
+        header = Message()
+        header["content-type"] = content_type
+        charset = header.get_content_charset()
+    if charset is not None and not is_charset(charset):
+        raise Invalid(f"charset is a character set, such as cp1252, not {charset[:50]!r}")
+    return charset
+
+
+def read_json(body: bytes, charset: str | None = None) -> Any:
     """msgspec is faster, but only the standard library accepts NaN, which Python's clients write for a gap."""
+    text = decode_text("the body", body, charset)
     try:
-        return decoding.decoder(Any).decode(body)
+        return decoding.decoder(Any).decode(text)
     except (msgspec.MsgspecError, UnicodeError, RecursionError):
         pass
     try:
-        return json.loads(body)
+        return json.loads(text)
     except (ValueError, RecursionError) as error:
         raise Invalid(f"the body is not JSON: {str(error)[:200]}") from error
 

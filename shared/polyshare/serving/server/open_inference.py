@@ -16,8 +16,8 @@ from polyshare.domain.selection import few
 from polyshare.errors import Invalid, NotFound, PolyshareError
 from polyshare.serving.model import Model, as_parameters
 from polyshare.serving.server import tensors
-from polyshare.serving.server.call import ModelCall, as_json, for_http, read_json, sent_columns
-from polyshare.toolkit.inference import Tensor
+from polyshare.serving.server.call import ModelCall, as_json, for_http, read_json, sent_columns, stated_charset
+from polyshare.toolkit.inference import Tensor, decode_text
 from polyshare.toolkit.rules import PARAMETERS
 from polyshare.web.problems import retry_headers
 
@@ -66,8 +66,11 @@ def model_is_ready(call: ModelCall) -> Response:
 
 def infer(call: ModelCall) -> Response:
     model = call.model
-    asked, arrays = _read(call.body, call.headers.get(_JSON_LENGTH, str(len(call.body))))
-    answers = call.predict(_data(model, arrays), _reading_parameters(asked, call.query))
+    content_type = call.headers.get("content-type", "")
+    json_length = call.headers.get(_JSON_LENGTH, str(len(call.body)))
+    asked, arrays = _read(call.body, json_length, stated_charset(content_type, call.query))
+    reading = _reading_parameters(asked, call.query)
+    answers = call.predict(_data(model, arrays, stated_charset(content_type, reading)), reading)
     wanted = [one.name for one in asked.outputs or ()] or list(answers.outputs)
     if unknown := [repr(name[:100]) for name in wanted if name not in answers.outputs]:
         raise Invalid(f"the model has no output {few(unknown)}; it has {', '.join(answers.outputs)}")
@@ -80,12 +83,12 @@ def infer(call: ModelCall) -> Response:
     return as_json({**identity, "parameters": parameters, "outputs": outputs})
 
 
-def _read(body: bytes, json_length: str) -> tuple[_Request, dict[str, np.ndarray]]:
+def _read(body: bytes, json_length: str, charset: str | None) -> tuple[_Request, dict[str, np.ndarray]]:
     if not json_length.isdecimal() or len(json_length) > 10:
         raise Invalid(f"{_JSON_LENGTH} is not a number of bytes")
     binary = BytesIO(body)
     try:
-        asked = decoding.convert(read_json(binary.read(int(json_length))), _Request)
+        asked = decoding.convert(read_json(binary.read(int(json_length)), charset), _Request)
         (asked.id or "").encode()
     except (msgspec.ValidationError, UnicodeError) as error:
         raise Invalid(f"the body is not an inference request: {error}") from error
@@ -103,15 +106,15 @@ def _reading_parameters(asked: _Request, query: Mapping[str, str]) -> dict[str, 
     return as_parameters({name: value for name, value in sent.items() if name in PARAMETERS and value is not None})
 
 
-def _data(model: Model, arrays: dict[str, np.ndarray]) -> Any:
+def _data(model: Model, arrays: dict[str, np.ndarray], charset: str | None) -> Any:
     """What the predictor takes: the ONNX file's own tensors, samples, or raw columns."""
     takes = model.predictor.takes
     if takes in _SAMPLES and arrays.keys() == {_SAMPLES[takes]}:
         samples = arrays[_SAMPLES[takes]]
         if takes != "texts" or samples.shape[1:] != (2,):  # else each row is a pair
             samples = samples.ravel()
-        return (_decoded(_SAMPLES[takes], samples) if takes == "texts" else samples).tolist()
-    arrays = {name: _decoded(name, array) for name, array in arrays.items()}
+        return (_decoded(_SAMPLES[takes], samples, charset) if takes == "texts" else samples).tolist()
+    arrays = {name: _decoded(name, array, charset) for name, array in arrays.items()}
     if not arrays.keys() & model.columns.keys():
         return arrays
     for name, array in arrays.items():
@@ -120,13 +123,11 @@ def _data(model: Model, arrays: dict[str, np.ndarray]) -> Any:
     return {name: array.ravel().tolist() for name, array in arrays.items()}
 
 
-def _decoded(name: str, array: np.ndarray) -> np.ndarray:
+def _decoded(name: str, array: np.ndarray, charset: str | None) -> np.ndarray:
     if array.dtype != object:
         return array
-    try:
-        texts = [one.decode() if isinstance(one, bytes) else one for one in array.flat]
-    except UnicodeDecodeError as error:
-        raise Invalid(f"input {name[:100]!r} has a text that is not in UTF-8") from error
+    place = f"a text of input {name[:100]!r}"
+    texts = [decode_text(place, one, charset) if isinstance(one, bytes) else one for one in array.flat]
     return np.array(texts, object).reshape(array.shape)
 
 

@@ -15,8 +15,8 @@ from starlette.responses import Response
 from polyshare import events
 from polyshare.errors import Invalid, UnsupportedMedia
 from polyshare.serving.model import Model
-from polyshare.serving.server.call import ModelCall, as_json, for_http, read_json, sent_columns
-from polyshare.toolkit.inference import Answers
+from polyshare.serving.server.call import ModelCall, as_json, for_http, read_json, sent_columns, stated_charset
+from polyshare.toolkit.inference import Answers, decode_text
 from polyshare.toolkit.reports import encodable
 
 JSON = "application/json"
@@ -58,15 +58,17 @@ def predict(call: ModelCall) -> Response:
 
 
 def _answers(call: ModelCall, content_type: str, body: bytes) -> Answers:
+    charset = stated_charset(content_type, call.query)
     media_type = content_type.partition(";")[0].strip().lower()
     if media_type == JSON or media_type.endswith("+json"):
-        return call.predict(read_json(body), call.query)
+        return call.predict(read_json(body, charset), call.query)
     suffix = SUFFIXES.get(media_type)
     if suffix is None:
         raise Invalid(f"the content type is {media_type[:100]!r}: send {JSON}, or one of {', '.join(SUFFIXES)}")
     if body.startswith(_COMPRESSED):  # the reader would unpack it, whatever its size
         raise Invalid(f"the body is a compressed file, and not {media_type}: send it uncompressed")
-    return call.predict_file(f"body{suffix}", body)
+    parameters = {**call.query, "charset": charset} if charset else call.query
+    return call.predict_file(f"body{suffix}", body, parameters)
 
 
 def _identity(model: Model) -> dict[str, Any]:
@@ -100,7 +102,8 @@ def _answers_to_event(call: ModelCall, event: CloudEvent) -> Answers:
     if isinstance(event.data, bytes):
         return _answers(call, content_type, event.data)
     if isinstance(event.data, str) and not content_type.partition(";")[0].endswith("json"):
-        return _answers(call, content_type, event.data.encode(errors="replace"))
+        # The text is decoded already, and its byte order mark overrides the character set that it once had.
+        return _answers(call, content_type, event.data.encode("utf-8-sig", "replace"))
     return call.predict(event.data, call.query)
 
 
@@ -108,7 +111,7 @@ def _read_event(call: ModelCall, is_structured: bool) -> CloudEvent:
     """In binary mode, its data are the body. In structured mode, they are bytes only if they were in Base64."""
     try:
         if is_structured:
-            event = from_http({}, events.without_null_attributes(call.body), data_unmarshaller=_unmarshal)
+            event = from_http({}, events.without_null_attributes(_in_utf8(call)), data_unmarshaller=_unmarshal)
             msgspec.json.encode(dict(event.get_attributes()))  # refuses texts that an answer can't have
             return event
         if not is_binary(dict(call.headers)):
@@ -117,6 +120,11 @@ def _read_event(call: ModelCall, is_structured: bool) -> CloudEvent:
     # The library raises TypeError and AttributeError for JSON of another shape.
     except (GenericException, ValueError, TypeError, AttributeError, RecursionError) as error:
         raise Invalid(f"not a valid CloudEvent: {str(error)[:200]}") from error
+
+
+def _in_utf8(call: ModelCall) -> bytes:
+    """A structured event. The query's character set concerns only data in Base64."""
+    return decode_text("the body", call.body, stated_charset(call.headers["content-type"], {})).encode()
 
 
 def _unmarshal(data: str | bytes) -> Any:

@@ -58,7 +58,7 @@ class Reader:
         """From a signature's inputs, encoding, texts, target and reading. `own` data are the training data."""
         reading = signature.get("reading") or {}
         stored = reading.get("parameters", {})
-        kept = {name: value for name, value in stored.items() if own or name not in (*LAYOUT, "decimal")}
+        kept = {name: value for name, value in stored.items() if own or name not in (*LAYOUT, "charset", "decimal")}
         options = replace(Options.of({**kept, **parameters}), trained=Decisions.of(reading))
         target = None if signature.get("target") is None else str(signature["target"])
         features = signature.get("encoding") or []
@@ -139,7 +139,7 @@ class Reader:
 
     def _json(self, source: Source) -> dict[str, np.ndarray] | None:
         """The arrays in a JSON document; None if it is a table."""
-        text = charsets.utf8(source.name, source.read(), self.options.charset, self.report, partial=False)
+        text = charsets.utf8(source.name, source.read(), self.options.charset)
         with naming(source.name):
             if records.has_lines(text):
                 return None

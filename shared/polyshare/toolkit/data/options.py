@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from polyshare.toolkit.data.charset_names import is_charset
 from polyshare.toolkit.data.decisions import Decisions
 from polyshare.toolkit.data.names import key
 from polyshare.toolkit.data.report import Unreadable
@@ -87,7 +88,8 @@ def _between(low: int, high: int) -> Callable[[str], int]:
 
 
 def _charset(text: str) -> str:
-    "a".encode(text)
+    if not is_charset(text):
+        raise LookupError(text)
     return text
 
 

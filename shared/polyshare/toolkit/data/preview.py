@@ -17,9 +17,10 @@ from typing import Any
 from polyshare.toolkit.data import encoding, layout
 from polyshare.toolkit.data.cells import numbers
 from polyshare.toolkit.data.files import formats, header, sources
+from polyshare.toolkit.data.files.charsets import OtherCharset
 from polyshare.toolkit.data.inputs import Reader
 from polyshare.toolkit.data.options import Options
-from polyshare.toolkit.data.report import Line, ReadingReport, Topic, Unreadable
+from polyshare.toolkit.data.report import Line, ReadingReport, Topic, Unreadable, respelled
 from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.data.table import Table, texts
 
@@ -27,7 +28,7 @@ _ROWS, _COLUMNS, _CELL = 8, 20, 60
 _CPU_SECONDS, _MEMORY = 10, 384 * 1024**2
 
 
-def excerpt(path: str, name: str, partial: bool, rules: Rules | None) -> dict[str, Any]:
+def excerpt(path: str, name: str, partial: bool, rules: Rules | None, charset: str | None = None) -> dict[str, Any]:
     """The first cells; or with `rules`, the first rows of the model's input. Raises Unreadable."""
     splits = layout.tables(sources.find(Path(path), name), ReadingReport())
     files = splits.get("train") or splits.get("test")
@@ -35,16 +36,17 @@ def excerpt(path: str, name: str, partial: bool, rules: Rules | None) -> dict[st
         return {"file": ""}
     source = min(files, key=layout.rank)
     if rules is None:
-        return _first_cells(source, partial=partial)
+        return _first_cells(source, charset, partial=partial)
     return _first_inputs(source, rules, partial=partial)
 
 
-def _first_cells(source: sources.Source, *, partial: bool) -> dict[str, Any]:
+def _first_cells(source: sources.Source, charset: str | None, *, partial: bool) -> dict[str, Any]:
     report = ReadingReport()
-    table = formats.read(source, Options(), report, most=header.ROWS, partial=partial)
+    options = Options.of({"charset": charset} if charset else {})
+    table = formats.read(source, options, report, most=header.ROWS, partial=partial)
     shown = list(table.head(_ROWS).columns.items())[:_COLUMNS]
     columns = [[text.strip()[:_CELL] for text in (name, *texts(cells).to_pylist())] for name, cells in shown]
-    call = "" if report.lines or source.member else _pandas(source, table)
+    call = "" if report.lines or source.member or charset else _pandas(source, table)
     return {"file": source.name, "cells": list(zip(*columns, strict=True)), "notices": report.text(3), "pandas": call}
 
 
@@ -78,6 +80,9 @@ def main() -> None:
         signal.setitimer(signal.ITIMER_PROF, _CPU_SECONDS)  # its signal ends the process
         try:
             found = excerpt(**request)
+        except OtherCharset as error:
+            problem = respelled(str(error), lambda _, charset: charset)
+            found = {"file": request["name"], "notices": [str(Line(Topic.WARNING, problem))], "needs_charset": True}
         except Unreadable as error:
             found = {"file": request["name"], "notices": [str(Line(Topic.WARNING, str(error)))]}
         print(json.dumps(found), flush=True)

@@ -12,9 +12,10 @@ from polyshare.toolkit.data.report import ReadingReport
 from polyshare.toolkit.data.table import texts
 
 
-def read(name: str, content: bytes) -> Iterator[Sequence[str]]:
+def read(name: str, content: bytes, charset: str | None) -> Iterator[Sequence[str]]:
     """The columns' names come first. Raises Unreadable."""
-    tables = parts.read(Source.in_memory(name, content), Options(), ReadingReport(), Expected(), BEGINNING)
+    options = Options(charset=charset)
+    tables = parts.read(Source.in_memory(name, content), options, ReadingReport(), Expected(), BEGINNING)
     for number, table in enumerate(tables):
         if number == 0:
             yield list(table.columns)

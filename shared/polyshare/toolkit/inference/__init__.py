@@ -11,6 +11,7 @@ import os
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from polyshare.toolkit.data.files.charsets import decode_text
     from polyshare.toolkit.data.report import Refused, TooManyRows
     from polyshare.toolkit.inference.answers import Answers
     from polyshare.toolkit.inference.predictor import Predictor
@@ -19,13 +20,14 @@ if TYPE_CHECKING:
 # ONNX Runtime reads this when it is imported. Otherwise, it stores a device identifier and reports usage to its maker.
 os.environ.setdefault("ORT_DISABLE_TELEMETRY", "1")
 
-__all__ = ["Answers", "Predictor", "Refused", "Tensor", "TooManyRows"]
+__all__ = ["Answers", "Predictor", "Refused", "Tensor", "TooManyRows", "decode_text"]
 _MODULES = {
     "Answers": "polyshare.toolkit.inference.answers",
     "Predictor": "polyshare.toolkit.inference.predictor",
     "Refused": "polyshare.toolkit.data.report",
     "Tensor": "polyshare.toolkit.inference.tensors",
     "TooManyRows": "polyshare.toolkit.data.report",
+    "decode_text": "polyshare.toolkit.data.files.charsets",
 }
 
 

@@ -12,8 +12,9 @@ from pathlib import Path, PurePosixPath
 import numpy as np
 
 from polyshare.toolkit.data import encoding, layout
-from polyshare.toolkit.data.examples import answer_names, without_answers
+from polyshare.toolkit.data.examples import ANSWER, answer_names, without_answers
 from polyshare.toolkit.data.files import formats, sources
+from polyshare.toolkit.data.files.charsets import OtherCharset
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Refused, Unreadable, counted
@@ -42,17 +43,23 @@ class Comparison:
     is_whole_answer: bool = False  # numbers that leave no room for a further step, unlike labels
 
 
-def files_with_answers(folder: Path) -> list[Source]:
+def files_with_answers(folder: Path, charset: str | None = None) -> list[Source]:
+    """Raises Unreadable if one of them has another character set, so that its answers don't go unchecked."""
     found = []
     files = (file for file in sources.find(folder) if file.suffix == ".npz" or layout.rank(file) < len(layout.TABLES))
     for file in islice(files, _MAX_FILES):
-        with suppress(Unreadable):
-            if answer_names(formats.arrays(file) if file.suffix == ".npz" else _table(file).columns):
-                found.append(file)
+        try:
+            names = formats.arrays(file) if file.suffix == ".npz" else _table(file, charset).columns
+        except Unreadable as error:
+            if isinstance(error, OtherCharset) and ANSWER.encode() in next(file.chunks()):
+                raise
+            continue
+        if answer_names(names):
+            found.append(file)
     return found
 
 
-def compare(predictor: Predictor, file: Source, folder: Path) -> Comparison:
+def compare(predictor: Predictor, file: Source, folder: Path, charset: str | None = None) -> Comparison:
     """Answer one of the folder's `files_with_answers`. Raises Refused."""
     if file.suffix == ".npz":
         arrays = {name: np.atleast_1d(array)[:MAX_EXAMPLES] for name, array in formats.arrays(file).items()}
@@ -60,7 +67,7 @@ def compare(predictor: Predictor, file: Source, folder: Path) -> Comparison:
         answers = predictor.predict(next(iter(arrays.values())) if len(arrays) == 1 else arrays)
         places = [f"{file.name}, row {row + 1}" for row in range(len(expected))]
     else:
-        table = _table(file, MAX_EXAMPLES + (predictor.window or 1) - 1)
+        table = _table(file, charset, MAX_EXAMPLES + (predictor.window or 1) - 1)
         if predictor.window:
             table, answers = _of_windows(predictor, table)
         else:
@@ -133,8 +140,8 @@ def _shown(row: np.ndarray) -> str:
     return ", ".join(f"{cell:.7g}" if isinstance(cell, float) else repr(cell) for cell in row[:10].tolist())
 
 
-def _table(file: Source, rows: int = MAX_EXAMPLES) -> Table:
-    return formats.read(file, Options(header=True), ReadingReport(), most=rows)
+def _table(file: Source, charset: str | None, rows: int = MAX_EXAMPLES) -> Table:
+    return formats.read(file, Options(header=True, charset=charset), ReadingReport(), most=rows)
 
 
 def _cells(table: Table, name: str) -> np.ndarray:

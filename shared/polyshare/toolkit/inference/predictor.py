@@ -295,7 +295,7 @@ def _object_in(file: Source, call: Call) -> object:
         return formats.arrays(file)["X"]
     if file.suffix != ".json":
         return None
-    text = charsets.utf8(file.name, file.read(), call.conversion.options.charset, call.report, partial=False)
+    text = charsets.utf8(file.name, file.read(), call.conversion.options.charset)
     with naming(file.name):
         return None if not len(text) or records.has_lines(text) else records.parse(file.name, bytes(text))
 

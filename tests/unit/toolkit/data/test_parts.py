@@ -45,7 +45,7 @@ FILES = {
     "german.csv": from_german_excel(ROWS),
     "utf-16.csv": text(ROWS, delimiter="\t").encode("utf-16"),
     "packed.csv.gz": gzip.compress(text(ROWS).encode("utf-8-sig")),
-    "late-accent.csv": text(changed(ROWS, "town", "Ashby", range(1000))).encode("cp1252"),
+    "late-accent.csv": text(changed(ROWS, "town", "Ashby", range(1000))),
     "titled.csv": "Parcels\n\n" + text(ROWS, lineterminator="\r"),
     "line-breaks.csv": text(changed(ROWS, "town", "Ash\nby", {399, 700})),
     "header-again.csv": inserted(",".join(HEADER), 601),

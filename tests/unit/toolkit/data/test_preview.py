@@ -10,7 +10,7 @@ from tests.support.worlds.world import ALICE
 
 ROWS = parcels()
 FILES = {
-    "title.csv": lambda: ("Parcels\n" + text(ROWS, delimiter=";")).encode("cp1252"),
+    "title.csv": lambda: ("Parcels\n" + text(ROWS, delimiter=";")).encode(),
     "large.tsv": lambda: text(ROWS * 150, delimiter="\t").encode("utf-16"),
     "large.csv.gz": lambda: gzip.compress(text(parcels(120_000)).encode(), 1),
     "a.parquet": lambda: parquet(ROWS),
@@ -19,10 +19,10 @@ FILES = {
 }
 
 
-def page(folder, files):
+def page(folder, files, query=""):
     http = HttpWorld(folder)
     reply = http.call(
-        "page", "GET", f"/assets/{http.world.dataset(files).id}", caller=ALICE, headers={"accept": "text/html"}
+        "page", "GET", f"/assets/{http.world.dataset(files).id}{query}", caller=ALICE, headers={"accept": "text/html"}
     )
     assert reply.status == 200
     return reply.body.decode()
@@ -33,6 +33,15 @@ def test_first_rows_are_shown(name, tmp_path):
     html = page(tmp_path, {name: FILES[name]()})
     assert "".join(f"<th>{one}</th>" for one in HEADER) in html
     assert all("".join(f"<td>{cell}</td>" for cell in row) in html for row in ROWS[:8])
+
+
+def test_page_asks_for_the_character_set(tmp_path_factory):
+    files = {"a.csv": "size,town\n1,Brno\n2,Třebíč\n".encode("cp1250")}
+    refused = page(tmp_path_factory.mktemp("refused"), files)
+    assert "a.csv, line 3 is not UTF-8" in refused
+    assert "use cp1252 in western Europe" in refused
+    assert '<input name="charset"' in refused
+    assert "<td>Třebíč</td>" in page(tmp_path_factory.mktemp("stated"), files, "?charset=cp1250")
 
 
 def test_unreadable_table_shows_the_cause(tmp_path):

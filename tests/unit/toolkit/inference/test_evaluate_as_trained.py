@@ -2,6 +2,7 @@
 
 import pytest
 
+from polyshare.toolkit.inference.evaluation.failure import Failure
 from tests.support.predictions.evaluator import NUMBER, evaluator, refusal
 from tests.support.samples.parcels import xlsx
 
@@ -52,7 +53,7 @@ def test_result_says_how_many_rows_the_training_leaves_out(run):
     ("parameters", "files"),
     [
         ({"missing": "-200"}, "x,y\n-200,9\n1,1\n"),
-        ({"charset": "cp1252"}, "x,y,é\n1,1,é\n2,2,é\n".encode("cp1252")),
+        ({"charset": "cp1252"}, "x,y,Á\n1,1,Á\n2,2,Á\n"),
         ({"decimal": "comma"}, "x,y,z\n1.250,1.25,0.5\n2.500,2.5,0.5\n"),
         ({"sheet": "b"}, "x,y\n1,1\n2,2\n"),
         ({"files": "old.csv"}, "x,y\n1,1\n2,2\n"),
@@ -61,6 +62,15 @@ def test_result_says_how_many_rows_the_training_leaves_out(run):
 )
 def test_parameters_that_change_no_label_are_not_recorded(run, parameters, files):
     assert outcome(run(files, NUMBER, trained(**parameters))) == (2, 0, {})
+
+
+@pytest.mark.parametrize("blind", [False, True])
+def test_character_set_is_that_of_the_evaluation(run, blind):
+    data = "x,y,où\n1,1,é\n2,2,é\n".encode("cp1252")
+    rules = trained(charset="cp1252")
+    with pytest.raises(Failure, match=r"line 1 is not UTF-8.*--param charset=cp1252"):
+        run(data, NUMBER, rules, blind=blind, target="y")
+    assert outcome(run(data, NUMBER, rules, blind=blind, target="y", charset="cp1252")) == (2, 0, {})
 
 
 def test_code_of_one_column_applies_to_its_labels(run):

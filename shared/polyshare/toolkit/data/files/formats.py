@@ -49,7 +49,7 @@ def read(
 
             table = sheets.read(file, data, options, report, expected, most)
         else:
-            text = charsets.utf8(file, data, options.charset, report, partial=partial)
+            text = charsets.utf8(file, data, options.charset, partial=partial)
             kind = text_format(source, text)
             if kind == "arff":
                 table = arff.read(file, text, report, most)
@@ -94,12 +94,11 @@ def arrays(source: Source) -> dict[str, np.ndarray]:
             return dict(loaded)
 
 
-def sample(source: Source) -> np.ndarray | None:
+def sample(source: Source, charset: str | None) -> np.ndarray | None:
     """The numbers of a CSV file that is one sample, such as the pixels of an image; None if it has anything else."""
-    text = pa.py_buffer(source.read())
     try:
-        lines = (line.lstrip("\ufeff") for line in blocks.lines(source.name, text))
-        rows = delimited.records(source.name, lines, ",", ReadingReport())
+        text = charsets.utf8(source.name, source.read(), charset)
+        rows = delimited.records(source.name, blocks.lines(source.name, text), ",", ReadingReport())
         return np.array([[float(cell.strip() or "nan") for cell in cells] for _, cells in rows if cells], ndmin=2)
     except ValueError:
         return None

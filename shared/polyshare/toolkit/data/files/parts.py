@@ -37,7 +37,7 @@ def _parts(source: Source, options: Options, report: ReadingReport, expected: Ex
             yield from records.parquet_parts(source.name, file, options, report, size)
         return
     if kind is None and len(start) >= min(size, BEGINNING):
-        text = charsets.Text.of(source, options.charset, report)
+        text = charsets.Text.of(source, options.charset)
         kind = formats.text_format(source, beginning := text.beginning())
         if kind == "delimited":
             yield from delimited.parts(source.name, text, options, report, expected, size)

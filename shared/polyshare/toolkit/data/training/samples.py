@@ -30,7 +30,7 @@ def find(sources: Sequence[Source], options: Options, *, images: bool) -> layout
     texts = layout.samples(sources, (".csv",))
     classes = _classes(texts)
     if len(classes) > 1 and options.target is None:
-        first = formats.sample(texts["train"][0])
+        first = formats.sample(texts["train"][0], options.charset)
         if first is not None and (classes.total() > len(classes) or min(first.shape) == 1):
             return layout.samples(sources, (".npy", ".csv"))
     return layout.samples(sources, (".npy",))
@@ -53,7 +53,7 @@ def read(
             except Unreadable as error:
                 report.warn(f"an image is left out: {error}")
             continue
-        x = formats.sample(source) if source.suffix == ".csv" else formats.arrays(source)["X"]
+        x = formats.sample(source, options.charset) if source.suffix == ".csv" else formats.arrays(source)["X"]
         if x is None:
             raise Unreadable(f"{source.name} is not a sample of numbers. If it is a table, use --param target=COLUMN")
         yield source, _numbers(source, x).reshape(1, -1), label

@@ -96,16 +96,16 @@ def _answer_files(
             yield from _answer_array(some[0], _stacked(some, report), predictor, report)
             continue
         if some[0].suffix == ".txt":
-            batches = predictor.stream_table(_texts(some, start, charset, report), report, {})
+            batches = predictor.stream_table(_texts(some, start, charset), report, {})
         else:
             batches = predictor.stream([Given("the data", some)], report, {})
         yield len(some), [batch.outputs for batch in batches]
 
 
-def _texts(files: Sequence[Source], start: int, charset: str | None, report: ReadingReport) -> Table:
+def _texts(files: Sequence[Source], start: int, charset: str | None) -> Table:
     """Files of one text each, as a table whose rows are numbered after `start`."""
     with reported_as("data"):
-        contents = [charsets.utf8(one.name, one.read(), charset, report, partial=False) for one in files]
+        contents = [charsets.utf8(one.name, one.read(), charset) for one in files]
     cells = pa.chunked_array([[bytes(content).decode() for content in contents]], pa.string())
     return Table("the texts", {"text": cells}, start + 1 + np.arange(len(files)))
 

@@ -46,7 +46,8 @@ def count(
     as_scored = Options.of({**order, **rows.inherited, **request.reading})
     as_trained = Options.of({**order, **reading.get("parameters", {})}) if reading else as_scored
     codes = (*(as_trained.missing or ()), *(as_scored.missing or ()))  # on both sides, they equal an empty cell
-    known = [_fingerprints(one, replace(as_trained, missing=codes), columns) for one in trained if _is_table(one)]
+    as_trained = replace(as_trained, missing=codes, charset=reading.get("parameters", {}).get("charset"))
+    known = [_trained_fingerprints(one, as_trained, as_scored.charset, columns) for one in trained if _is_table(one)]
     own = [_fingerprints(one, replace(as_scored, missing=codes), columns) for one in scored]
     everything = np.concatenate(own)
     if len(everything) == len(rows.labels[0].is_present):
@@ -87,6 +88,12 @@ def _digest(source: Source) -> bytes:
         for chunk in source.chunks():
             digest.update(chunk)
     return digest.digest()
+
+
+def _trained_fingerprints(source: Source, options: Options, charset: str | None, columns: Sequence[str]) -> np.ndarray:
+    """Not every training records its character set. The evaluation's `charset` may then fit the training's file too."""
+    found = _fingerprints(source, options, columns)
+    return found if len(found) or not charset else _fingerprints(source, replace(options, charset=charset), columns)
 
 
 def _fingerprints(source: Source, options: Options, columns: Sequence[str]) -> np.ndarray:

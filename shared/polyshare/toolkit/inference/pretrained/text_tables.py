@@ -49,7 +49,7 @@ def read(
     """The table in a file, in parts; `stated` are the columns that the user named. Raises Unreadable."""
     known, expected = _known_names(stated), Expected()
     if not (options.separator or _OTHER_FORMAT.match(next(source.chunks(), b"")[:100])):
-        text = charsets.Text.of(source, options.charset, report)
+        text = charsets.Text.of(source, options.charset)
         if "json" in source.suffix and re.match(rb'\s*\[\s*"', text.beginning()[:100]):
             with text.open() as file:
                 return _list(source, enumerate(map(as_text, json.load(file)), 1), most)

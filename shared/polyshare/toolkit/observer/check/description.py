@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 import os
 from typing import Any
 
 import numpy as np
 
+from polyshare.toolkit.data.charset_names import is_charset
 from polyshare.toolkit.data.inputs import takes_images
 from polyshare.toolkit.observer.check import categories, images, tables, tokens
 from polyshare.toolkit.observer.check.outcome import Outcome, bounds_of, is_table, pooled
@@ -31,7 +33,7 @@ class Describer:
         samples = [one for model in notes.models for one in model.received.training or model.received.evaluation]
         names = [name for sample in samples for name in sample.names or ()]
         known = [session.source_text(), os.environ.get("SM_HPS", ""), *names]
-        self._data = Registered(next(iter(notes.charsets), None), "\n".join(known))
+        self._data = Registered(_charset(notes), "\n".join(known))
         self._described: dict[int, dict[str, Any]] = {}  # the checkpoints of a model share their samples
 
     def describe(self, model: Model) -> dict[str, Any]:
@@ -113,3 +115,9 @@ def _clipped_bounds(*columns: np.ndarray) -> list[float] | None:
     if bounds and columns[0].dtype.kind in "iu" and bounds[1] <= _MAX_CODE:
         return [bounds[0], min(bounds[1], float(np.max(columns)))]
     return bounds
+
+
+def _charset(notes: Notes) -> str | None:
+    """The character set that the program passed to pandas, or else the training's parameter."""
+    parameter = json.loads(os.environ.get("SM_HPS", "{}")).get("charset")
+    return next(filter(is_charset, [*notes.charsets, str(parameter)]), None)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import os
 import signal
 import sys
@@ -58,13 +59,14 @@ def _complete() -> None:
 
 
 def watch_pandas(pandas: ModuleType) -> None:
-    """Our reader has to guess the character set of a file that isn't UTF-8, but the program states it."""
+    """The program's call states the character set in which the observer reads the data too."""
 
-    def read(*_: object, encoding: str = "utf-8", **__: object) -> None:
-        if not encoding.lower().startswith("utf"):
+    def read(*_: object, encoding: str | None = None, **__: object) -> None:
+        if encoding and not codecs.lookup(encoding).name.startswith("utf-8"):
             notes.charsets[:] = [encoding]
 
-    hooks.after(pandas, "read_csv", read)
+    for name in ("read_csv", "read_table"):
+        hooks.after(pandas, name, read)
 
 
 def is_source(file: str | None) -> bool:

@@ -19,17 +19,19 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     for name in ("model", "rules", "examples", "out"):
         parser.add_argument(f"--{name}", required=True, type=Path)
+    parser.add_argument("--charset")
     args = parser.parse_args()
     predictor = Predictor(args.model / "model.onnx", json.loads(args.rules.read_bytes()), threads=1)
     try:
-        checked = _checked(predictor, args.examples)
+        checked = _checked(predictor, args.examples, args.charset)
     except Exception as error:  # its message can quote the examples
         checked = {"refusal": str(error)[:4000] or type(error).__name__}
     (args.out / "checked.json").write_text(json.dumps(checked))
 
 
-def _checked(predictor: Predictor, folder: Path) -> dict[str, Any]:
-    found = [examples.compare(predictor, file, folder) for file in examples.files_with_answers(folder)]
+def _checked(predictor: Predictor, folder: Path, charset: str | None) -> dict[str, Any]:
+    files = examples.files_with_answers(folder, charset)
+    found = [examples.compare(predictor, file, folder, charset) for file in files]
     return {
         "examples": sum(one.examples for one in found),
         "compared": ", ".join(sorted({one.compared for one in found}))[:300],

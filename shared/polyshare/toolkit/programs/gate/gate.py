@@ -99,7 +99,7 @@ def gate(candidate: Path, target: Path, task: Task, opset: int, folders: Folders
     found["one_sided"] = comparisons.cover(made.space, made.batches, start)
     found["basis"] = made.basis
     found |= {"test_data": made.summary, "test_rows": made.registered}
-    found["has_answers"] = bool(task.example and folders.test and files_with_answers(folders.test))
+    found["has_answers"] = bool(task.example and folders.test and files_with_answers(folders.test, task.charset))
     return Gated(found, session, made, start)
 
 

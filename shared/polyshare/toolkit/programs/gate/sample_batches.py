@@ -97,7 +97,7 @@ def make(model: Preprocessor, inputs: list[dict[str, Any]], real: list[Named], s
 def _samples(model: Preprocessor, task: Task, folder: Path) -> list[media.Sample]:
     files = sources.find(folder)
     if not files or not all(one.suffix in layout.ARRAYS for one in files):
-        return list(media.stream(files, model, ReadingReport(), {}, test_data.MAX_ROWS))
+        return list(media.stream(files, model, ReadingReport(), task.reading, test_data.MAX_ROWS))
     arrays = test_data.read(folder, replace(task, example=True)).rows or {}
     rows = (dict(zip(arrays, row, strict=True)) for row in zip(*arrays.values(), strict=True))
     return [media.Sample("row", f"registered row {at}", row.copy) for at, row in enumerate(rows, 1)]

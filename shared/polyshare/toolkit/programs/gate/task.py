@@ -19,10 +19,16 @@ class Task(Signature):
     rows: int | None = None  # how many to generate
     row_size: int = 0  # of a heavy row
     example: bool = False  # whether the user chose the data, which must then be readable
+    charset: str | None = None  # of the data, if the request states it
     reduced: str | None = None  # float16 or int8
     calibrated: bool | None = None  # whether some registered rows calibrate the reduction
     certified: bool = False  # whether it has a certificate already, so that no loss is measured
     messages: list[str] = field(default_factory=list)  # collects the reader's errors, which can quote the data
+
+    @property
+    def reading(self) -> dict[str, str]:
+        """The request's parameters for the reader of the data."""
+        return {"charset": self.charset} if self.charset else {}
 
     @classmethod
     def of(cls, document: Mapping[str, Any]) -> Self:

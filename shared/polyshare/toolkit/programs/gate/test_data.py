@@ -58,7 +58,7 @@ def read(folder: Path, task: Task) -> Registered:
     inputs, is_example = task.inputs, task.example
     rules = typing.cast(RulesWithInputs, task.rules)
     try:
-        reader = replace(Reader.of(rules, ReadingReport(), own=not is_example), labelled=True)
+        reader = replace(Reader.of(rules, ReadingReport(), task.reading, own=not is_example), labelled=True)
         pieces, ignored = _read_files(
             _files(folder, reader), reader, is_example=is_example, with_cells=task.reads_cells
         )
@@ -135,7 +135,11 @@ def _values(source: sources.Source, reader: Reader, *, with_cells: bool) -> Valu
         raise Unreadable(f"{source.name} has over {MAX_BYTES >> 20} MiB")
     width = sum(math.prod(_inner(one, 1)) for one in reader.inputs)
     can_be_sample = source.folders and source.suffix == ".csv" and len(reader.inputs) == 1 and not reader.encoding
-    if can_be_sample and (sample := formats.sample(source)) is not None and sample.size == width:
+    if (
+        can_be_sample
+        and (sample := formats.sample(source, reader.options.charset)) is not None
+        and sample.size == width
+    ):
         return Values({reader.inputs[0]["name"]: sample.reshape(1, -1)})
     if reader.window:
         return _cut(reader.read(source, MAX_ROWS), reader.window, _most_windows(reader))
