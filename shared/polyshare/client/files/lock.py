@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-import os
 import shutil
-import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from polyshare.disk.progress import Progress
 from polyshare.errors import Conflict
 from polyshare.verify.document import LOCK, PARTIAL
-from polyshare.waiting import FOREVER, polls
 
-_POLL = 0.05  # seconds
+if TYPE_CHECKING:
+    from filelock import BaseFileLock
+
+_SILENT_WAIT = 1  # seconds
 
 
 @contextmanager
@@ -27,14 +28,8 @@ def locked(folder: Path, progress: Progress) -> Iterator[Path]:
     partial = folder / PARTIAL
     if partial.is_symlink():
         raise Conflict(f"{partial} is a symbolic link: remove it")
-    for tries, _ in enumerate(polls(FOREVER, _POLL)):
-        partial.mkdir(parents=True, exist_ok=True)
-        with suppress(FileNotFoundError, BlockingIOError):
-            lock = _acquire(partial / LOCK)
-            own = partial if lock is not None else Path(tempfile.mkdtemp(dir=partial))
-            break
-        if tries == 20:
-            progress.note(f"waiting for another download into {folder}")
+    lock = _acquire(partial / LOCK, progress)
+    own = partial if lock else Path(tempfile.mkdtemp(dir=partial))
     try:
         yield own
         for left in own.iterdir():
@@ -45,38 +40,31 @@ def locked(folder: Path, progress: Progress) -> Iterator[Path]:
     finally:
         if lock is None:
             shutil.rmtree(own, ignore_errors=True)
-        _release(lock, partial / LOCK)
+        with suppress(OSError):  # while it is locked; on Windows, filelock deletes it afterwards
+            (partial / LOCK).unlink()
+        if lock:
+            lock.release()
         with suppress(OSError):  # it has incomplete files, or the next process's lock
             partial.rmdir()
 
 
-def _acquire(path: Path) -> int | None:
-    """The locked file, or None if there are no locks. Raises BlockingIOError or FileNotFoundError to try again."""
-    lock = os.open(path, os.O_RDWR | os.O_CREAT | getattr(os, "O_NOFOLLOW", 0), 0o666)
-    try:
-        if sys.platform == "win32":
-            import msvcrt
+def _acquire(path: Path, progress: Progress) -> BaseFileLock | None:
+    """None if the file system has no locks."""
+    # Late, because only downloads need it.
+    from filelock import FileLock, Timeout
 
-            msvcrt.locking(lock, msvcrt.LK_NBLCK, 1)
+    lock = FileLock(path, timeout=_SILENT_WAIT, thread_local=False, fallback_to_soft=False)
+    while True:
+        try:
+            lock.acquire()
+        except Timeout:
+            progress.note(f"waiting for another download into {path.parent.parent}")
+            lock.timeout = -1
+        except FileNotFoundError:  # the last holder has removed the folder, which the next attempt creates
+            continue
+        except PermissionError:
+            raise
+        except OSError:
+            return None
         else:
-            import fcntl
-
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        if not os.path.samestat(os.fstat(lock), path.stat()):  # its last holder deleted it
-            raise BlockingIOError
-    except (OSError, ImportError) as error:
-        os.close(lock)
-        if isinstance(error, BlockingIOError | PermissionError | FileNotFoundError):
-            raise BlockingIOError from error
-        return None
-    return lock
-
-
-def _release(lock: int | None, path: Path) -> None:
-    """Delete the file while it is locked. Windows deletes only a file that no process has open."""
-    if lock is not None and sys.platform == "win32":
-        os.close(lock)
-    with suppress(OSError):
-        path.unlink()
-    if lock is not None and sys.platform != "win32":
-        os.close(lock)
+            return lock

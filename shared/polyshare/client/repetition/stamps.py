@@ -13,7 +13,7 @@ import zipfile
 import zlib
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import IO
+from typing import IO, Any
 
 from polyshare.jobs.launcher.pairing import STAMP
 from polyshare.toolkit.data.files import zips
@@ -118,8 +118,5 @@ def _without_gzip_time(data: bytes) -> bytes:
     return data[:4] + data[8:] if data.startswith(_GZIP) else data
 
 
-def _digest(file: IO[bytes]) -> bytes:
-    digest = hashlib.sha256()
-    while chunk := file.read(1024**2):
-        digest.update(chunk)
-    return digest.digest()
+def _digest(file: Any) -> bytes:
+    return hashlib.file_digest(file, "sha256").digest()

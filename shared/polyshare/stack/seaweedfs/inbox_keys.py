@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import fcntl
 import hashlib
 import hmac
 import json
-import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import httpx
+from filelock import FileLock
 
 from polyshare.api import InboxCredentials
 from polyshare.domain.assets import Uploader, check_name
@@ -149,14 +148,8 @@ class InboxKeys:
         seed = Keyring(self._layout).read("inbox_seed")
         return f"inbox-{_derive(seed, f'access {owner}')[:20]}", _derive(seed, f"secret {owner}")
 
-    @contextmanager
-    def _locked(self) -> Iterator[None]:
-        lock = os.open(self._layout.store / "identities.lock", os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC, 0o600)
-        try:
-            fcntl.flock(lock, fcntl.LOCK_EX)
-            yield
-        finally:
-            os.close(lock)
+    def _locked(self) -> FileLock:
+        return FileLock(self._layout.store / "identities.lock", mode=0o600)
 
 
 def _derive(seed: str, what: str) -> str:
