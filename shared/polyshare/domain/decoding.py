@@ -29,7 +29,7 @@ def decode(data: bytes | str, kind: type[T]) -> T:
     return value
 
 
-def convert(value: object, kind: type[T], *, from_attributes: bool = False) -> T:
+def convert(value: object, kind: type[T], *, from_attributes: bool = False, strict: bool = True) -> T:
     """Convert a value of plain types, or an object with the attributes of `kind`. Raises msgspec.ValidationError."""
     decoder(kind)
-    return msgspec.convert(value, kind, from_attributes=from_attributes)
+    return msgspec.convert(value, kind, from_attributes=from_attributes, strict=strict)

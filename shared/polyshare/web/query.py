@@ -6,27 +6,25 @@ For example:
         limit: Annotated[int, Meta(ge=0, le=100, description="maximum number of entries")] = 50
         cursor: Cursor = ""
 
-`read_query` checks the range of a number, the maximum length of a text, and the choices of an enum. Every number needs
-both `ge` and `le`. Other rules are only `documented`.
+msgspec converts the texts, and checks the limits in `Meta`. Every number needs both `ge` and `le`. Other rules are only
+`documented`.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Mapping
+from enum import EnumType
 from functools import cache
-from typing import Annotated, TypeVar
+from typing import Annotated, Any, TypeVar, get_type_hints
 
 import msgspec
 from msgspec import Meta
-from msgspec.inspect import EnumType, FloatType, IntType, Metadata, StrType, Type, type_info
 
 from polyshare.api import NAME
 from polyshare.domain import decoding
 from polyshare.errors import Invalid
 
 LARGEST_INTEGER = 2**53 - 1  # JavaScript can't represent larger ones exactly
-_NUMBER = re.compile(r"[0-9]{1,16}(\.[0-9]+)?([eE][-+]?[0-9]+)?")
 
 
 def documented(description: str, **rules: object) -> Meta:
@@ -76,44 +74,18 @@ def read_query(kind: type[Q], pairs: Iterable[tuple[str, str]], *, allow_empty: 
         if "\0" in text:
             raise Invalid(f"query parameter {name} contains a NUL character")
         texts[name] = text
-    values = {name: _parse(name, texts[name], types[name]) for name in types if name in texts}
-    return decoding.convert(values, kind)
+    try:
+        return decoding.convert(texts, kind, strict=False)
+    except msgspec.ValidationError as error:
+        problem, _, place = str(error).rpartition(" - at `$.")
+        name = place.removesuffix("`")
+        if isinstance(types[name], EnumType):
+            problem = f"it is not one of {', '.join(types[name])}"
+        raise Invalid(f"query parameter {name} is invalid: {problem}") from error
 
 
 @cache
-def _parameter_types(kind: type[Query]) -> Mapping[str, Type]:
-    """The type of each parameter with its limits, by its name in the query string."""
-    types = {}
-    for field in msgspec.structs.fields(kind):
-        found = type_info(field.type)
-        types[field.encode_name] = found.type if isinstance(found, Metadata) else found
-    return types
-
-
-def _parse(name: str, text: str, kind: Type) -> str | float:
-    """Parse one value. msgspec accepts more spellings of numbers, and its messages don't mention the query."""
-    match kind:
-        case IntType():
-            if any(mark in text for mark in ".eE"):
-                raise Invalid(f"query parameter {name} is not an integer")
-            return int(_number(name, text, kind))
-        case FloatType():
-            return _number(name, text, kind)
-        case StrType(max_length=int(longest)) if len(text) > longest:
-            raise Invalid(f"query parameter {name} is longer than {longest} characters")
-        case EnumType():
-            choices = [choice.value for choice in kind.cls]
-            if text not in choices:
-                raise Invalid(f"query parameter {name} is not one of {', '.join(choices)}")
-    return text
-
-
-def _number(name: str, text: str, kind: IntType | FloatType) -> float:
-    assert kind.ge is not None, f"{name} needs a minimum"
-    assert kind.le is not None, f"{name} needs a maximum"
-    if not _NUMBER.fullmatch(text):
-        raise Invalid(f"query parameter {name} is not a decimal number, such as 10 or 0.5")
-    value = float(text)
-    if not kind.ge <= value <= kind.le:
-        raise Invalid(f"query parameter {name} is not between {kind.ge:g} and {kind.le:g}")
-    return value
+def _parameter_types(kind: type[Query]) -> Mapping[str, Any]:
+    """The types without their limits, by their names in the query string."""
+    hints = get_type_hints(kind)
+    return {field.encode_name: hints[field.name] for field in msgspec.structs.fields(kind)}

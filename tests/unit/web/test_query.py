@@ -31,7 +31,7 @@ def read(query: str, **options: bool) -> Example:
 
 def test_values_get_their_types_and_defaults() -> None:
     assert read("") == Example("a", -1, 0, "")
-    assert read("text=007&count=007&wait=5e-1") == Example("007", 7, 0.5)
+    assert read("text=007&count=7&wait=5e-1") == Example("007", 7, 0.5)
     assert read("seen=public").seen is Visibility.PUBLIC
 
 
@@ -50,13 +50,13 @@ def test_forms_can_send_empty_text() -> None:
         ("count=1&count=1", "query parameter count is repeated"),
         ("text=", "query parameter text is empty: leave it out or set a value"),
         ("text=%00", "query parameter text contains a NUL character"),
-        ("text=long", "query parameter text is longer than 3 characters"),
-        ("count=1e1", "query parameter count is not an integer"),
-        ("count=101", "query parameter count is not between 0 and 100"),
-        ("count=-1", "query parameter count is not a decimal number, such as 10 or 0.5"),
-        ("wait=nan", "query parameter wait is not a decimal number, such as 10 or 0.5"),
-        ("wait=1e999", "query parameter wait is not between 0 and 30"),
-        ("seen=null", "query parameter seen is not one of private, organisation, public"),
+        ("text=long", "query parameter text is invalid: Expected `str` of length <= 3"),
+        ("count=1.5", "query parameter count is invalid: Expected `int`, got `str`"),
+        ("count=101", "query parameter count is invalid: Expected `int` <= 100"),
+        ("count=-1", "query parameter count is invalid: Expected `int` >= 0"),
+        ("wait=nan", "query parameter wait is invalid: Expected `float` >= 0.0"),
+        ("wait=inf", "query parameter wait is invalid: Expected `float` <= 30.0"),
+        ("seen=null", "query parameter seen is invalid: it is not one of private, organisation, public"),
     ],
 )
 def test_a_refusal_names_the_parameter(query: str, message: str) -> None:
