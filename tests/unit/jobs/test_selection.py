@@ -116,5 +116,6 @@ def test_folder_of_a_model_keeps_only_its_parts(keep):
     parts = {"m/MLmodel", "m/data/a", "s/saved_model.pb", "s/assets/words", "t/config.json", "t/merges.txt"}
     program = f"""import pathlib
 for path in map(pathlib.Path, {[*parts, "m/input_example.json", "s/holdout.bin", "t/model_rows.bin"]}):
-    path.parent.mkdir(parents=True, exist_ok=True); path.write_bytes(b'\\0"transformers_version"')"""
+    path.parent.mkdir(parents=True, exist_ok=True); path.write_bytes(b'\\0')
+pathlib.Path("t/config.json").write_text('{{"labels": "%s", "transformers_version": "5"}}' % ("a" * 300_000))"""
     assert set(keep("uv:sklearn", program)) == parts

@@ -1,4 +1,7 @@
-"""Finds the files that a model's format needs, or that the program's own description names."""
+"""Finds the files that a model's format needs, or that the program's own description names.
+
+Most environments lack the package onnx, so this module searches an ONNX file for the field that names external data.
+"""
 
 from __future__ import annotations
 
@@ -8,12 +11,13 @@ import os
 import re
 from collections.abc import Collection
 from pathlib import Path, PurePath
+from typing import Any
 
 from polyshare.toolkit.model_files import content
 from polyshare.toolkit.model_files.formats import PRETRAINED_PROCESSOR, PRETRAINED_WEIGHTS, Format, format_of
 
 DESCRIPTION = "signature.json"
-_MAX_DESCRIPTION = 16 * 1024**2  # bytes, as in translation.stated_description
+_MAX_JSON = 16 * 1024**2  # bytes, as in translation.stated_description
 _PRETRAINED = (
     rf"{PRETRAINED_WEIGHTS.pattern}|{PRETRAINED_PROCESSOR.pattern}"
     r"|(adapter_|sentence_bert_)?config(_sentence_transformers)?\.json"
@@ -25,7 +29,7 @@ _MODEL_FOLDERS = {  # a file that marks a folder as a model, and the paths of th
     "_CHECKPOINT_METADATA": r".*",
 }
 _TENSORFLOW_CHECKPOINT = b"_CHECKPOINTABLE_OBJECT_GRAPH"
-_OF_TRANSFORMERS = re.compile(rb'"(transformers_version|peft_type|tokenizer_class|pretrained_cfg)"')
+_OF_TRANSFORMERS = {"transformers_version", "peft_type", "tokenizer_class", "pretrained_cfg"}  # keys of a configuration
 _ONNX_LOCATION = re.compile(
     rb"\x0a\x08location\x12([\x80-\xff]?[\x00-\x7f])"
 )  # with the length of the path, as a varint
@@ -42,35 +46,51 @@ def is_in_model_folder(root: Path, path: PurePath, written: Collection[PurePath]
 
 def is_of_transformers(file: Path) -> bool:
     """Whether a file is a part of a folder that transformers has saved."""
+    configurations = map(_json_object, file.parent.glob("*config.json"))
     if file.suffix == ".py":
-        sign = re.compile(rb'"auto_map".*"%b\.' % re.escape(file.stem.encode(errors="replace")), re.DOTALL)
-    elif file.name == "config.json":  # a program can write its own settings beside a tokenizer
-        return bool(_OF_TRANSFORMERS.search(content.head(file)))
-    elif re.fullmatch(_PRETRAINED, file.name):
-        sign = _OF_TRANSFORMERS
-    else:
-        return False
-    return any(sign.search(content.head(configuration)) for configuration in file.parent.glob("*config.json"))
+        return any(file.stem in _own_modules(configuration) for configuration in configurations)
+    if file.name == "config.json":  # a program can write its own settings beside a tokenizer
+        return not _OF_TRANSFORMERS.isdisjoint(_json_object(file))
+    if re.fullmatch(_PRETRAINED, file.name):
+        return any(_OF_TRANSFORMERS.intersection(configuration) for configuration in configurations)
+    return False
 
 
 def described_by(root: Path, path: PurePath) -> set[PurePath]:
     """The files that a description names. Empty if it can't be read: the translation then says why."""
+    description = _json_object(root / path)
+    names = [description.get(field) for field in ("model", "source", "parameters")]
     try:
-        description = json.loads(content.head(root / path, _MAX_DESCRIPTION))
-        names = [description.get(field) for field in ("model", "source", "parameters")]
         names += [step.get("file") for step in description.get("steps") or ()]
-    except (OSError, ValueError, RecursionError, AttributeError, TypeError):
+    except (AttributeError, TypeError):
         return set()
     return {path.parent / name for name in names if isinstance(name, str)}
 
 
 def external_data(root: Path, path: PurePath) -> set[PurePath]:
-    """The files in which an ONNX model keeps its tensors. Most environments lack the package onnx."""
+    """The files in which an ONNX model keeps its tensors."""
     if format_of(root / path) is not Format.ONNX:
         return set()
     with (root / path).open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as graph:
         names = [graph[field.end() : field.end() + _varint(field[1])] for field in _ONNX_LOCATION.finditer(graph)]
     return {path.parent / os.fsdecode(name) for name in names}
+
+
+def _own_modules(configuration: dict[str, Any]) -> set[str]:
+    """`auto_map` names classes as MODULE.CLASS. A tokenizer has a list of two, for its slow and its fast class."""
+    auto_map = configuration.get("auto_map")
+    entries = auto_map.values() if isinstance(auto_map, dict) else [auto_map]
+    classes = [name for entry in entries for name in (entry if isinstance(entry, list) else [entry])]
+    return {name.partition(".")[0] for name in classes if isinstance(name, str)}
+
+
+def _json_object(file: Path) -> dict[str, Any]:
+    """Empty if the file has anything else."""
+    try:
+        found = json.loads(content.head(file, _MAX_JSON))
+    except (OSError, ValueError, RecursionError):
+        return {}
+    return found if isinstance(found, dict) else {}
 
 
 def _varint(encoded: bytes) -> int:
