@@ -1,4 +1,7 @@
-"""The cells of answers as texts, and as lines of CSV. A column is an array of Arrow or of numpy."""
+"""The cells of answers as texts, and as lines of CSV. A column is an array of Arrow or of numpy.
+
+Arrow's CSV writer quotes every text, and writes 1.0 as the integer 1. The csv module alone takes six times as long.
+"""
 
 from __future__ import annotations
 
@@ -81,6 +84,8 @@ def _written(column: Any) -> Any:
     """The cells as they stand in the file."""
     if isinstance(column, np.ndarray) and column.dtype in (np.float32, np.float64):
         return _floats(column)
+    if isinstance(column, np.ndarray) and column.dtype.kind == "f":  # -inf is no formula
+        return pa.array(as_texts(column), pa.string())
     if isinstance(column, np.ndarray) and column.dtype.kind in "iuU":
         column = pa.array(column.tolist() if column.dtype.kind == "U" else column)
     elif isinstance(column, pa.ChunkedArray):

@@ -39,3 +39,7 @@ def test_long_and_short_batches_are_written_alike(names):
     chosen = {name: column for name, column in columns().items() if name in names}
     short = ({name: column[at : at + 100] for name, column in chosen.items()} for at in range(0, ROWS, 100))
     assert bytes(csv_lines.rows(chosen)).splitlines(True) == b"".join(map(csv_lines.rows, short)).splitlines(True)
+
+
+def test_negative_infinity_in_float16_is_no_formula():
+    assert bytes(csv_lines.rows({"x": np.full(ROWS, -np.inf, np.float16)})) == b"-inf\r\n" * ROWS
