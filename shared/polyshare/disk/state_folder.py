@@ -1,4 +1,7 @@
-"""The folder for a user's state."""
+"""The folder for a user's state.
+
+It follows XDG on every system, like the cache and the profile. platformdirs would move them on Windows and macOS.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""A job's limits, as numbers or as people write them: 30min and 2G."""
+"""A job's limits, as numbers or as people write them: 30min and 2G.
+
+humanfriendly reads neither 1h30m nor 01:30:00.
+"""
 
 from __future__ import annotations
 

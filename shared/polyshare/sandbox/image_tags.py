@@ -2,6 +2,8 @@
 
 Source: OCI Distribution Specification v1.1 (end-2: HEAD of a manifest, Docker-Content-Digest); tokens as Docker's
 registries give them (distribution.github.io: Token Authentication).
+
+oras-py sends its requests with `requests`, so they would bypass `CheckedTransport`, which guards our network.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The memory, tasks and cores of this machine, from /proc (proc(5)) and the cgroups of this process."""
+"""The memory, tasks and cores of this machine, from /proc (proc(5)) and the cgroups of this process.
+
+psutil knows no limits of cgroups, and doesn't number the cores. The client and a cluster's runner also lack it.
+"""
 
 from __future__ import annotations
 

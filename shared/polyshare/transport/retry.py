@@ -1,4 +1,7 @@
-"""The one retry loop of the client and of jobs, and the renewal of expired URLs."""
+"""The one retry loop of the client and of jobs, and the renewal of expired URLs.
+
+tenacity would need as many lines for the delays and limits as this loop has, and its import would slow every command.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Measures the resources of all processes of a job, from /proc (proc(5)), without privileges."""
+"""Measures the resources of all processes of a job, from /proc (proc(5)), without privileges.
+
+psutil reads all processes of the machine to find a job's, which makes each sample over ten times slower. It also shows
+neither signal handlers nor deleted files.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Reads the beginning of a file, and the directory of a zip archive, in bounded memory."""
+"""Reads the beginning of a file, and the directory of a zip archive, in bounded memory.
+
+The launcher runs this package in users' images, so it uses only the standard library, even to recognise a format.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Recognises a decision threshold that a program has saved beside its model."""
+"""Recognises a decision threshold that a program has saved beside its model.
+
+It searches the text, because a .txt file has no syntax, and a user's image may have no parser for YAML or TOML.
+"""
 
 from __future__ import annotations
 

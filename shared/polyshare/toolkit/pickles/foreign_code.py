@@ -1,6 +1,7 @@
 """Replaces the bytecode of another version of Python, by compiling the same function from its source.
 
 Only the version that wrote some bytecode can load it safely. So this module reads just enough of it to find the source.
+Stored blueprints name a function's file and line only there.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Finds the routes of a path."""
+"""Finds the routes of a path.
+
+Starlette's router takes the first route that fits. Here a reference has one segment or two, so /a/share fits several
+paths, and their rank and the method decide.
+"""
 
 from __future__ import annotations
 

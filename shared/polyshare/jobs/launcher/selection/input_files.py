@@ -1,4 +1,7 @@
-"""Finds the copies of a training's inputs among the files that its program has written."""
+"""Finds the copies of a training's inputs among the files that its program has written.
+
+`hashlib.file_digest` doesn't tell the size of an unpacked stream, which saves hashing most written files.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Cells that are dates, in any usual spelling. The module `times` reads the time of day."""
+"""Cells that are dates, in any usual spelling. The module `times` reads the time of day.
+
+strptime needs one format for a column, but users state none, and stored models accept all these spellings.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Delimited text. Arrow parses its regular blocks, and Python's csv module takes the others."""
+"""Delimited text. Arrow parses its regular blocks, and Python's csv module takes the others.
+
+Arrow's reader alone can only skip or refuse a row of another width, and doesn't tell the line of each row.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Reads a table or arrays from a file of any supported format."""
+"""Reads a table or arrays from a file of any supported format.
+
+A few first bytes tell the format, because suffixes are often wrong. The package filetype doesn't know Parquet.
+"""
 
 from __future__ import annotations
 
