@@ -12,8 +12,8 @@ from polyshare.jobs.argo.offline import wait_until_closed
 def test_wait_ends_when_connections_fail() -> None:
     server = socket.create_server(("127.0.0.1", 0))
     address = server.getsockname()
-    threading.Timer(0.5, server.close).start()
     started = time.monotonic()
+    threading.Timer(0.5, server.close).start()
     assert wait_until_closed(address, 10)
     assert time.monotonic() - started >= 0.5
 

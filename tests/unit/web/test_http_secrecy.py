@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import sys
 import threading
 from collections.abc import Callable
@@ -107,7 +106,7 @@ def test_declaring_known_and_unknown_data_gets_the_same_response(http: HttpWorld
 
 def test_private_and_missing_assets_cost_the_same_work(http: HttpWorld, monkeypatch: pytest.MonkeyPatch) -> None:
     """Work is counted in SQL statements and function calls because, unlike time, they do not depend on machine load."""
-    monkeypatch.setattr(database_guard, "CACHE_SECONDS", math.inf)  # its periodic check would count as a request's work
+    monkeypatch.setattr(database_guard, "CACHE_SECONDS", 0)  # so that every request checks the database
     private = http.world.dataset({f"{n}.csv": SECRET for n in range(50)}, name="private", visibility="private")
     token = http.token(STRANGER)
 

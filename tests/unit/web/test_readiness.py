@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -57,13 +56,14 @@ def test_anchor_needs_no_key_file_with_a_kms(http: HttpWorld) -> None:
     assert readiness.Readiness(["ledger_key_file"]).lacking(lambda: http.world.ports) == []
 
 
-def test_function_becomes_ready_again_after_a_repair(http: HttpWorld) -> None:
+def test_function_becomes_ready_again_after_a_repair(http: HttpWorld, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(readiness, "CACHE_SECONDS", 3600)
     whole = http.world.ports.settings
     change_settings(http, trust_root={})
     assert ready(http).status == 503
     http.use(settings=whole)
     assert ready(http).status == 503
-    time.sleep(readiness.CACHE_SECONDS + 0.1)
+    monkeypatch.setattr(readiness, "CACHE_SECONDS", 0)
     assert ready(http).status == 200
 
 

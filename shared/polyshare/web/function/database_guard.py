@@ -21,15 +21,15 @@ class DatabaseGuard:
 
     def __init__(self, function: str) -> None:
         self._function = function
-        self._until = float("-inf")
+        self._checked = float("-inf")
         self._marked = 0
 
     async def check(self, ports: Ports) -> None:
         """Raises OutdatedDatabase, or Unavailable."""
         began = time.monotonic()
-        if began > self._until:
+        if began - self._checked >= CACHE_SECONDS:
             await in_thread(lambda: check_database(ports, has_store=self._has_store(ports)))
-            self._until = began + CACHE_SECONDS
+            self._checked = began
 
     async def is_outdated(self, ports: Ports) -> bool:
         """For a probe. A function is ready even if it can't compare yet."""

@@ -29,19 +29,19 @@ class Readiness:
     def __init__(self, files: Sequence[str]) -> None:
         self._files = files
         self._lock = threading.Lock()
-        self._until = float("-inf")
+        self._checked = float("-inf")
         self._lacking: list[str] = []
         self.summary = "ready"  # the answer while nothing is lacking
 
     def lacking(self, open_ports: Callable[[], Ports]) -> list[str]:
         """The names of missing requirements. The reasons are only logged, since they may contain hosts and paths."""
         with self._lock:
-            if time.monotonic() > self._until:
+            if time.monotonic() - self._checked >= CACHE_SECONDS:
                 found = self._look(open_ports)
                 if found:
                     _log.warning("not ready: %s", "; ".join(f"{name}: {why}" for name, why in found.items()))
                 self._lacking = list(found)
-                self._until = time.monotonic() + CACHE_SECONDS
+                self._checked = time.monotonic()
             return self._lacking
 
     def _look(self, open_ports: Callable[[], Ports]) -> dict[str, str]:
