@@ -9,7 +9,7 @@ from tests.support.machines.machine import Machine, wait_until
 from tests.support.paths import ROOT
 from tests.support.servers.faas import freezing
 
-pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 
 @pytest.fixture

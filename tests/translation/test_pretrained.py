@@ -1,7 +1,4 @@
-"""Pretrained models: translated, run on files that the gate never saw, and compared with their own libraries.
-
-CI translates the small repositories of test_repositories.py instead.
-"""
+"""Pretrained models: translated, run on files that the gate never saw, and compared with their own libraries."""
 
 import json
 import shutil
@@ -20,7 +17,7 @@ from tests.support.translation import pretrained, workshop
 from tests.support.translation.measurement import measuring
 from tests.support.translation.workshop import Workshop
 
-pytestmark = pytest.mark.exhaustive
+pytestmark = pytest.mark.slow
 LIMITS = Limits(memory_bytes=8 * 1024**3, disk_bytes=16 * 1024**3)
 TOKENS = {"distilgpt2": 1024, "whisper": 448, "minilm": 512, "roberta": 512, "sst2": 512}
 FIRST = {  # the words for the first fresh sample
@@ -50,6 +47,7 @@ def answers(model, folder):
         return dict(found), dict(expected)
 
 
+@pytest.mark.in_ci("minilm")
 @pytest.mark.parametrize("name", pretrained.MODELS)
 def test_certificate_holds_on_fresh_files(name, folder):
     with measuring(name) as measured:
@@ -82,6 +80,7 @@ def compare_on_fresh_files(name, model, document, folder):
     return {"task": about.task, "tokens": tokens, "rows": rows, "max_difference": largest}
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("name", ["minilm", "resnet18"])
 def test_the_stated_loss_of_int8_holds_on_fresh_files(name, folder):
     model, document = translated(pretrained.prepare(name, folder), dtype="int8")
@@ -108,6 +107,7 @@ torch.export.save(torch.export.export(Net().eval(), inputs, dynamic_shapes=(free
 """
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("names", [("input_ids", "attention_mask"), ("ids", "mask")])
 def test_minilm_as_pt2(names, folder):
     source = pretrained.prepare("minilm", folder / "source") / "model"
@@ -127,12 +127,14 @@ torch.export.save(torch.export.export(Net(), inputs, dynamic_shapes=(free, free)
 """
 
 
+@pytest.mark.exhaustive
 def test_attention_over_nothing_with_each_kind_of_mask(folder):
     (folder / "model").mkdir()
     workshop.run("uv:translator-torch", "-c", _MASKS, str(folder / "model" / "a.pt2"))
     assert translated(folder)[1].verdict == "agrees_on_generated_inputs"
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("change", "message"),
     [
