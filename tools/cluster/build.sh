@@ -1,8 +1,11 @@
 #!/usr/bin/env bash
 # build.sh — installs and builds the test cluster's programs, unless they are there. It needs go.
+# KNATIVE_OPERATOR names a checkout of knative/operator, which has Knative's YAML files.
 # Each Go module is checked against the hash below, and its own go.sum locks its dependencies.
 set -euo pipefail
 . "$(dirname "$0")/env.sh"
+[[ ${KNATIVE_OPERATOR:-} = /* && -d $KNATIVE_OPERATOR/cmd/operator/kodata ]] ||
+  { echo "set KNATIVE_OPERATOR to the absolute path of a checkout of github.com/knative/operator, at v0.50.1" >&2; exit 1; }
 cd "$CLUSTER_SCRIPTS/../.."
 export CGO_ENABLED=0
 
@@ -62,4 +65,4 @@ build "${argo[@]}" argoexec workflow-controller
 
 # Terraform checks the files' hashes, so it installs from here what it would install from GitHub.
 mirror argoproj/argo-workflows "$(download "${argo[@]}")"
-mirror knative/operator "$(download knative.dev/operator@v0.50.1 h1:KZ901nmyxJtW3gzFqGHxgCVeNo90l+sxkDMy1nXS4t0=)"
+mirror knative/operator "$KNATIVE_OPERATOR"
