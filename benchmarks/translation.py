@@ -26,7 +26,7 @@ from tests.support.translation.workshop import Workshop, prepare, train
 
 ROUNDS = 5
 _MIB = 1024**2
-LATENCY = ROOT / "examples" / "polyglot" / "latency.py"
+LATENCY = ROOT / "benchmarks" / "latency.py"
 _SKLEARN = """
 import sys, skl2onnx, skops.io
 from skl2onnx.common.data_types import DoubleTensorType
