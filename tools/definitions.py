@@ -19,6 +19,7 @@ class Field:
     name: str
     type: ast.expr
     comment: str
+    default: str = ""
 
 
 @dataclass(frozen=True)
@@ -43,17 +44,22 @@ class Definition:
         """The descriptions in the section `Args:`, by argument."""
         section = (ast.get_docstring(self.node) or "").partition("\n\nArgs:")[2]
         entries = (" ".join(entry.split()).split(": ", 1) for entry in re.split(r"\n {4}(?=\S)", section)[1:])
-        return {name: text for names, text in entries for name in names.split(", ")}
+        own = {name: text for names, text in entries for name in names.split(", ")}
+        return own | {field.name: field.comment for _, field in self._keywords() if field.comment}
 
     @property
-    def arguments(self) -> dict[str, ast.expr]:
+    def arguments(self) -> dict[str, str]:
         """A function's arguments with their types."""
+        if keywords := self._keywords():
+            return {field.name: owner.spell(field.type) for owner, field in keywords}
         found = (*self.node.args.args, *self.node.args.kwonlyargs)
-        return {one.arg: one.annotation for one in found if one.arg != "self"}
+        return {one.arg: self.spell(one.annotation) for one in found if one.arg != "self"}
 
     @property
     def signature(self) -> str:
         """A function's arguments with their defaults."""
+        if keywords := self._keywords():
+            return ", ".join(["*", *(f"{field.name}={field.default}" for _, field in keywords)])
         copy: Any = ast.parse(ast.unparse(self.node)).body[0]
         for one in (*copy.args.args, *copy.args.kwonlyargs):
             one.annotation = None
@@ -68,7 +74,8 @@ class Definition:
                     comment = lines[(node.end_lineno or node.lineno) - 1].partition("  # ")[2]
                     if isinstance(following, ast.Expr):
                         comment = ast.literal_eval(following.value)
-                    yield Field(name, node.annotation, " ".join(comment.split()))
+                    default = ast.unparse(node.value) if node.value else ""
+                    yield Field(name, node.annotation, " ".join(comment.split()) or _about(node.annotation), default)
                 case ast.FunctionDef(decorator_list=[ast.Name("property" | "cached_property")]) if node.returns:
                     yield Field(node.name, node.returns, " ".join((ast.get_docstring(node) or "").split()))
 
@@ -84,6 +91,8 @@ class Definition:
             case ast.BinOp(left, _, right):
                 return f"{self.spell(left)} | {self.spell(right)}"
         found = self._resolve(annotation)
+        if typing.get_origin(found) is typing.Union:
+            return " | ".join(typing.get_args(member)[0].__name__ for member in typing.get_args(found))
         if typing.get_origin(found) is typing.Annotated:
             return str(typing.get_args(found)[0].__name__)
         if typing.get_origin(found) is typing.Literal:
@@ -94,6 +103,14 @@ class Definition:
         """The classes that a type mentions."""
         return [one for one in map(self._resolve, ast.walk(annotation)) if isinstance(one, type)]
 
+    def _keywords(self) -> list[tuple[Definition, Field]]:
+        """For a method with `keywords_of`: the fields that are its keywords, each with the class that defines it."""
+        match self.node.decorator_list:
+            case [ast.Call(ast.Name("keywords_of"), [kind])]:
+                owners = [Definition.of(base) for base in self._resolve(kind).__mro__ if "polyshare" in base.__module__]
+                return [(owner, field) for owner in reversed(owners) for field in owner.fields()]
+        return []
+
     def _resolve(self, node: ast.AST) -> Any:
         match node:
             case ast.Attribute(owner, name):
@@ -101,6 +118,14 @@ class Definition:
             case ast.Name(name):
                 return getattr(importlib.import_module(_imports(self.module).get(name, self.module)), name, None)
         return None
+
+
+def _about(annotation: ast.expr) -> str:
+    """The description in the type of a training's option."""
+    match annotation:
+        case ast.Subscript(_, ast.Tuple([*_, ast.Call(ast.Name("_about"), [ast.Constant(str(text)), *_])])):
+            return text
+    return ""
 
 
 @cache

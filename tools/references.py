@@ -18,6 +18,14 @@ from polyshare.api import WEBHOOK_EVENTS, WebhookData
 from polyshare.cli.examples import examples_of
 from polyshare.cli.table import COMMANDS
 from polyshare.client import Profile
+from polyshare.client.topics.credentials import Credentials
+from polyshare.client.topics.evaluation import Evaluation
+from polyshare.client.topics.governance import Governance
+from polyshare.client.topics.queries import Queries
+from polyshare.client.topics.reading import Reading
+from polyshare.client.topics.registration import Registration
+from polyshare.client.topics.subscriptions import Subscriptions
+from polyshare.client.topics.translation import Translation
 from polyshare.operations.webhooks.delivery import RETRY_SECONDS
 from polyshare.operations.webhooks.subscriptions import MOST_WEBHOOKS, TEST_EVENT
 from polyshare.settings import Settings
@@ -31,6 +39,7 @@ from tests.support.paths import ROOT
 from tools.definitions import Definition
 
 FOLDER = ROOT / "docs" / "reference"
+_TOPICS = (Registration, Translation, Evaluation, Queries, Reading, Governance, Credentials, Subscriptions)
 # The variables that are not fields of Settings.
 VARIABLES = {
     "POLYSHARE_URL": "the registry's address. The profile is ignored if it names another registry",
@@ -86,7 +95,9 @@ def pages() -> dict[str, str]:
 
 
 def functions(owner: Any) -> list[Definition]:
-    """The public functions that a class or module defines."""
+    """The public functions that a class or module defines. Those of Client are in its topics."""
+    if owner is Client:
+        return [method for topic in _TOPICS for method in functions(topic)]
     public = (one for name, one in vars(owner).items() if inspect.isfunction(one) and not name.startswith("_"))
     return [Definition.of(one) for one in public if inspect.getmodule(one) is inspect.getmodule(owner)]
 
@@ -97,13 +108,8 @@ def common_arguments() -> dict[str, str]:
 
 
 def topics() -> list[tuple[str, str, list[Definition]]]:
-    """The title, text and methods of each section of Client. A section begins with a comment `== Title ==`."""
-    methods = {one.node.name: one for one in functions(Client)}
-    sections = re.findall(r"# == (\w+) ==\n +# (.*?)\n(.*?)(?=# == |\Z)", inspect.getsource(Client), re.S)
-    return [
-        (title, text, [methods[name] for name in re.findall(r"^    def ([a-z]\w*)", source, re.M)])
-        for title, text, source in sections
-    ]
+    """The title, text and methods of each topic of Client."""
+    return [(topic.__name__, Definition.of(topic).text, functions(topic)) for topic in _TOPICS]
 
 
 def _python() -> Iterator[str]:
@@ -158,7 +164,7 @@ def _function(function: Definition, title: str) -> Iterator[str]:
     yield _table(
         ("argument", "type", "meaning"),
         (
-            (f"`{name}`", f"`{function.spell(kind)}`", function.described.get(name, "[common](#common-arguments)"))
+            (f"`{name}`", f"`{kind}`", function.described.get(name, "[common](#common-arguments)"))
             for name, kind in function.arguments.items()
         ),
     )

@@ -28,9 +28,12 @@ from polyshare.domain.program import DEFAULT_PROGRAM
 from polyshare.domain.row_values import Reveal
 
 MAX_INLINE_BYTES, MAX_INLINE_FILES = 64 * 1024, 8  # limits for files sent in the request, as `data`
-_LimitText = Annotated[str, Meta(max_length=64)]
-TimeLimit = Annotated[int, Meta(ge=1, le=MAX_SECONDS)] | _LimitText
-SizeLimit = Annotated[int, Meta(ge=MIN_BYTES, le=MAX_BYTES)] | _LimitText
+_Word = Annotated[str, Meta(max_length=64)]
+TimeLimit = Annotated[int, Meta(ge=1, le=MAX_SECONDS)] | _Word
+SizeLimit = Annotated[int, Meta(ge=MIN_BYTES, le=MAX_BYTES)] | _Word
+_Cores = Annotated[int, Meta(ge=1, le=4096)]
+_Gpus = Annotated[int, Meta(ge=0, le=256)]
+_Seed = Annotated[int, Meta(ge=0, le=2**31 - 1)]
 
 
 class File(Request, omit_defaults=True):
@@ -46,7 +49,7 @@ class Registration(Request, omit_defaults=True):
     """Fields of all registrations."""
 
     organisation: Organisation | None = None
-    """Required for members of several organisations."""
+    """The owner. Required for members of several organisations."""
     name: str | None = None
     metadata: Fields = {}
     visibility: Visibility | None = None
@@ -63,49 +66,77 @@ class RegisterImportedModel(Registration, kw_only=True):
     """Registered datasets, as stated by the registrant."""
 
 
-class RegisterModel(Registration, kw_only=True):
-    dataset: Ref | None = None
-    """A dataset whose folders `train` and `test` become the channels of these names. An input `test` replaces the
-    folder."""
-    inputs: Annotated[dict[Annotated[str, Meta(pattern=CHANNEL)], Ref], Meta(max_length=16)] = {}
-    """Datasets, and models to start from, each for a channel of its own. The training finds them in
-    /opt/ml/input/data/<channel>. The channel python-packages is for a dataset of wheels (docs/http.md)."""
-    resume: Ref | None = None
-    """A trained or failed model. The training finds that model's checkpoints in /opt/ml/checkpoints."""
-    image: Annotated[str, Meta(max_length=512, description="uv:<name>[@sha256:…] or oci:<image>[:tag|@sha256:…]")] = ""
-    """Required without `like` or `resume`."""
-    parameters: dict[str, Any] = {}
-    """Hyperparameters: plain values, or lists of them, which become JSON text."""
+def _about(description: str, metavar: str | None = None) -> Meta:
+    return Meta(description=description, extra={"metavar": metavar})
+
+
+class TrainingOptions(Registration, kw_only=True):
+    """Each field is also a keyword of `Client.add_model` and `Client.trial`, with the same description.
+
+    A field of a plain type becomes an option of `polyshare model add` too.
+    """
+
+    dataset: Annotated[Ref | None, _about("A registered dataset, for the channels `train` and `test`.", "REF")] = None
+    inputs: Annotated[
+        dict[Annotated[str, Meta(pattern=CHANNEL)], Ref],
+        Meta(max_length=16),
+        _about('Datasets, and models to start from, by channel, such as `{"base": "acme/reader@2"}`.'),
+    ] = {}
+    image: Annotated[
+        str,
+        Meta(max_length=512),
+        _about("The environment: `uv:NAME` (see `polyshare env list`) or `oci:IMAGE`. It can end with `@sha256:…`."),
+    ] = ""
+    like: Annotated[
+        Ref | None,
+        _about("A model whose name, inputs, image, code, packages, parameters and limits are the defaults.", "REF"),
+    ] = None
+    resume: Annotated[
+        Ref | None,
+        _about("A model whose working folder and checkpoints are restored. It is the default of `like`.", "REF"),
+    ] = None
+    program: Annotated[str, _about("The file of the source to run. Default: `train.py`.")] = ""
+    parameters: Annotated[dict[str, Any], _about("Hyperparameters. A list becomes JSON text.")] = {}
+    arguments: Annotated[
+        list[str] | None, _about("Literal arguments of the program or the image. They replace the argument `train`.")
+    ] = None
+    seconds: Annotated[TimeLimit | None, _about("The time limit, in seconds or such as `30min`.")] = None
+    memory: Annotated[SizeLimit | None, _about("The memory limit, in bytes or such as `2G`.")] = None
+    disk: Annotated[SizeLimit | None, _about("The limit of the training's files, in bytes or such as `2G`.")] = None
+    cpus: Annotated[_Cores | None, _about("The number of cores. It can change the model's bytes.")] = None
+    gpus: Annotated[_Gpus | None, _about("The number of whole GPUs.")] = None
+    gpu_type: Annotated[_Word | None, _about("One of the registry's types of GPU. Default: the first.", "NAME")] = None
+    allow_revoked: Annotated[bool, _about("Accept revoked inputs.")] = False
+    translate: Annotated[
+        bool | None, _about("Translate the trained model to ONNX. Default: yes, or as in a resumed training.")
+    ] = None
+    observe: Annotated[
+        bool | None,
+        _about("Observe the program, to describe its model for the translation. Default: yes, or as in `like`."),
+    ] = None
+    seed: Annotated[
+        _Seed | None, _about("The seed of the program's random generators. Default: random, or as in `like`.")
+    ] = None
+    reveal: Annotated[
+        list[Reveal], _about("The kinds of row values that the model may reveal to readers who can't read its data.")
+    ] = []
+
+    def choices(self) -> dict[str, Any]:
+        """The fields for `domain.like`, which has None for those that an earlier training can supply."""
+        chosen = {name: getattr(self, name) for name in TrainingOptions.__struct_fields__}
+        return chosen | {"image": self.image or None, "program": self.program or None, "like": None}
+
+
+class RegisterModel(TrainingOptions, kw_only=True):
+    """A training. If it has an `image`, only `like` supplies defaults.
+
+    An input `test` replaces that folder of the dataset. The channel python-packages is for wheels (docs/http.md).
+    """
+
     source: list[File] = []
     """The training code, if the environment accepts it."""
-    program: str = ""
-    """The file of the source to run. The default is train.py."""
-    seconds: TimeLimit | None = None
-    """Time limit of the training, in seconds or such as 30min."""
-    memory: SizeLimit | None = None
-    """Memory limit of the training, in bytes or such as 2G."""
-    disk: SizeLimit | None = None
-    """Limit of the training's files, including the model, in bytes or such as 2G."""
-    cpus: Annotated[int, Meta(ge=1, le=4096)] | None = None
-    gpus: Annotated[int, Meta(ge=0, le=256)] | None = None
-    gpu_type: Annotated[str, Meta(max_length=64)] | None = None
-    """One of the registry's types of GPU."""
-    allow_revoked: bool = False
-    translate: bool | None = None
-    """Whether to translate the trained model to ONNX. The default is true, or the choice of a resumed training."""
-    arguments: list[str] | None = None
-    """Literal arguments of the program or the image. They replace the argument `train`."""
-    observe: bool | None = None
-    """Whether to observe the program, to describe its model for the translation. The default is true."""
-    seed: Annotated[int, Meta(ge=0, le=2**31 - 1)] | None = None
-    """The seed of a program's random generators. By default, the registry draws one."""
-    like: Ref | None = None
-    """A model whose name, inputs, image, code, packages, parameters and limits are the defaults. Without `image`, the
-    default is `resume`."""
     visibility_like: Ref | None = None
     """A model whose privacy is kept, or its chosen visibility if the inputs have the same names. Default: `like`."""
-    reveal: list[Reveal] = []
-    """The kinds of row values that the model may reveal to readers who can't read its data."""
 
     def __post_init__(self) -> None:
         if self.image and self.like is None:  # otherwise the earlier training has the default

@@ -1,7 +1,7 @@
 """The rules of `like`: a training that repeats an earlier one with changes.
 
-The registry applies them to requests. The client applies them itself, because it signs the complete request, runs
-trials, and works with registries that lack the field.
+The registry applies them to requests. The client applies them itself, because it signs the complete request, and
+runs trials.
 """
 
 from __future__ import annotations

@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from polyshare.api import AssetDocument
+from polyshare.api import AssetDocument, Registration, TrainingOptions
 from polyshare.cli.find.follow import follow_asset
 from polyshare.cli.options import REVEAL, pairs
 from polyshare.cli.output import (
@@ -26,13 +26,13 @@ from polyshare.cli.register.options import (
     VISIBILITY,
     selecting,
 )
+from polyshare.cli.register.plain_options import plain_options
 from polyshare.cli.register.registered import print_registered
 from polyshare.cli.register.trial import answer_trial
 from polyshare.cli.units import duration, size
-from polyshare.domain.assets import Visibility, reference_of
+from polyshare.domain.assets import reference_of
 from polyshare.domain.limits import show_seconds
 from polyshare.domain.metadata import Scalar
-from polyshare.domain.row_values import Reveal
 from polyshare.domain.values import read_parameter
 
 
@@ -55,19 +55,16 @@ class _WithArguments(click.Command):
 
 
 @model.command("add", cls=_WithArguments)
-@click.option("--dataset", metavar="REF", help="A registered dataset: UUID, org/name or org/name@3.")
+@plain_options(TrainingOptions, besides=Registration)
 @click.option(
     "--input",
     "inputs",
     multiple=True,
     metavar="CHANNEL=REF",
+    callback=lambda _context, _option, texts: pairs(texts, "--input", str.strip),
     help="A dataset, or a model to start from, in /opt/ml/input/data/CHANNEL; repeatable.",
 )
-@click.option("--image", help="Training environment: uv:NAME (see polyshare env list) or oci:IMAGE.")
-@click.option("--like", metavar="REF", help="Repeat the training of this model, except for the options given here.")
-@click.option("--resume", metavar="REF", help="Continue from this model's checkpoints. --like defaults to this model.")
 @click.option("--source", type=PATH, help="Folder, file or .tar.gz with training code, if the environment accepts it.")
-@click.option("--program", help="File of the source to run.  [default: train.py]")
 @click.option(
     "--requirements", type=PATH, metavar="FILE", help="Packages to install.  [default: the source's requirements.txt]"
 )
@@ -76,6 +73,7 @@ class _WithArguments(click.Command):
     "parameters",
     multiple=True,
     metavar="KEY=VALUE",
+    callback=lambda _context, _option, texts: pairs(texts, "--param", _parameter),
     help="Hyperparameter, such as 1e-3, None, (8,4) or text.",
 )
 @NAME
@@ -85,22 +83,25 @@ class _WithArguments(click.Command):
 @REVEAL
 @SIGN
 @selecting
-@click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
-@click.option("--memory", metavar="2G", help="Memory limit, such as 512M, 2GB or 2Gi.")
-@click.option("--disk", metavar="4G", help="Size limit of the training's files, including the model.")
-@click.option("--cpus", type=click.IntRange(1), help="CPU cores.")
-@click.option("--gpus", type=click.IntRange(0), help="Number of GPUs to reserve for the job.")
-@click.option("--gpu-type", metavar="NAME", help="Type of GPU, if the registry has several.")
-@click.option("--allow-revoked", is_flag=True, help="Accept a revoked dataset.")
 @click.option(
-    "--translate/--no-translate", default=None, help="Translate the model to ONNX. Default: yes, or as --resume."
+    "--time",
+    "seconds",
+    metavar="30m",
+    callback=lambda _context, _option, text: duration(text),
+    help="Time limit, such as 90s, 30min or 1h30m.",
 )
 @click.option(
-    "--observe/--no-observe",
-    default=None,
-    help="Observe the program, to describe its model for the translation.  [default: observe]",
+    "--memory",
+    metavar="2G",
+    callback=lambda _context, _option, text: size(text),
+    help="Memory limit, such as 512M, 2GB or 2Gi.",
 )
-@click.option("--seed", type=int, help="Seed of your program's random generators.  [default: a random one]")
+@click.option(
+    "--disk",
+    metavar="4G",
+    callback=lambda _context, _option, text: size(text, "--disk"),
+    help="Size limit of the training's files, including the model.",
+)
 @click.option("--follow", is_flag=True, help="Show the progress until the model is trained and translated.")
 @click.option("--trial", is_flag=True, help="Train and translate on this machine, and register nothing.")
 @click.option(
@@ -111,37 +112,7 @@ class _WithArguments(click.Command):
 )
 @with_json
 def add_model(
-    out: Output,
-    dataset: str | None,
-    inputs: tuple[str, ...],
-    image: str | None,
-    like: str | None,
-    resume: str | None,
-    source: Path | None,
-    program: str | None,
-    requirements: Path | None,
-    parameters: tuple[str, ...],
-    name: str | None,
-    organisation: str | None,
-    metadata: tuple[str, ...],
-    visibility: Visibility | None,
-    reveal: list[Reveal],
-    sign: Path | None,
-    limit: str | None,
-    memory: str | None,
-    disk: str | None,
-    cpus: int | None,
-    gpus: int | None,
-    gpu_type: str | None,
-    allow_revoked: bool,
-    translate: bool | None,
-    observe: bool | None,
-    seed: int | None,
-    arguments: list[str] | None,
-    follow: bool,
-    trial: bool,
-    output: Path | None,
-    **selection: Any,
+    out: Output, metadata: tuple[str, ...], follow: bool, trial: bool, output: Path | None, **training: Any
 ) -> int | None:
     """Train a model on a registered dataset, and register the result.
 
@@ -149,48 +120,16 @@ def add_model(
     """
     if output is not None and not trial:
         raise click.UsageError("--output needs --trial; use polyshare fetch for the files of a registered model")
-    values = pairs(metadata, "--meta")
-    training: dict[str, Any] = {
-        "dataset": dataset,
-        "inputs": pairs(inputs, "--input", str.strip),
-        "image": image,
-        "like": like,
-        "resume": resume,
-        "source": source,
-        "program": program,
-        "requirements": requirements,
-        "parameters": pairs(parameters, "--param", _parameter),
-        "arguments": arguments,
-        "observe": observe,
-        "seed": seed,
-        "translate": translate,
-        "seconds": duration(limit),
-        "memory": size(memory),
-        "disk": size(disk, "--disk"),
-        "cpus": cpus,
-        "gpus": gpus,
-        "allow_revoked": allow_revoked,
-        "progress": out.progress,
-        **selection,
-    }
+    training |= {"metadata": pairs(metadata, "--meta"), "progress": out.progress}
     with out.client() as client:
         if trial:
             return answer_trial(out, client.trial(folder=output, **training))
-        registered = client.add_model(
-            name=name,
-            organisation=organisation,
-            metadata=values,
-            visibility=visibility,
-            reveal=reveal,
-            gpu_type=gpu_type,
-            sign=sign,
-            **training,
-        )
+        registered = client.add_model(**training)
         if follow:
             if not out.as_json:
                 print_registered(registered)
             return follow_asset(out, client, registered.id, is_announced=True)
-        if limit is None and not out.as_json:
+        if training["seconds"] is None and not out.as_json:
             _note_time_limit(out, client.document(registered.id))
     next_command = f"polyshare status {reference_of(registered)} --follow"
     out.answer(registered, lambda: print_registered(registered, next_command))

@@ -57,10 +57,8 @@ class Trial:
     translation_failure: str = ""  # why the model does not translate; the trial succeeds nevertheless
 
 
-def run_trial(
-    client: Client, plan: TrainingPlan, folder: Path | None, progress: Progress, *, needs_packages: bool
-) -> Trial:
-    """See `Client.trial`. With `needs_packages`, requirements that can't be resolved are an error."""
+def run_trial(client: Client, plan: TrainingPlan, folder: Path | None, progress: Progress) -> Trial:
+    """See `Client.trial`."""
     request = plan.request
     check_channels(request.inputs, has_dataset=request.dataset is not None)
     if folder is not None and os.path.lexists(folder) and not _is_empty_folder(folder):
@@ -69,7 +67,7 @@ def run_trial(
     with local_job(client) as job:
         _add_code(job, plan)
         if plan.requirements is not None:
-            _add_packages(job, request, plan.requirements, progress, required=needs_packages)
+            _add_packages(job, request, plan.requirements, progress, required=plan.training.requirements is not None)
         inputs = _add_inputs(client, job, request)
         program = request.program if job.layout.code.is_dir() else None
         seed = seed_or_random(request.seed, os.urandom)

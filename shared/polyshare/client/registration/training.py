@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager, suppress
-from dataclasses import dataclass, replace
+from contextlib import contextmanager
+from dataclasses import dataclass
 from functools import partial
-from os import PathLike
 from pathlib import Path
 from typing import Any
+
+import msgspec
 
 from polyshare import api
 from polyshare.advice import systems
@@ -17,8 +18,9 @@ from polyshare.client.connection import Connection
 from polyshare.client.proofs.documents import checked_document
 from polyshare.client.registration import next_metadata, training_packages
 from polyshare.client.registration.like import has_test_folder, request_of
-from polyshare.client.registration.request import Details, declared_files, signed, split_name, submit
+from polyshare.client.registration.request import declared_files, signed, split_name, submit
 from polyshare.client.registration.source import GITIGNORE, select_source
+from polyshare.client.training_options import Training
 from polyshare.disk import archives, folder
 from polyshare.disk.folder import LocalSource
 from polyshare.disk.progress import Progress
@@ -29,44 +31,26 @@ from polyshare.domain.program import check_arguments, check_seed
 from polyshare.domain.saved import RESUMED
 from polyshare.domain.selection import Selection
 from polyshare.domain.signature import ARGUMENTS_FIELD, SEED_FIELD, arguments_digest, training_root
-from polyshare.errors import Conflict, Forbidden, Invalid
+from polyshare.errors import Conflict, Forbidden
 from polyshare.jobs.requirements import FILE as REQUIREMENTS_FILE
 from polyshare.sandbox import definitions
 from polyshare.verify.document import content_of, job_request_of
 
 
-@dataclass(frozen=True, slots=True)
-class Training:
-    """The user's choices for a training. `Client.add_model` explains the fields."""
+@contextmanager
+def unpacked(training: Training) -> Iterator[Training]:
+    """The training with its source as a folder, if that is an archive such as SageMaker's sourcedir.tar.gz."""
+    path = Path(training.source or "")
+    if not (path.is_file() and archives.is_archive(path.name)):
+        yield training
+        return
+    selection = Selection(training.include, training.exclude)
 
-    like: str | None
-    dataset: str | None
-    inputs: Mapping[str, str]
-    parameters: Mapping[str, Any]
-    options: Mapping[str, Any]  # further fields of api.RegisterModel; None stands for the default
+    def is_needed(member: str) -> bool:
+        return selection.takes(member) or member.rpartition("/")[2] == GITIGNORE
 
-
-@dataclass(frozen=True, slots=True)
-class Code:
-    """The user's training code. `Client.add_model` explains the fields."""
-
-    source: str | PathLike[str] | None
-    requirements: str | PathLike[str] | None
-    selection: Selection
-    follow_links: bool
-
-    @contextmanager
-    def unpacked(self) -> Iterator[Code]:
-        """The code as a folder, if the source is an archive such as SageMaker's sourcedir.tar.gz."""
-        path = Path(self.source or "")
-        if not (path.is_file() and archives.is_archive(path.name)):
-            yield self
-            return
-        with archives.unpacked(path, self._is_unpacked) as source:
-            yield replace(self, source=source)
-
-    def _is_unpacked(self, path: str) -> bool:
-        return self.selection.takes(path) or path.rpartition("/")[2] == GITIGNORE
+    with archives.unpacked(path, is_needed) as source:
+        yield msgspec.structs.replace(training, source=source)
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,86 +58,78 @@ class TrainingPlan:
     """A training before anything is uploaded."""
 
     request: api.RegisterModel  # without the new code and packages
-    details: Details
+    training: Training
     sources: list[LocalSource]
     requirements: Path | None  # the file to resolve
     earlier: api.AssetDocument | None  # the model that supplied the defaults
 
 
-def plan(connection: Connection, training: Training, code: Code, details: Details, progress: Progress) -> TrainingPlan:
+def plan(connection: Connection, training: Training, progress: Progress) -> TrainingPlan:
     """Combine the user's choices with those of an earlier model. Raises Invalid."""
-    requirements = training_packages.find(code.requirements, code.source, training.inputs, progress)
+    requirements = training_packages.find(training.requirements, training.source, training.inputs, progress)
     defaults: dict[str, Any] = {}
     earlier = None
-    if like := training.like or training.options.get("resume"):
-        earlier = _earlier_model(connection, like, details)
+    if like := training.like or training.resume:
+        earlier = _earlier_model(connection, like, training)
         defaults = request_of(connection.endpoint, earlier)
         if requirements is not None and defaults["inputs"].get(PACKAGES) is None:
             defaults["inputs"].pop(PACKAGES, None)  # the user can't read them, and brings others
-        if training.options.get("resume") and earlier.request:
+        if training.resume and earlier.request:
             defaults["translate"] = earlier.request.request["translate"]
         defaults["visibility_like"] = earlier.id
-        details = _details_like(earlier, details)
-    request = _request(connection, training, details, defaults)
+        training = _named_like(earlier, training)
+    request = _request(connection, training, defaults)
     sources = []
-    if code.source is not None:
-        sources = select_source(
-            connection, request, Path(code.source), code.selection, progress, links=code.follow_links
-        )
+    if training.source is not None:
+        root, selection = Path(training.source), Selection(training.include, training.exclude)
+        sources = select_source(connection, request, root, selection, progress, links=training.follow_links)
         sources = training_packages.without_passwords(sources, requirements, progress)
     has_source = bool(sources or request.source)
     check_arguments(request.arguments or [], request.image, has_source=has_source)
     check_seed(request.seed, request.image, has_source=has_source)
-    return TrainingPlan(request, details, sources, requirements, earlier)
+    return TrainingPlan(request, training, sources, requirements, earlier)
 
 
-def add_model(
-    connection: Connection, training: Training, code: Code, details: Details, progress: Progress
-) -> api.Registered:
+def add_model(connection: Connection, training: Training, progress: Progress) -> api.Registered:
     """See `Client.add_model`."""
-    planned = plan(connection, training, code, details, progress)
-    own, _ = split_name(connection, details.name, details.organisation)
+    planned = plan(connection, training, progress)
+    own, _ = split_name(connection, training.name, training.organisation)
     try:
-        return _register(connection, planned, code, progress)
+        return _register(connection, planned, progress)
     except Forbidden:
         if planned.request.organisation == own:
             raise
     planned.request.organisation = own  # the user can't publish in the earlier model's organisation
-    return _register(connection, planned, code, progress)
+    return _register(connection, planned, progress)
 
 
-def _register(connection: Connection, planned: TrainingPlan, code: Code, progress: Progress) -> api.Registered:
-    request, details, sources, earlier = planned.request, planned.details, planned.sources, planned.earlier
+def _register(connection: Connection, planned: TrainingPlan, progress: Progress) -> api.Registered:
+    request, training = planned.request, planned.training
+    if planned.requirements is not None:
+        is_required, is_signed = bool(training.requirements), bool(training.sign)
+        training_packages.add_packages(
+            connection, request, planned.requirements, progress, required=is_required, signed=is_signed
+        )
+    files = folder.pack(planned.sources)
+    request.source = declared_files(files) or request.source
+    if training.sign is not None:
+        _sign(connection, planned, files)
+    registered = submit(connection, "register_model", "/", request, files, progress)
+    _note_warnings(registered, progress)
+    return registered
+
+
+def _sign(connection: Connection, planned: TrainingPlan, files: list[LocalSource]) -> None:
+    request, training, earlier = planned.request, planned.training, planned.earlier
     earlier_request = job_request_of(earlier) if earlier else None
     earlier_root = earlier_request.get("source") if earlier_request else None
-    if (requirements := planned.requirements) is not None:
-        training_packages.add_packages(
-            connection, request, requirements, progress, required=bool(code.requirements), signed=bool(details.sign)
-        )
-
-    def register(files: list[LocalSource]) -> api.Registered:
-        request.source = declared_files(files) or request.source
-        if details.sign is not None:
-            root = _pin(connection, request, next_metadata.root(files).hex() if files else earlier_root)
-            owner, name = request.organisation, request.name
-            metadata = dict(details.metadata)
-            if request.arguments:
-                metadata[ARGUMENTS_FIELD] = arguments_digest(request.arguments)
-            if request.seed is not None:
-                metadata[SEED_FIELD] = request.seed
-            request.metadata = signed("model", owner, name, metadata, lambda: root, details.sign)
-        registered = submit(connection, "register_model", "/", request, files, progress)
-        _note_warnings(registered, progress)
-        return registered
-
-    packed = folder.pack(sources)
-    if packed is sources:
-        return register(sources)
-    # Older registries refuse a program in a pack, and their answer has no field that identifies this cause.
-    # A request that is invalid for another reason is refused again, with that reason.
-    with suppress(Invalid):
-        return register(packed)
-    return register(sources)
+    root = _pin(connection, request, next_metadata.root(files).hex() if files else earlier_root)
+    metadata = dict(training.metadata)
+    if request.arguments:
+        metadata[ARGUMENTS_FIELD] = arguments_digest(request.arguments)
+    if request.seed is not None:
+        metadata[SEED_FIELD] = request.seed
+    request.metadata = signed("model", request.organisation, request.name, metadata, lambda: root, training.sign)
 
 
 def _note_warnings(registered: api.Registered, progress: Progress) -> None:
@@ -163,41 +139,27 @@ def _note_warnings(registered: api.Registered, progress: Progress) -> None:
             progress.note(f"warning: {warning}")
 
 
-def _earlier_model(connection: Connection, ref: str, details: Details) -> api.AssetDocument:
+def _earlier_model(connection: Connection, ref: str, training: Training) -> api.AssetDocument:
     """The model to imitate. It is verified if the user signs, so that the registry can't choose the signed fields."""
-    if details.sign is None:
+    if training.sign is None:
         return queries.document(connection, ref)
     return checked_document(connection, ref)
 
 
-def _details_like(earlier: api.AssetDocument, details: Details) -> Details:
+def _named_like(earlier: api.AssetDocument, training: Training) -> Training:
     """Take the name and the organisation from an earlier model, unless the user chose them."""
-    organisation = details.organisation
-    if organisation is None and "/" not in (details.name or ""):
+    organisation = training.organisation
+    if organisation is None and "/" not in (training.name or ""):
         organisation = earlier.organisation
-    return replace(details, name=details.name or earlier.name, organisation=organisation)
+    return msgspec.structs.replace(training, name=training.name or earlier.name, organisation=organisation)
 
 
-def _request(
-    connection: Connection, training: Training, details: Details, defaults: Mapping[str, Any]
-) -> api.RegisterModel:
+def _request(connection: Connection, training: Training, defaults: Mapping[str, Any]) -> api.RegisterModel:
     """The request without new code. The user's choices replace `defaults`, the fields of an earlier request."""
-    chosen = {
-        **training.options,
-        "dataset": training.dataset,
-        "inputs": training.inputs,
-        "parameters": training.parameters,
-    }
-    fields = training_fields(defaults, chosen, partial(has_test_folder, connection))
-    # Earlier registries refuse these fields, so the request has them only if they matter.
-    if fields.get("arguments") in ([], ()):
-        del fields["arguments"]
-    if fields.get("observe"):
-        del fields["observe"]
-    owner, short = split_name(connection, details.name, details.organisation)
-    return api.RegisterModel(
-        **fields, organisation=owner, name=short, metadata=dict(details.metadata), visibility=details.visibility
-    )
+    fields = training_fields(defaults, training.choices(), partial(has_test_folder, connection))
+    fields["organisation"], fields["name"] = split_name(connection, training.name, training.organisation)
+    fields["metadata"] = dict(training.metadata)
+    return api.RegisterModel(**fields)
 
 
 def _pin(connection: Connection, request: api.RegisterModel, source: str | None) -> bytes:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from msgspec.structs import asdict
-
 from polyshare.api import File, RegisterModel
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.files import file_rows
@@ -38,8 +36,7 @@ def with_defaults(ports: Ports, caller: Caller, body: RegisterModel, model: Asse
         earlier |= _fields_of(ports, caller, model)
         if body.resume is not None and model.training_request:
             earlier["translate"] = model.training_request["translate"]
-    empty = [name for name in ("image", "program", "source") if not getattr(body, name)]
-    chosen = asdict(body) | dict.fromkeys(["like", *empty])
+    chosen = body.choices() | {"source": body.source or None, "visibility_like": body.visibility_like}
     return RegisterModel(**training_fields(earlier, chosen, has_test_folder))
 
 

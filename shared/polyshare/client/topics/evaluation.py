@@ -1,0 +1,226 @@
+"""The methods that evaluate models."""
+
+from __future__ import annotations
+
+import json
+import tempfile
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from polyshare import api
+from polyshare.client.endpoint import segment
+from polyshare.client.topics.reading import Reading
+from polyshare.client.topics.translation import Translation
+from polyshare.domain.assets import Kind, Reference, State, reference_of
+from polyshare.errors import Conflict, Invalid
+from polyshare.waiting import FOREVER, polls
+
+if TYPE_CHECKING:
+    pass
+
+_FIRST_PAUSE, _LONGEST_PAUSE = 0.1, 2.0  # seconds between two requests
+
+
+class Evaluation(Translation, Reading):
+    """An evaluation is a model's scores on a dataset, which the platform measures and records on the ledger."""
+
+    def evaluate(
+        self,
+        model: str,
+        dataset: str,
+        *,
+        by: str | None = None,
+        parameters: Mapping[str, object] | None = None,
+        organisation: str | None = None,
+        allow_revoked: bool = False,
+        seconds: int | None = None,
+        memory: int | None = None,
+        wait: bool = False,
+    ) -> api.Evaluation:
+        """Queue an evaluation, or return the existing one. A failed job raises nothing: check `error`.
+
+        Example: `client.evaluate("acme/late@4", "acme/march", wait=True).scores["f1"].value`
+
+        Raises Conflict if the model has no finished translation, and Forbidden if a grant to evaluate is used up.
+
+        Args:
+            model: A reference to a model, or to one of its translations.
+            dataset: A reference to labelled data. If it has a folder `test`, only that folder is read.
+            by: A column. The rows of each of its values get scores too.
+            parameters: How to read the dataset, such as `{"target": "late"}`.
+            wait: Wait for the training, the translation and the scores. A model without a translation gets one.
+        """
+        if wait:
+            model = _wait_for_translation(self, model)
+        body = api.Evaluate(
+            model=model,
+            dataset=dataset,
+            by=by,
+            parameters=_as_texts(parameters),
+            organisation=organisation or self.profile.organisation,
+            allow_revoked=allow_revoked,
+            seconds=seconds,
+            memory=memory,
+        )
+        found = self._endpoint.call("POST", "evaluate", "/", api.Evaluation, body)
+        return _wait_for_scores(self, found) if wait else found
+
+    def evaluation(self, evaluation: str) -> api.Evaluation:
+        """An evaluation's state and scores, according to the registry. To prove them, use `fetch` and `verify`.
+
+        Args:
+            evaluation: Its UUID.
+        """
+        return self._endpoint.call("GET", "evaluate", segment(evaluation), api.Evaluation)
+
+    def evaluations(self, ref: str) -> api.Evaluations:
+        """The evaluations of a model, or on a dataset; newest first. A partner also gets the terms of its grant."""
+        return self._endpoint.call("GET", "evaluate", segment(ref) + "/evaluations", api.Evaluations)
+
+    def leaderboard(self, dataset: str, *, sort: str | None = None) -> api.Leaderboard:
+        """The models that you can read, ranked by their scores on one dataset.
+
+        Args:
+            dataset: A reference to the dataset.
+            sort: The metric to rank by, such as `roc_auc` or `recall:fault`. Default: `accuracy`, or `r2`.
+        """
+        path = segment(dataset) + "/leaderboard"
+        return self._endpoint.call("GET", "evaluate", path, api.Leaderboard, query={"sort": sort})
+
+    def share_to_evaluate(
+        self,
+        ref: str,
+        organisation: str,
+        count: int,
+        *,
+        least_rows: int = api.LEAST_ROWS,
+        parameters: Mapping[str, object] | None = None,
+        show_columns: bool = False,
+        expires: float | None = None,
+    ) -> api.Grants:
+        """Let another organisation evaluate models on a dataset without reading it. This replaces its earlier grant.
+
+        Args:
+            organisation: The partner.
+            count: The number of its evaluations in all, including failed ones.
+            least_rows: An evaluation fails if the dataset has fewer labelled rows.
+            parameters: How the dataset is read, such as `{"target": "diagnosis"}`. The partner sees these.
+            show_columns: Show the partner the names and types of the columns. Needs the extra `tables`.
+            expires: The end of the grant, in Unix seconds. Default: never.
+        """
+        terms = api.EvaluationTerms(evaluations=count, least_rows=least_rows, parameters=_as_texts(parameters))
+        if show_columns:
+            terms.columns = _columns_of(self, ref, terms.parameters)
+        body = api.Share(organisation=organisation, expires=expires, evaluate_only=terms)
+        return self._govern(ref, "share", api.Grants, body)
+
+    def require(
+        self,
+        ref: str,
+        dataset: str,
+        *,
+        where: Sequence[str] = (),
+        no_worse: Sequence[str] = (),
+        parameters: Mapping[str, object] | None = None,
+    ) -> api.Aliases:
+        """Let an alias move only to versions with good scores on a dataset. Raises Forbidden unless you are an admin.
+
+        Example: `client.require("acme/late@production", "acme/march", where=["f1>=0.9"], no_worse=["f1"])`
+
+        Raises Invalid for a class that doesn't exist.
+
+        Args:
+            ref: `org/name@alias`. The alias need not exist yet.
+            dataset: A reference to the dataset. The requirement keeps the version that it means now.
+            where: Bounds of metrics.
+            no_worse: Metrics in which a version must be at least as good as the one that had the alias last.
+            parameters: Only evaluations with exactly these parameters count.
+        """
+        name, alias = _split_alias(ref)
+        body = api.Require(
+            alias=alias,
+            dataset=dataset,
+            where=_as_list(where),
+            no_worse=_as_list(no_worse),
+            parameters=_as_texts(parameters),
+        )
+        return self._govern(name, "require", api.Aliases, body)
+
+    def unrequire(self, ref: str, dataset: str | None = None) -> api.Aliases:
+        """Remove the requirements of an alias. Raises Forbidden unless you are an admin.
+
+        Args:
+            ref: `org/name@alias`.
+            dataset: Only the requirement on this dataset.
+        """
+        name, alias = _split_alias(ref)
+        return self._govern(name, "unrequire", api.Aliases, api.Unrequire(alias=alias, dataset=dataset))
+
+
+def _as_texts(parameters: Mapping[str, object] | None) -> dict[str, str]:
+    """Parameters of the reader, as a user would type them."""
+    texts = {}
+    for name, value in (parameters or {}).items():
+        is_list = isinstance(value, list | tuple)
+        texts[name] = json.dumps(value) if is_list or isinstance(value, bool) else str(value)
+    return texts
+
+
+def _as_list(texts: Sequence[str]) -> list[str]:
+    return [texts] if isinstance(texts, str) else list(texts)
+
+
+def _split_alias(reference: str) -> tuple[str, str]:
+    """The name and the alias of org/name@alias. Raises Invalid."""
+    alias = Reference.parse(reference).alias
+    if alias is None:
+        raise Invalid(f"{reference} is not an alias: write org/name@alias")
+    return reference.partition("@")[0], alias
+
+
+def _wait_for_translation(client: Evaluation, model: str) -> str:
+    """Wait until a model is trained and translated. Raises Conflict if its training fails.
+
+    Returns a reference to this version, because its name can get a newer version meanwhile.
+    """
+    *_, status = client.follow(model)
+    if status.state == State.FAILED:
+        raise Conflict(f"{model} failed: {status.reason}")
+    if status.kind in (Kind.MODEL.label, Kind.IMPORTED_MODEL.label):
+        list(client.follow(status.translation or client.translate(status.id).id))
+    return reference_of(status)
+
+
+def _wait_for_scores(client: Evaluation, evaluation: api.Evaluation) -> api.Evaluation:
+    """A partner can't read an evaluation's status, so this repeats the request instead of following the status."""
+    for _ in polls(FOREVER, _FIRST_PAUSE, longest=_LONGEST_PAUSE):
+        if not evaluation.finished:
+            evaluation = client.evaluation(evaluation.id)
+        if evaluation.finished:
+            break
+    return evaluation
+
+
+def _columns_of(client: Reading, dataset: str, parameters: Mapping[str, str]) -> dict[str, str]:
+    """The columns of the first table that an evaluation reads. Needs the extra `tables`. Raises Invalid."""
+    from polyshare.toolkit.data import columns, layout
+    from polyshare.toolkit.data.files.sources import Source, is_clutter
+    from polyshare.toolkit.evaluation_options import reading_of
+    from polyshare.toolkit.inference.evaluation.rows import SPLITS
+    from polyshare.toolkit.reports import ReadingReport, Refused
+
+    document = client.checked_document(dataset)
+    files = [Source(file.path, Path()) for file in client.files(document) if not is_clutter(file.path)]
+    try:
+        splits = layout.tables(files, ReadingReport())
+        scored = next((splits[name] for name in SPLITS if splits.get(name)), [])
+        first = min(scored, key=layout.rank, default=None)
+        if first is None:
+            raise Invalid(f"{dataset} has no table, so it has no columns to show")
+        # After an error, the table is still mapped into memory, and Windows can't delete it.
+        with tempfile.TemporaryDirectory(prefix="polyshare-columns-", ignore_cleanup_errors=True) as folder:
+            client.fetch(document, folder, paths=[first.name])
+            return columns.describe(Path(folder, first.name), reading_of(parameters))
+    except Refused as error:
+        raise Invalid(str(error)) from error

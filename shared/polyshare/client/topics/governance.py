@@ -1,0 +1,218 @@
+"""The methods that govern assets."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from os import PathLike
+from pathlib import Path
+from typing import TYPE_CHECKING, Literal
+
+from polyshare import api
+from polyshare.client.endpoint import segment
+from polyshare.client.topics.reading import Reading
+from polyshare.domain.assets import Visibility
+from polyshare.domain.row_values import Reveal
+
+if TYPE_CHECKING:
+    pass
+
+
+class Governance(Reading):
+    """Only an asset's registrant and its organisation's admins can govern it. Others get Forbidden."""
+
+    def share(
+        self, ref: str, organisation: str, *, expires: float | None = None, reveal: Sequence[Reveal] = ()
+    ) -> api.Grants:
+        """Let another organisation read an asset.
+
+        Raises Conflict if it is a model with values of rows that the organisation can't read, and names their kinds.
+
+        Args:
+            organisation: The organisation that gets the grant.
+            expires: The end of the grant, in Unix seconds. Default: never.
+            reveal: The kinds of such values that you confirm: `rows`, `extremes` or `categories`.
+        """
+        body = api.Share(organisation=organisation, expires=expires, reveal=list(reveal))
+        return self._govern(ref, "share", api.Grants, body)
+
+    def unshare(self, ref: str, organisation: str) -> api.Grants:
+        """End a grant. Raises Conflict if there is none.
+
+        Args:
+            organisation: The organisation that has the grant.
+        """
+        return self._govern(ref, "unshare", api.Grants, api.Unshare(organisation=organisation))
+
+    def set_visibility(self, ref: str, visibility: Visibility, *, reveal: Sequence[Reveal] = ()) -> api.Grants:
+        """Set an asset's visibility. Grants are not affected. Raises Conflict like `share`.
+
+        Args:
+            visibility: `private`, `organisation` or `public`.
+            reveal: The kinds of row values that you confirm, as in `share`.
+        """
+        return self._govern(
+            ref, "visibility", api.Grants, api.SetVisibility(visibility=visibility, reveal=list(reveal))
+        )
+
+    def grants(self, ref: str, *, partner: str | None = None, visibility: Visibility | None = None) -> api.Grants:
+        """An asset's visibility and grants, with any warnings against giving it more readers.
+
+        Args:
+            partner: Warn only of a grant to this organisation.
+            visibility: Warn only of a change to this visibility.
+        """
+        query = {"partner": partner, "visibility": visibility}
+        return self._endpoint.call("GET", "govern", segment(ref) + "/grants", api.Grants, query=query)
+
+    def aliases(self, ref: str) -> api.Aliases:
+        """The history of all aliases of an asset's name, newest first."""
+        return self._endpoint.call("GET", "govern", segment(ref) + "/aliases", api.Aliases)
+
+    def set_alias(
+        self, ref: str, alias: str, *, sign: str | PathLike[str] | None = None, fewer_readers: bool = False
+    ) -> api.Aliases:
+        """Point `org/name@alias` at a version. Raises Invalid if it has no name.
+
+        Raises Conflict if the version is unusable, or lacks the scores that the alias requires. The answer's `warnings`
+        say if followers can't use the version, or if it needs other inputs than the previous one.
+
+        Args:
+            alias: A name such as `production`.
+            sign: The file of an Ed25519 SSH key. Its signature shows that the registry did not make the move itself.
+            fewer_readers: Move the alias even if some of its readers can't read this version. Default: raise Conflict.
+        """
+        if sign is not None:
+            from polyshare.client.proofs.signed_moves import set_signed_alias
+
+            return set_signed_alias(self._connection, ref, alias, Path(sign), fewer_readers=fewer_readers)
+        return self._govern(ref, "alias", api.Aliases, api.SetAlias(alias=alias, fewer_readers=fewer_readers))
+
+    def remove_alias(self, ref: str) -> api.Aliases:
+        """Remove an alias. Raises Invalid unless `ref` has the form `org/name@alias`."""
+        return self._govern(ref, "unalias", api.Aliases, None)
+
+    def cancel(self, ref: str) -> api.Governed:
+        """Cancel an upload or a job. Raises Conflict if it has finished.
+
+        A running training gets SIGTERM, and its saved files are kept. If that takes over 25 seconds, this method
+        returns before the training has ended: use `follow` to wait for it.
+        """
+        return self._govern(ref, "cancel", api.Governed, None)
+
+    def impact(self, ref: str) -> api.Governed:
+        """The effects of revoking or erasing an asset: descendants, aliases, and organisations that fetched them."""
+        return self._endpoint.call("GET", "govern", segment(ref) + "/impact", api.Governed)
+
+    def revoke(self, ref: str, reason: str, *, descendants: bool = False) -> api.Governed:
+        """Mark an asset and its translations on the ledger as not to be used. This can't be undone.
+
+        Raises Invalid for `org/name` without a version, and Conflict if it was already revoked for another reason.
+
+        Args:
+            reason: The text that readers see, up to 1,000 characters.
+            descendants: Also revoke all assets made from it that you can govern.
+        """
+        return self._govern(ref, "revoke", api.Governed, api.Revoke(reason=reason, descendants=descendants))
+
+    def attest(
+        self,
+        ref: str | api.AssetDocument,
+        outcome: api.Repeated | Literal["SAME-MODEL"],
+        machine: Mapping[str, str],
+        *,
+        detail: str = "",
+        organisation: str | None = None,
+        sign: str | PathLike[str] | None = None,
+    ) -> api.Attestation:
+        """Record on the ledger the outcome of repeating a training, or of testing a translation on your hardware.
+
+        You need not govern the asset. Raises Conflict if it is unfinished, or your organisation attested it 20 times.
+
+        Args:
+            outcome: `MATCH`, `SAME-MODEL`, `MISMATCH` or `DIFFERENT-ENVIRONMENT`.
+            machine: The class of the machine, as 1 to 20 properties.
+            detail: A comment of up to 1,000 characters.
+        """
+        from polyshare.verify.attestations import as_recorded, statement
+
+        document = ref if isinstance(ref, api.AssetDocument) else self.document(ref)
+        outcome, detail = as_recorded(outcome, detail)
+        body = api.Attest(outcome=outcome, machine=dict(machine), detail=detail)
+        body.organisation = organisation or self.profile.organisation
+        if sign is not None:
+            from polyshare.client.auth.signing import sign as make
+            from polyshare.client.auth.signing import signer
+
+            by = signer(body.organisation)
+            body.signature = make(Path(sign), statement(document.address, by, outcome, machine, detail))
+        return self._govern(document.id, "attest", api.Attestation, body)
+
+    def conform(self, translation: str, statement: api.Statement) -> api.Conformance:
+        """Attest a translation with measured figures. Raises Invalid if the statement is about other files.
+
+        Args:
+            translation: A reference to the translation.
+            statement: The `statement` that `polyshare conform --json` prints.
+        """
+        path = segment(translation) + "/conformance"
+        return self._endpoint.call("POST", "translate", path, api.Conformance, statement)
+
+    def erase(self, ref: str, *, confirm: str) -> api.Governed:
+        """Delete the files, metadata and salts of an asset and its translations. Raises Conflict if it is unfinished.
+
+        Args:
+            confirm: The asset's UUID, because an erasure can't be undone.
+        """
+        return self._govern(ref, "erase", api.Governed, api.Erase(confirm=confirm))
+
+    def prune(
+        self,
+        name: str,
+        *,
+        keep: int | None = None,
+        older_than: float | None = None,
+        confirm: Sequence[str] | None = None,
+        work: bool = False,
+    ) -> api.Pruned:
+        """Show which old versions of a name can be erased. With `confirm`, erase them and their translations.
+
+        Versions with an alias, sources of other assets, and the newest usable version always stay.
+
+        Args:
+            name: `org/name`, or a name in your profile's organisation.
+            keep: The number of newest usable versions to keep.
+            older_than: Erase only versions that are older than this many seconds.
+            confirm: The UUIDs of the `versions` of an earlier answer. Those that are needed by now are kept.
+            work: Delete only the versions' work files, such as spare checkpoints. The models and their proofs stay.
+        """
+        if "/" not in name and self.profile.organisation:
+            name = f"{self.profile.organisation}/{name}"
+
+        def send(ids: list[str] | None) -> api.Pruned:
+            body = api.Prune(keep=keep, older_than=older_than, confirm=ids, work=work)
+            return self._govern(name, "prune", api.Pruned, body)
+
+        if not confirm:
+            return send(None)
+        answers = [send(list(confirm[at : at + api.MAX_PRUNED])) for at in range(0, len(confirm), api.MAX_PRUNED)]
+        versions = [one for answer in answers for one in answer.versions]
+        return api.Pruned(erased=True, versions=versions, kept=answers[-1].kept, bytes=sum(a.bytes for a in answers))
+
+    def usage(self, *, organisation: str | None = None) -> api.Usage:
+        """The stored bytes and the quota of the organisations in which you can publish, with the bytes of each name.
+
+        Args:
+            organisation: Only this organisation.
+        """
+        return self._endpoint.call("GET", "catalogue", "/usage", api.Usage, query={"organisation": organisation})
+
+    def audit(
+        self, *, organisation: str | None = None, asset: str | None = None, cursor: str | None = None
+    ) -> api.AuditLog:
+        """One page of the audit log, newest first.
+
+        Args:
+            asset: Only the entries about this asset.
+        """
+        query = {"organisation": organisation, "asset": asset, "cursor": cursor}
+        return self._endpoint.call("GET", "govern", "/audit", api.AuditLog, query=query)
