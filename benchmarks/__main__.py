@@ -12,7 +12,7 @@ import time
 
 from benchmarks.measure import Row, run_alone
 from benchmarks.verdicts import entries_of, read_record, verdict, write_record
-from tests.support.paths import ROOT
+from harness.paths import ROOT
 
 BENCHES = (
     "hashing",

@@ -21,6 +21,7 @@ from typing import Any
 import sqlalchemy as sa
 
 from benchmarks.measure import Row, row
+from harness.worlds.ledger_world import Assets, Chain, chain, ports_for
 from polyshare import events
 from polyshare.catalogue import Catalogue, outbox
 from polyshare.catalogue.tables import assets, stages, transactions, writes
@@ -29,7 +30,6 @@ from polyshare.domain.assets import Kind
 from polyshare.ledger import artifacts
 from polyshare.operations.registration.anchor import anchor
 from polyshare.ports import SystemClock
-from tests.support.worlds.ledger_world import Assets, Chain, chain, ports_for
 
 BATCH, SINGLE = 3000, 200  # records
 FEW, MANY, SAMPLES = 100, 10_000, 25

@@ -18,8 +18,8 @@ from pathlib import Path
 
 from benchmarks.measure import Row, cost, median, python, row
 from benchmarks.upload import GIB, ROUNDS, change_file, make_file
-from tests.support.machines.machine import Machine, polyshare_command
-from tests.support.servers.stores import ACCOUNT, ACCOUNT_KEY, emulating
+from harness.machines.machine import Machine, polyshare_command
+from harness.servers.stores import ACCOUNT, ACCOUNT_KEY, emulating
 
 _PEER = f"""
 import sys

@@ -18,6 +18,8 @@ from typing import Any
 
 import sqlalchemy as sa
 
+from harness.servers.postgres_server import server
+from harness.worlds.world import World, rebuilt_on
 from polyshare.catalogue import Catalogue, outbox
 from polyshare.catalogue.engine import make_engine
 from polyshare.catalogue.migrate import upgrade
@@ -37,8 +39,6 @@ from polyshare.operations.recovery import sweep
 from polyshare.operations.registration import anchor
 from polyshare.operations.registration.register import freeze
 from polyshare.operations.uploads import reuse
-from tests.support.servers.postgres_server import server
-from tests.support.worlds.world import World, rebuilt_on
 
 _MOST = 12  # statements explained per operation, without repetitions
 # Of the organisations, big has 3 assets of 10; small has one of 20,000, all old; the others share the rest.

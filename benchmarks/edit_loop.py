@@ -14,8 +14,8 @@ import time
 from pathlib import Path
 
 from benchmarks.measure import cost, median, row
-from tests.support.machines.machine import Machine, polyshare_command
-from tests.support.translation import workshop
+from harness.machines.machine import Machine, polyshare_command
+from harness.translation import workshop
 
 ROUNDS = 3
 FILE_BYTES, FILES, SECONDS = 15_000_000, 100, 60

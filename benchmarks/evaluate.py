@@ -20,8 +20,8 @@ from pathlib import Path
 
 from benchmarks import predict
 from benchmarks.measure import Row, cost, python, reported, row
+from harness.translation import evaluations
 from polyshare.toolkit.data.report import counted
-from tests.support.translation import evaluations
 
 ROUNDS = 5
 _BARE = """

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from benchmarks.measure import Row, cost, median, python, row
 from benchmarks.stack import function_environ
-from tests.support.worlds.http_world import HttpWorld
+from harness.worlds.http_world import HttpWorld
 
 USER_FACING = (
     "query_status",

@@ -13,13 +13,13 @@ from pathlib import Path
 import psutil
 
 from benchmarks.measure import Row, median, python, row
+from harness.paths import CACHE
+from harness.servers.job_platform import Platform, serving
+from harness.servers.local_runner import daemon
 from polyshare.domain.assets import Action
 from polyshare.domain.job import Job
 from polyshare.jobs.local import LocalRunner
 from polyshare.sandbox import environment
-from tests.support.paths import CACHE
-from tests.support.servers.job_platform import Platform, serving
-from tests.support.servers.local_runner import daemon
 
 FOREST = """
 import pickle

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypedDict
 
-from tests.support.paths import ROOT
+from harness.paths import ROOT
 
 SECONDS = 600.0
 

@@ -13,7 +13,7 @@ import sqlalchemy as sa
 from benchmarks.large_catalogue import copy_rows, numbered
 from benchmarks.measure import python
 from benchmarks.rates import Server
-from tests.support.servers.http_server import free_port
+from harness.servers.http_server import free_port
 
 API = "/api/2.0/mlflow"
 _PATIENCE = 300.0  # seconds: it imports a lot, twice

@@ -14,12 +14,12 @@ from dataclasses import replace
 from pathlib import Path
 
 from benchmarks.measure import row
+from harness.paths import CACHE, ROOT
 from polyshare.domain.job_request import CONTRACT_REVISION
 from polyshare.jobs import contract
 from polyshare.sandbox import environment
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
-from tests.support.paths import CACHE, ROOT
 
 SECONDS = 60
 TABLE = "/opt/ml/input/data/train/digits.csv"

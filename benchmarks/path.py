@@ -16,10 +16,10 @@ from pathlib import Path
 
 from benchmarks.measure import Row, cost, median, row
 from benchmarks.stack import stack
+from harness.paths import CACHE, ROOT
 from polyshare.client import Client
 from polyshare.sandbox.environment import prepare, resolve
 from polyshare.sandbox.run import ENVIRONMENT
-from tests.support.paths import CACHE, ROOT
 
 ROUNDS = 3
 TREES = 50

@@ -20,7 +20,7 @@ from pathlib import Path
 import psutil
 
 from benchmarks.measure import Row, median, row
-from tests.support.translation import pretrained, workshop
+from harness.translation import pretrained, workshop
 
 ROUNDS = 2
 _TRANSFORMERS = """

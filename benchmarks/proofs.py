@@ -13,10 +13,10 @@ from pathlib import Path
 import msgspec
 
 from benchmarks.measure import Row, row
+from harness.proofs.vectors import FOLDER, Vector
+from harness.worlds.ledger_world import Assets, chain
 from polyshare.domain.assets import Kind
 from polyshare.verify import verify
-from tests.support.proofs.vectors import FOLDER, Vector
-from tests.support.worlds.ledger_world import Assets, chain
 
 _RECORDS, _BATCH, _TIMES = 10_000, 250, 20
 

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import psutil
 
 from benchmarks.measure import median
-from tests.support.servers.http_server import free_port
+from harness.servers.http_server import free_port
 
 CPU_SECONDS = 0.5  # of each server in each round
 

@@ -22,14 +22,14 @@ from benchmarks.large_catalogue import copy_assets, grow
 from benchmarks.measure import python, row
 from benchmarks.rates import median_rates, started
 from benchmarks.stack import function_environ, stack, train_digits
+from harness.paths import CACHE
+from harness.servers import postgres_server
+from harness.worlds.catalogue_copies import note_as_compared
+from harness.worlds.http_world import HttpWorld
 from polyshare.catalogue import tables
 from polyshare.catalogue.engine import make_engine
 from polyshare.catalogue.migrate import upgrade
 from polyshare.stack.layout import read_json
-from tests.support.paths import CACHE
-from tests.support.servers import postgres_server
-from tests.support.worlds.catalogue_copies import note_as_compared
-from tests.support.worlds.http_world import HttpWorld
 
 SIZES, ROUNDS = (10_000, 100_000), 3
 _HERE = Path(__file__).parent

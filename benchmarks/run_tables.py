@@ -20,8 +20,8 @@ import pandas as pd
 
 from benchmarks.measure import Cost, Row, cost, python, row
 from benchmarks.tables import TRAIN
-from tests.support.paths import CACHE
-from tests.support.translation import workshop
+from harness.paths import CACHE
+from harness.translation import workshop
 
 ROWS, ROUNDS = 1_000_000, 5
 _WITH_ARROW = """

@@ -23,10 +23,10 @@ import psutil
 
 from benchmarks.measure import Row, median, row
 from benchmarks.stack import stack
-from tests.support.machines import packages
-from tests.support.machines.machine import wait_until
-from tests.support.paths import BIN, CACHE, ROOT
-from tests.support.servers.http_server import free_port
+from harness.machines import packages
+from harness.machines.machine import wait_until
+from harness.paths import BIN, CACHE, ROOT
+from harness.servers.http_server import free_port
 
 ROUNDS, SECONDS, CHANGES = 3, 3.0, 20
 REF = "local/forest@production"

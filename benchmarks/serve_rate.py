@@ -24,7 +24,7 @@ from typing import NamedTuple
 from benchmarks.measure import Row, python, row
 from benchmarks.rates import median_rates, started
 from benchmarks.stack import stack
-from tests.support.paths import BIN, CACHE, ROOT
+from harness.paths import BIN, CACHE, ROOT
 
 ROUNDS = 7
 TOWNS = ("Graz", "Linz", "Wien", "Bern")

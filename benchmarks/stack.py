@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from harness.paths import ROOT
+from harness.worlds.http_world import ISSUER
 from polyshare.client import Client, Profile
 from polyshare.stack.embedded.up import down, up_detached
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json
-from tests.support.paths import ROOT
-from tests.support.worlds.http_world import ISSUER
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,16 +11,16 @@ import tempfile
 from pathlib import Path
 
 from benchmarks.measure import Row, row
+from harness.cluster.kube_stub import TOKEN
+from harness.cluster.submissions import submit
+from harness.paths import ROOT
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.jobs.argo.runner import ArgoRunner
-from tests.support.cluster.kube_stub import TOKEN
-from tests.support.cluster.submissions import submit
-from tests.support.paths import ROOT
 
 JOBS = 1000
 _SERVER = """
 import time
-from tests.support.cluster.kube_stub import serving
+from harness.cluster.kube_stub import serving
 with serving() as kube:
     print(kube.url, flush=True)
     time.sleep(600)

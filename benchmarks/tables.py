@@ -15,7 +15,7 @@ import tempfile
 from pathlib import Path
 
 from benchmarks.measure import Row, cost, median, reported, row
-from tests.support.translation.workshop import prepare
+from harness.translation.workshop import prepare
 
 RUNS = 5
 WRITE = """

@@ -20,9 +20,9 @@ from pathlib import Path
 import numpy as np
 
 from benchmarks.measure import Row, cost, median, row
-from tests.support.paths import ROOT
-from tests.support.translation import declared
-from tests.support.translation.workshop import Workshop, prepare, train
+from harness.paths import ROOT
+from harness.translation import declared
+from harness.translation.workshop import Workshop, prepare, train
 
 ROUNDS = 5
 _MIB = 1024**2

@@ -14,7 +14,7 @@ from pathlib import Path
 from benchmarks.measure import Row, row
 from benchmarks.small_files import FILES, change, make
 from benchmarks.stack import stack
-from tests.support.clients.traffic import counting
+from harness.clients.traffic import counting
 
 MIB = 1024**2
 

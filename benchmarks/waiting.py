@@ -29,10 +29,10 @@ import uvloop
 
 from benchmarks.measure import Row, row
 from benchmarks.stack import stack, train_digits
+from harness.clients.fleet import Line, devices, meter, watcher
+from harness.paths import CACHE
+from harness.servers.http_server import free_port
 from polyshare.stack.embedded.parts import holder
-from tests.support.clients.fleet import Line, devices, meter, watcher
-from tests.support.paths import CACHE
-from tests.support.servers.http_server import free_port
 
 SIZES, CLIENTS, _REAL, _WINDOW_SECONDS = (100, 1_000, 5_000), 200, 2, 25
 _STATUS_SECONDS = 25  # as the client waits; a stage wakes all clients, so they are in step

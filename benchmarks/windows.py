@@ -15,8 +15,8 @@ from pathlib import Path
 
 from benchmarks.measure import Row, cost, python, reported, row
 from benchmarks.run_tables import UNBOXED, ours
+from harness.translation import workshop
 from polyshare.translation.options import ConversionOptions
-from tests.support.translation import workshop
 
 ROWS, ROUNDS = 1_000_000, 3
 _DESCRIPTION = {"columns": [*"xyz"], "window": {"rows": 100}, "series": {"time": "at"}}

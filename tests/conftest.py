@@ -18,22 +18,22 @@ import hypothesis
 import py_ecc  # noqa: F401
 import pytest
 
-from polyshare.catalogue.migrate import upgrade
-from polyshare.jobs.steps import Place
-from polyshare.sandbox import definitions
-from tests.support.machines.shared_stack import (  # noqa: F401
+from harness.machines.shared_stack import (  # noqa: F401
     pytest_collection_modifyitems,
     pytest_runtest_setup,
     shared_machine,
     stack,
 )
-from tests.support.paths import BIN, CACHE, STARTUP
-from tests.support.seed import SEED
-from tests.support.servers import job_platform, postgres_server
-from tests.support.servers.postgres_server import MakeDatabase
-from tests.support.skips import pytest_make_collect_report, pytest_runtest_makereport  # noqa: F401
-from tests.support.variants import pytest_pycollect_makeitem  # noqa: F401
-from tests.support.worlds import quick_catalogues
+from harness.paths import BIN, CACHE, STARTUP
+from harness.seed import SEED
+from harness.servers import job_platform, postgres_server
+from harness.servers.postgres_server import MakeDatabase
+from harness.skips import pytest_make_collect_report, pytest_runtest_makereport  # noqa: F401
+from harness.variants import pytest_pycollect_makeitem  # noqa: F401
+from harness.worlds import quick_catalogues
+from polyshare.catalogue.migrate import upgrade
+from polyshare.jobs.steps import Place
+from polyshare.sandbox import definitions
 from tools.suites import resume
 
 if TYPE_CHECKING:

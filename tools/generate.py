@@ -5,10 +5,10 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+from harness.paths import ROOT
+from harness.proofs import verdicts
 from polyshare.events import ROUTES
 from polyshare.translation import certificate, description
-from tests.support.paths import ROOT
-from tests.support.proofs import verdicts
 from tools import benchmarks, openapi, proof_schema, references, translation_matrix
 
 

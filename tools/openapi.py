@@ -1,7 +1,7 @@
 """The OpenAPI document of all HTTP functions.
 
 It is derived from their routes and polyshare.api. Its examples are the requests in
-tests/support/example_requests/<function>/, which the tests also send.
+harness/example_requests/<function>/, which the tests also send.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ from polyshare.web.problems import PROBLEM, title_of
 from polyshare.web.route import Content, Route
 
 API = tuple(name for name in FUNCTIONS if name not in ("page", "hf"))  # the functions with our own interface
-REQUESTS = Path(__file__).parents[1] / "tests" / "support" / "example_requests"
+REQUESTS = Path(__file__).parents[1] / "harness" / "example_requests"
 _SCHEMAS = "#/components/schemas/"
 _BYTES = {"type": "string", "format": "binary", "contentMediaType": "application/octet-stream"}
 # For a choice between an object and an array, openapi-generator writes Java that doesn't compile.

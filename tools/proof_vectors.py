@@ -11,11 +11,11 @@ import threading
 from dataclasses import replace
 from pathlib import Path
 
+from harness.proofs.vectors import with_history, write_vector
+from harness.worlds.ledger_world import chain
+from harness.worlds.proven_world import ProvenWorld
 from polyshare.ledger.embedded.log import Witness
 from polyshare.ledger.embedded.witness import WitnessSigner, serve
-from tests.support.proofs.vectors import with_history, write_vector
-from tests.support.worlds.ledger_world import chain
-from tests.support.worlds.proven_world import ProvenWorld
 
 
 def main() -> None:

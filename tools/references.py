@@ -13,6 +13,7 @@ from typing import Any
 import click
 import msgspec
 
+from harness.paths import ROOT
 from polyshare import AsyncClient, Client, Model, cli, errors, verify
 from polyshare.api import WEBHOOK_EVENTS, WebhookData
 from polyshare.cli.examples import examples_of
@@ -35,7 +36,6 @@ from polyshare.telemetry.metrics import COUNTERS, HISTOGRAMS, STATE
 from polyshare.telemetry.prometheus import prometheus_name
 from polyshare.translation.certificate import Certificate
 from polyshare.transport.webhook import ATTEMPT_SECONDS
-from tests.support.paths import ROOT
 from tools.definitions import Definition
 
 FOLDER = ROOT / "docs" / "reference"

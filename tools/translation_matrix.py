@@ -14,10 +14,10 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
+from harness.paths import ROOT
+from harness.translation import declared, measurement, pretrained
 from polyshare.errors import NotFound
 from polyshare.sandbox import environment
-from tests.support.paths import ROOT
-from tests.support.translation import declared, measurement, pretrained
 
 RESULTS = ROOT / "docs" / "translation-matrix.json"
 PAGE = ROOT / "docs" / "reference" / "translation-matrix.md"

@@ -14,7 +14,7 @@ packages=(
   # The libraries of Python's standard modules.
   libbz2-1.0 libcrypt1 libdb5.3 libexpat1 libffi8 liblzma5 libncursesw6 libreadline8 libsqlite3-0 libssl3 libtinfo6 libuuid1 zlib1g
 )
-job_packages=(  # docs/reference/training-jobs.md lists them, and tests/support/contract/run.sh uses them
+job_packages=(  # docs/reference/training-jobs.md lists them, and harness/contract/run.sh uses them
   bash dash bc bzip2 coreutils debianutils diffutils findutils grep gzip hostname mawk procps sed tar unzip xz-utils
   libacl1 libattr1 libcap2 libgcrypt20 libgmp10 libgpg-error0 liblz4-1 libpcre2-8-0 libproc2-0 libselinux1 libsystemd0 libzstd1
 )

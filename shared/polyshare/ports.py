@@ -1,4 +1,4 @@
-"""The ports of operations. `bootstrap` builds their adapters; tests/support/fakes has fakes with the same behaviour."""
+"""The ports of operations. `bootstrap` builds their adapters; harness/fakes has fakes with the same behaviour."""
 
 from __future__ import annotations
 

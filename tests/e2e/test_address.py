@@ -8,11 +8,11 @@ from pathlib import Path
 import httpx
 import pytest
 
+from harness.machines.machine import Machine
 from polyshare.client.join import accept
 from polyshare.errors import Invalid, Mismatch
 from polyshare.store.keys import StaticCredentials
 from polyshare.store.sign import UrlSigner
-from tests.support.machines.machine import Machine
 
 
 @pytest.mark.slow

@@ -9,6 +9,7 @@ import threading
 
 import pytest
 
+from harness.machines.machine import Machine, wait_until
 from polyshare.disk.progress import Silent
 from polyshare.errors import Conflict
 from polyshare.ledger.embedded.witness import WitnessSigner, serve
@@ -17,7 +18,6 @@ from polyshare.operations.recovery.check import CheckTally
 from polyshare.stack.backup.folder import locked
 from polyshare.stack.backup.inspect import inspect, open_backup
 from polyshare.stack.backup.journal import read_entries
-from tests.support.machines.machine import Machine, wait_until
 
 pytestmark = pytest.mark.slow
 

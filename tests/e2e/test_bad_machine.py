@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.machines.machine import PARTS, Machine, wait_until
-from tests.support.machines.small_disk import fill, mounted
+from harness.machines.machine import PARTS, Machine, wait_until
+from harness.machines.small_disk import fill, mounted
 
 pytestmark = pytest.mark.slow
 MIB = 1024**2

@@ -16,12 +16,12 @@ import pytest
 from boto3.s3.transfer import TransferConfig
 from botocore.exceptions import ClientError
 
+from harness.machines.machine import Machine, s3, wait_until
+from harness.servers.upload_keys import assert_only_uploads
 from polyshare.api import InboxCredentials
 from polyshare.client import Client
 from polyshare.domain.assets import Visibility
 from polyshare.errors import NotFound
-from tests.support.machines.machine import Machine, s3, wait_until
-from tests.support.servers.upload_keys import assert_only_uploads
 
 pytestmark = pytest.mark.slow
 

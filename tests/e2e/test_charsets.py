@@ -4,8 +4,8 @@ import random
 
 import pytest
 
+from harness.samples.parcels import text, write
 from polyshare import api
-from tests.support.samples.parcels import text, write
 
 CHARSET = ("--param", "charset=cp1250")
 ADVICE = "use --param charset=cp1252 in western Europe and the Americas, or charset=cp1250 in central Europe"

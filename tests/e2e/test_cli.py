@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from tests.support.machines.machine import Machine, polyshare_command, wait_until
+from harness.machines.machine import Machine, polyshare_command, wait_until
 
 
 @pytest.fixture

@@ -14,10 +14,10 @@ import pytest
 from botocore.config import Config
 from botocore.exceptions import ClientError, ConnectionError, HTTPClientError
 
+from harness.machines.machine import Machine, wait_until
+from harness.machines.small_disk import fill, mounted
 from polyshare.errors import TooLarge
 from polyshare.store.volumes import list_volumes
-from tests.support.machines.machine import Machine, wait_until
-from tests.support.machines.small_disk import fill, mounted
 
 pytestmark = pytest.mark.slow
 MIB = 1024**2

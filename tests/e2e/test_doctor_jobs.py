@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import json
 
+from harness.cluster import cluster_api
+from harness.machines.machine import Machine
 from polyshare import Client
 from polyshare.sandbox.gpus import gpus
 from polyshare.stack.doctor.end_to_end import run_jobs
-from tests.support.cluster import cluster_api
-from tests.support.machines.machine import Machine
 
 
 def test_each_job_is_a_finding(stack: Machine) -> None:

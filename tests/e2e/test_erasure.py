@@ -15,10 +15,10 @@ from pathlib import Path
 
 import pytest
 
+from harness.access.planted import unzipped
+from harness.machines.machine import PARTS, Machine, s3, wait_until
 from polyshare.catalogue.stages import ERASURE_COMPLETE, PURGED
 from polyshare.stack.seaweedfs.weed import index_draft
-from tests.support.access.planted import unzipped
-from tests.support.machines.machine import PARTS, Machine, s3, wait_until
 
 pytestmark = pytest.mark.slow
 PLACES = ("cell", "name", "field", "large", "inbox cell", "inbox name", "inbox folder", "inbox field", "log")

@@ -5,10 +5,10 @@ import re
 
 import pytest
 
-from tests.support.paths import ROOT
-from tests.support.proofs.verdicts import in_javascript
-from tests.support.samples.parcels import text, write
-from tests.support.translation.workshop import run
+from harness.paths import ROOT
+from harness.proofs.verdicts import in_javascript
+from harness.samples.parcels import text, write
+from harness.translation.workshop import run
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 

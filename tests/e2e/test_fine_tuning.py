@@ -7,8 +7,8 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from tests.support.machines.machine import Machine
-from tests.support.paths import ROOT
+from harness.machines.machine import Machine
+from harness.paths import ROOT
 
 pytestmark = pytest.mark.exhaustive
 

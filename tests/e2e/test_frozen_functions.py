@@ -5,9 +5,9 @@ import json
 import psutil
 import pytest
 
-from tests.support.machines.machine import Machine, wait_until
-from tests.support.paths import ROOT
-from tests.support.servers.faas import freezing
+from harness.machines.machine import Machine, wait_until
+from harness.paths import ROOT
+from harness.servers.faas import freezing
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 

@@ -9,9 +9,9 @@ from pathlib import Path
 import httpx
 import pytest
 
-from tests.support.machines import packages
-from tests.support.machines.machine import Machine
-from tests.support.paths import ROOT
+from harness.machines import packages
+from harness.machines.machine import Machine
+from harness.paths import ROOT
 
 pytestmark = pytest.mark.exhaustive
 STEPS, TABLE = Path(__file__).with_name("generated_clients"), ROOT / "examples/digits/test/digits.csv"

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.machines.machine import Machine, polyshare_command, wait_until
+from harness.machines.machine import Machine, polyshare_command, wait_until
 
 
 @pytest.mark.exhaustive

@@ -11,8 +11,8 @@ from collections.abc import Iterator
 import pytest
 from playwright.sync_api import Browser, Page, expect
 
-from tests.support.machines.machine import Machine, polyshare_command
-from tests.support.servers import keycloak
+from harness.machines.machine import Machine, polyshare_command
+from harness.servers import keycloak
 
 HAS_KEYCLOAK = keycloak.PROGRAM.exists() or "POLYSHARE_TEST_KEYCLOAK" in os.environ
 pytestmark = [

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from tests.support.machines.machine import Machine
-from tests.support.paths import ROOT
+from harness.machines.machine import Machine
+from harness.paths import ROOT
 
 
 @pytest.fixture

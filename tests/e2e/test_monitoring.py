@@ -10,10 +10,10 @@ import httpx
 import pytest
 import yaml
 
+from harness.machines.machine import Machine, wait_until
+from harness.paths import ROOT
+from harness.servers.http_server import free_port
 from polyshare.stack.backup.folder import INDEX
-from tests.support.machines.machine import Machine, wait_until
-from tests.support.paths import ROOT
-from tests.support.servers.http_server import free_port
 
 pytestmark = pytest.mark.slow
 

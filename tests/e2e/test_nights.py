@@ -12,9 +12,9 @@ from pathlib import Path
 
 import pytest
 
+from harness.machines.machine import Machine, s3
+from harness.paths import ROOT
 from polyshare.client import Client
-from tests.support.machines.machine import Machine, s3
-from tests.support.paths import ROOT
 
 NIGHTS, BAD_NIGHT, ERASED_NIGHT = 30, 10, 20
 COST_OF_A_SUBFOLDER = 256 * 1024  # bytes in each version: its last pack is stored again

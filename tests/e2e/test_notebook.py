@@ -10,7 +10,7 @@ import nbformat
 import pytest
 from nbclient import NotebookClient
 
-from tests.support.machines.machine import Machine
+from harness.machines.machine import Machine
 
 pytestmark = pytest.mark.slow
 

@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
+from harness.machines.machine import Machine
+from harness.paths import ROOT, TRANSLATION
+from harness.translation.models import old_formats, real_data
+from harness.translation.workshop import run
 from polyshare.errors import Invalid
-from tests.support.machines.machine import Machine
-from tests.support.paths import ROOT, TRANSLATION
-from tests.support.translation.models import old_formats, real_data
-from tests.support.translation.workshop import run
 
 pytestmark = pytest.mark.timeout(900)  # they download up to 300 MB of wheels
 SAVED_WITH = {

@@ -17,9 +17,9 @@ from pathlib import Path
 
 import pytest
 
+from harness.machines.machine import Machine, polyshare_command
+from harness.paths import CACHE, HARNESS
 from polyshare.sandbox import environment
-from tests.support.machines.machine import Machine, polyshare_command
-from tests.support.paths import CACHE, SUPPORT
 
 pytestmark = [
     pytest.mark.slow,
@@ -28,7 +28,7 @@ pytestmark = [
 UID = 65534
 PROGRAM = "import os; open(os.environ['SM_MODEL_DIR'] + '/who', 'w').write('somebody')"
 FIX = "user.max_user_namespaces=15000|apparmor_parser"
-REFUSE = (sys.executable, str(SUPPORT / "machines/without_namespaces.py"))
+REFUSE = (sys.executable, str(HARNESS / "machines/without_namespaces.py"))
 AS_USER = ("setpriv", f"--reuid={UID}", f"--regid={UID}", "--clear-groups", "env")
 # If the interpreter is in root's private home folder, a mount namespace makes it visible to the user.
 SHOW = """

@@ -11,12 +11,12 @@ import httpx
 import pytest
 from azure.storage.blob import CorsRule
 
+from harness.machines.machine import Machine, polyshare_command, wait_until
+from harness.paths import ROOT
+from harness.samples.folders import write
+from harness.servers.stores import KINDS, emulating, new_name
 from polyshare.ports import Bucket
 from polyshare.store.probe import as_store
-from tests.support.machines.machine import Machine, polyshare_command, wait_until
-from tests.support.paths import ROOT
-from tests.support.samples.folders import write
-from tests.support.servers.stores import KINDS, emulating, new_name
 
 pytestmark = pytest.mark.slow
 MIB = 1024**2

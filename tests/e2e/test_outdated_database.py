@@ -8,8 +8,8 @@ from contextlib import closing
 import httpx
 import pytest
 
-from tests.support.machines.machine import Machine, s3, wait_until
-from tests.support.servers import postgres_server
+from harness.machines.machine import Machine, s3, wait_until
+from harness.servers import postgres_server
 
 pytestmark = pytest.mark.slow
 

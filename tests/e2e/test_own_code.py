@@ -9,10 +9,10 @@ from pathlib import Path
 import httpx
 import pytest
 
+from harness.machines.machine import Machine
+from harness.samples import wheels
 from polyshare.errors import Mismatch
 from polyshare.verify.document import signed_by
-from tests.support.machines.machine import Machine
-from tests.support.samples import wheels
 
 pytestmark = pytest.mark.slow
 SAVE = "import os, subprocess\ndef save(*values): print(*values, file=open('/opt/ml/model/seen', 'w'))\n"

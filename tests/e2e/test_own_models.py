@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from tests.support.paths import ROOT
+from harness.paths import ROOT
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(900)]
 

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.machines.machine import Machine
-from tests.support.servers import postgres_server, seaweedfs
+from harness.machines.machine import Machine
+from harness.servers import postgres_server, seaweedfs
 
 
 @pytest.mark.slow

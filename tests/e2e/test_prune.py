@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from harness.machines.machine import Machine
 from polyshare import api
 from polyshare.domain.hashing import part_count
 from polyshare.errors import TooLarge
-from tests.support.machines.machine import Machine
 
 
 def stored(stack: Machine, name: str, *options: str) -> tuple[int, int]:

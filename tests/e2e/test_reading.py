@@ -11,10 +11,10 @@ import fsspec
 import pandas
 import pytest
 
+from harness.machines.machine import Machine
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Invalid
 from polyshare.integrations.fsspec.filesystem import FileSystem
-from tests.support.machines.machine import Machine
 
 pytestmark = pytest.mark.slow
 

@@ -8,10 +8,10 @@ from dataclasses import dataclass
 
 import pytest
 
+from harness.machines.machine import Machine, wait_until
+from harness.samples.parcels import write
 from polyshare.errors import Mismatch
 from polyshare.verify.document import signed_by
-from tests.support.machines.machine import Machine, wait_until
-from tests.support.samples.parcels import write
 
 pytestmark = pytest.mark.slow
 

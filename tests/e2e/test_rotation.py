@@ -5,15 +5,15 @@ import subprocess
 import httpx
 import pytest
 
+from harness.documentation.manual import blocks
+from harness.machines.machine import Machine, s3, wait_until
+from harness.paths import ROOT
+from harness.servers.receiver import receiving
+from harness.servers.seaweedfs import s3_store
 from polyshare.errors import PolyshareError
 from polyshare.ports import Bucket
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.timer import post_sweep
-from tests.support.documentation.manual import blocks
-from tests.support.machines.machine import Machine, s3, wait_until
-from tests.support.paths import ROOT
-from tests.support.servers.receiver import receiving
-from tests.support.servers.seaweedfs import s3_store
 
 pytestmark = pytest.mark.slow
 ROWS = ROOT / "examples/digit.csv"

@@ -30,9 +30,9 @@ from schemathesis.specs.openapi.checks import (
     unsupported_method,
 )
 
-from tests.support.machines.machine import Machine
-from tests.support.paths import ROOT
-from tests.support.seed import SEED
+from harness.machines.machine import Machine
+from harness.paths import ROOT
+from harness.seed import SEED
 
 pytestmark = pytest.mark.exhaustive
 

@@ -4,11 +4,11 @@ import msgspec
 import pytest
 import yaml
 
+from harness.samples.parcels import HEADER, changed, parcels, text, write
+from harness.translation.workshop import run
 from polyshare import Client
 from polyshare.errors import Conflict, NotFound
 from polyshare.integrations.fsspec.filesystem import FileSystem
-from tests.support.samples.parcels import HEADER, changed, parcels, text, write
-from tests.support.translation.workshop import run
 
 pytestmark = pytest.mark.slow
 

@@ -12,9 +12,9 @@ from concurrent.futures import ThreadPoolExecutor
 import httpx
 import pytest
 
-from tests.support.machines.machine import Machine, polyshare_command
-from tests.support.paths import ROOT
-from tests.support.servers.http_server import free_port
+from harness.machines.machine import Machine, polyshare_command
+from harness.paths import ROOT
+from harness.servers.http_server import free_port
 
 pytestmark = pytest.mark.slow
 
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.slow
 @pytest.fixture(scope="module")
 def issuer() -> Iterator[str]:
     port = free_port()
-    command = ["node", str(ROOT / "tests/support/servers/issuer.mjs"), str(port)]
+    command = ["node", str(ROOT / "harness/servers/issuer.mjs"), str(port)]
     pipe = subprocess.PIPE  # the issuer ends when its input is closed
     with subprocess.Popen(command, cwd=ROOT, stdin=pipe, stdout=pipe, text=True) as process:
         assert process.stdout is not None

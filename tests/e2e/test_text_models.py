@@ -2,8 +2,8 @@
 
 import pytest
 
-from tests.support.paths import TRANSLATION
-from tests.support.translation import workshop
+from harness.paths import TRANSLATION
+from harness.translation import workshop
 
 pytestmark = pytest.mark.exhaustive
 

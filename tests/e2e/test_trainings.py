@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from harness.machines.machine import Machine, wait_until
+from harness.samples.parcels import parcels, text, write
 from polyshare.errors import Unavailable
 from polyshare.stack.embedded.up import running_trainings
-from tests.support.machines.machine import Machine, wait_until
-from tests.support.samples.parcels import parcels, text, write
 
 pytestmark = pytest.mark.slow
 CODE = """

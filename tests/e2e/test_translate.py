@@ -11,8 +11,8 @@ from typing import Any
 import pandas as pd
 import pytest
 
-from tests.support.machines.machine import Machine, wait_until
-from tests.support.paths import TRANSLATION
+from harness.machines.machine import Machine, wait_until
+from harness.paths import TRANSLATION
 
 _NOT_LINUX = """
 import sys, sysconfig, polyshare.cli

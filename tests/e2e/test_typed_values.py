@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.machines.machine import Machine, s3, wait_until
+from harness.machines.machine import Machine, s3, wait_until
 
 pytestmark = pytest.mark.slow
 

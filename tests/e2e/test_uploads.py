@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from harness.machines.machine import Machine, polyshare_command, s3
 from polyshare.api import InboxCredentials
-from tests.support.machines.machine import Machine, polyshare_command, s3
 
 pytestmark = pytest.mark.slow
 

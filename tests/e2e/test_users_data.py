@@ -4,8 +4,8 @@ import csv
 
 import pytest
 
-from tests.support.samples.parcels import HEADER, changed, from_german_excel, parcels, parquet, photos, text, write
-from tests.support.translation.workshop import run
+from harness.samples.parcels import HEADER, changed, from_german_excel, parcels, parquet, photos, text, write
+from harness.translation.workshop import run
 
 pytestmark = pytest.mark.exhaustive
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.machines.machine import Machine
-from tests.support.paths import ROOT
+from harness.machines.machine import Machine
+from harness.paths import ROOT
 
 pytestmark = pytest.mark.slow
 

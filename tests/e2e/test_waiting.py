@@ -7,10 +7,10 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from tests.support.clients.fleet import Line, devices, meter, watcher
-from tests.support.machines.machine import Machine, wait_until
-from tests.support.servers.pooler import pooler
-from tests.support.servers.served import FunctionHost
+from harness.clients.fleet import Line, devices, meter, watcher
+from harness.machines.machine import Machine, wait_until
+from harness.servers.pooler import pooler
+from harness.servers.served import FunctionHost
 
 pytestmark = [pytest.mark.slow, pytest.mark.anyio]
 REF = "local/rules@production"

@@ -9,11 +9,11 @@ import pytest
 from cloudevents.http import from_http
 from standardwebhooks import Webhook
 
-from tests.support.machines.machine import Machine, wait_until
-from tests.support.paths import ROOT
-from tests.support.samples.parcels import changed, parcels, text, write
-from tests.support.servers.http_server import free_port
-from tests.support.servers.receiver import receiving
+from harness.machines.machine import Machine, wait_until
+from harness.paths import ROOT
+from harness.samples.parcels import changed, parcels, text, write
+from harness.servers.http_server import free_port
+from harness.servers.receiver import receiving
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 

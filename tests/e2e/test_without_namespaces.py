@@ -8,9 +8,9 @@ import httpx
 import pytest
 from huggingface_hub import HfApi
 
-from tests.support.machines.machine import Machine, choose_port
-from tests.support.paths import ROOT
-from tests.support.samples.folders import write
+from harness.machines.machine import Machine, choose_port
+from harness.paths import ROOT
+from harness.samples.folders import write
 
 PREFIX = (sys.executable, str(ROOT / "tools/without_namespaces.py"), "--without-landlock")
 REFUSAL = "other people's code needs full isolation, or POLYSHARE_TRUST_ALL_CODE=1"

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.servers.served import FunctionHost, make_host
+from harness.servers.served import FunctionHost, make_host
 
 
 @pytest.fixture

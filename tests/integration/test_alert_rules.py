@@ -7,9 +7,9 @@ import subprocess
 import pytest
 import yaml
 
+from harness.paths import ROOT
 from polyshare.telemetry.metrics import STATE
 from polyshare.telemetry.prometheus import prometheus_name
-from tests.support.paths import ROOT
 from tools.references import anchor
 
 FOLDER = ROOT / "infra/prometheus"

@@ -17,6 +17,13 @@ import pytest
 import yaml
 
 import polyshare.jobs.argo.follow as following
+from harness.cluster import kubelet
+from harness.cluster.kube_stub import Kube
+from harness.cluster.kube_stub import serving as serving_kube
+from harness.machines.machine import wait_until
+from harness.paths import CACHE, ROOT
+from harness.samples import wheels
+from harness.servers.job_platform import Platform
 from polyshare.domain.job import NO_ROOM as GIVES_UP_TURN
 from polyshare.domain.job import Job
 from polyshare.domain.saved import LOST_ATTEMPT, RESUMED
@@ -28,13 +35,6 @@ from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.sandbox import environment
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished
-from tests.support.cluster import kubelet
-from tests.support.cluster.kube_stub import Kube
-from tests.support.cluster.kube_stub import serving as serving_kube
-from tests.support.machines.machine import wait_until
-from tests.support.paths import CACHE, ROOT
-from tests.support.samples import wheels
-from tests.support.servers.job_platform import Platform
 
 IMAGE = "oci:registry.example.org/trainer@sha256:" + "ab" * 32
 MACHINE = {"architecture": "x86_64", "cpu": "x86-64-v3", "threads": "1"}

@@ -6,7 +6,7 @@ import subprocess
 import pytest
 import yaml
 
-from tests.support.paths import ROOT
+from harness.paths import ROOT
 
 DOCKER = """#!/bin/bash
 echo "$*" >>"$CALLS"

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from harness.cluster import cluster_api
 from polyshare.cli import main
 from polyshare.errors import Unavailable
 from polyshare.jobs.argo.kubernetes import KubernetesApi
@@ -16,7 +17,6 @@ from polyshare.stack.doctor.cluster_processors import compare_with_this_machine
 from polyshare.stack.doctor.diagnosis import examine_cluster
 from polyshare.stack.doctor.machine import Finding
 from polyshare.web import FUNCTIONS
-from tests.support.cluster import cluster_api
 
 NAMESPACE = "fn-doctor"
 SERVING, EVENTING = f"/apis/serving.knative.dev/v1/namespaces/{NAMESPACE}", "/apis/eventing.knative.dev/v1"

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
+from harness.machines.machine import Machine
+from harness.paths import CACHE
+from harness.translation import workshop
 from polyshare.hardware.providers import PROVIDERS, Target
 from polyshare.sandbox.gpus import gpus
 from polyshare.stack.doctor.gpu import try_chain, try_inference
-from tests.support.machines.machine import Machine
-from tests.support.paths import CACHE
-from tests.support.translation import workshop
 
 
 @pytest.mark.slow

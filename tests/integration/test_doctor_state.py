@@ -14,6 +14,11 @@ from typing import Any
 import pytest
 from moto.server import ThreadedMotoServer
 
+from harness.cluster.cluster_api import api_server
+from harness.servers import minio, postgres_server
+from harness.servers.http_server import free_port
+from harness.servers.seaweedfs import s3_store
+from harness.worlds.ledger_world import chain
 from polyshare.catalogue import migrate
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.ledger.record import trust_root_document
@@ -21,11 +26,6 @@ from polyshare.ports import Bucket
 from polyshare.stack.doctor.cluster_access import EarlierResults, ForwardedServers
 from polyshare.stack.doctor.cluster_state import buckets, database, journal, ledger
 from polyshare.stack.doctor.machine import Finding
-from tests.support.cluster.cluster_api import api_server
-from tests.support.servers import minio, postgres_server
-from tests.support.servers.http_server import free_port
-from tests.support.servers.seaweedfs import s3_store
-from tests.support.worlds.ledger_world import chain
 
 pytestmark = pytest.mark.slow
 

@@ -12,9 +12,9 @@ import pandas as pd
 import pytest
 from nbclient import NotebookClient
 
-from tests.support.documentation.manual import blocks
-from tests.support.machines.machine import Machine, wait_until
-from tests.support.worlds.served_model import served
+from harness.documentation.manual import blocks
+from harness.machines.machine import Machine, wait_until
+from harness.worlds.served_model import served
 
 ROOT = Path(__file__).parents[2]
 

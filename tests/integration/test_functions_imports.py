@@ -16,9 +16,9 @@ from typing import Any
 import pytest
 
 from benchmarks.functions import USER_FACING
+from harness.worlds.catalogue_copies import note_as_compared
+from harness.worlds.http_world import EVENT_TOKEN
 from polyshare.web import FUNCTIONS
-from tests.support.worlds.catalogue_copies import note_as_compared
-from tests.support.worlds.http_world import EVENT_TOKEN
 
 pytestmark = pytest.mark.slow
 

@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
+from harness.paths import CACHE
 from polyshare.jobs import contract
 from polyshare.sandbox import environment
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
-from tests.support.paths import CACHE
 
 pytestmark = pytest.mark.exhaustive
 

@@ -12,6 +12,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from harness.paths import CACHE
+from harness.translation.workshop import Workshop, handmade_translator, prepare
 from polyshare.errors import Invalid, Mismatch
 from polyshare.hardware.conform import Conformance, conform
 from polyshare.hardware.providers import PROVIDERS, Target
@@ -21,8 +23,6 @@ from polyshare.translation import certificate
 from polyshare.translation.description import Signature
 from polyshare.translation.model_search import NativeModel
 from polyshare.translation.translators import Translator
-from tests.support.paths import CACHE
-from tests.support.translation.workshop import Workshop, handmade_translator, prepare
 
 pytestmark = pytest.mark.slow
 

@@ -10,6 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from harness.paths import CACHE, HARNESS
+from harness.translation.workshop import prepare, run
 from polyshare.cli import main
 from polyshare.errors import Invalid, Unavailable
 from polyshare.hardware.providers import PROVIDERS, Target, named
@@ -21,8 +23,6 @@ from polyshare.sandbox.choose import choose
 from polyshare.sandbox.gpus import gpu_devices
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Run
-from tests.support.paths import CACHE, SUPPORT
-from tests.support.translation.workshop import prepare, run
 
 pytestmark = pytest.mark.slow
 
@@ -38,7 +38,7 @@ def model(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Path]:
     def make(name: str) -> Path:
         path = folder / f"{name}.onnx"
         if not path.exists():
-            run("uv:gate", str(SUPPORT / "samples/hardware_models.py"), name, str(path))
+            run("uv:gate", str(HARNESS / "samples/hardware_models.py"), name, str(path))
         return path
 
     return make

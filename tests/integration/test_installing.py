@@ -11,8 +11,8 @@ import tomllib
 
 import pytest
 
-from tests.support.paths import BIN, ROOT
-from tests.support.samples import wheels
+from harness.paths import BIN, ROOT
+from harness.samples import wheels
 
 pytestmark = pytest.mark.slow
 ADVISE = "from polyshare.advice.installing import install_extra; print(install_extra('inbox'))"

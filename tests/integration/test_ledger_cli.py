@@ -9,12 +9,12 @@ from typing import Any
 
 import pytest
 
+from harness.servers.http_server import free_port
+from harness.worlds.ledger_world import Chain, chain
 from polyshare.cli import main
 from polyshare.client import Client
 from polyshare.ledger.chain.read import check_trust_root
 from polyshare.ledger.record import trust_root
-from tests.support.servers.http_server import free_port
-from tests.support.worlds.ledger_world import Chain, chain
 
 
 @pytest.fixture(scope="module")

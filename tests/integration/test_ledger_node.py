@@ -13,6 +13,9 @@ from pathlib import Path
 import psutil
 import pytest
 
+from harness.machines.machine import wait_until
+from harness.servers.http_server import free_port
+from harness.worlds.ledger_world import Assets, Chain, chain
 from polyshare.domain.assets import Kind
 from polyshare.errors import Misconfigured, Unavailable
 from polyshare.ledger.chain.gas import gas_of_all
@@ -23,9 +26,6 @@ from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal
 from polyshare.ports import Entry, Register
 from polyshare.sandbox.isolation import bubblewrap
-from tests.support.machines.machine import wait_until
-from tests.support.servers.http_server import free_port
-from tests.support.worlds.ledger_world import Assets, Chain, chain
 
 
 @pytest.fixture

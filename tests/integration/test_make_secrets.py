@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
+from harness.paths import ROOT
 from polyshare.errors import Conflict
-from tests.support.paths import ROOT
 
 
 def make(folder: Path, client: str | None = None) -> dict[str, Any]:

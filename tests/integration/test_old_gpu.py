@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.machines.machine import Machine
+from harness.machines.machine import Machine
 
 PROBLEM = "does not support Tesla V100-SXM2-16GB"
 

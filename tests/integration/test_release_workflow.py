@@ -8,9 +8,9 @@ from importlib.metadata import version
 import pytest
 import yaml
 
+from harness.paths import ROOT
 from polyshare.sandbox import definitions
 from polyshare.sandbox.isolation import bubblewrap
-from tests.support.paths import ROOT
 
 JOBS = yaml.safe_load((ROOT / ".github/workflows/release.yml").read_text())["jobs"]
 

@@ -13,6 +13,11 @@ from dataclasses import replace
 import pytest
 from botocore.exceptions import ClientError
 
+from harness.documentation.manual import blocks
+from harness.machines.machine import s3, wait_until
+from harness.paths import ROOT
+from harness.servers.receiver import receiving
+from harness.worlds.http_world import ISSUER, HttpWorld
 from polyshare import events
 from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
 from polyshare.bootstrap import build, open_store
@@ -23,11 +28,6 @@ from polyshare.settings import Settings
 from polyshare.stack.layout import Layout
 from polyshare.stack.listening import answers, inner_ports
 from polyshare.stack.seaweedfs import weed
-from tests.support.documentation.manual import blocks
-from tests.support.machines.machine import s3, wait_until
-from tests.support.paths import ROOT
-from tests.support.servers.receiver import receiving
-from tests.support.worlds.http_world import ISSUER, HttpWorld
 
 SCRIPT = "infra/terraform/make_secrets.py"
 

@@ -14,9 +14,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.paths import BIN, ROOT
-from tests.support.samples import wheels
-from tests.support.servers.http_server import QuietHandler, listening, reply
+from harness.paths import BIN, ROOT
+from harness.samples import wheels
+from harness.servers.http_server import QuietHandler, listening, reply
 
 pytestmark = pytest.mark.slow
 AUTHORIZATION = "Basic " + base64.b64encode(b"me:p@ss").decode()

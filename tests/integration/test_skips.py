@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.paths import ROOT
+from harness.paths import ROOT
 
 TESTS = """
 import pytest
@@ -22,7 +22,7 @@ def test_marked(): pass
 def test_unexpected_skips_fail_only_in_strict_mode(strict: str, summary: str, tmp_path: Path) -> None:
     (tmp_path / "test_some.py").write_text(TESTS)
     (tmp_path / "test_module.py").write_text("import pytest\npytest.importorskip('no_such_library')")
-    command = [sys.executable, "-m", "pytest", "-p", "tests.support.skips", "--continue-on-collection-errors"]
+    command = [sys.executable, "-m", "pytest", "-p", "harness.skips", "--continue-on-collection-errors"]
     environ = os.environ | {"STRICT_SKIPS": strict, "PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     done = subprocess.run([*command, "--color=no"], cwd=tmp_path, env=environ, capture_output=True, timeout=60)
     assert summary in done.stdout.decode()

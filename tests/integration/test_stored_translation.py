@@ -3,11 +3,11 @@
 import numpy as np
 import pytest
 
+from harness.paths import CACHE, VECTORS
+from harness.samples.parcels import from_german_excel, parcels, text, write
 from polyshare.hardware.conform import conform
 from polyshare.hardware.providers import PROVIDERS, Target
 from polyshare.hardware.run import InputPath, run
-from tests.support.paths import CACHE, VECTORS
-from tests.support.samples.parcels import from_german_excel, parcels, text, write
 
 pytestmark = pytest.mark.slow
 

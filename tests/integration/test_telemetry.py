@@ -16,16 +16,16 @@ import pytest
 from opentelemetry.proto.collector.metrics.v1.metrics_service_pb2 import ExportMetricsServiceRequest
 from opentelemetry.proto.collector.trace.v1.trace_service_pb2 import ExportTraceServiceRequest
 
+from harness.samples.echo_model import echo_model
+from harness.servers.http_server import QuietHandler
+from harness.servers.served import FunctionHost
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.served_model import as_model, call
+from harness.worlds.world import IMAGE
 from polyshare.telemetry import logs, tracing
 from polyshare.telemetry.metrics import HISTOGRAMS, STATE
 from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.toolkit.inference import Predictor
-from tests.support.samples.echo_model import echo_model
-from tests.support.servers.http_server import QuietHandler
-from tests.support.servers.served import FunctionHost
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.served_model import as_model, call
-from tests.support.worlds.world import IMAGE
 
 TRACE, SPAN = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 SENT = {"traceparent": f"00-{TRACE}-{SPAN}-01"}

@@ -7,9 +7,9 @@ from dataclasses import fields
 
 import pytest
 
+from harness.paths import ROOT
 from polyshare.settings import Settings
 from polyshare.web import FUNCTIONS
-from tests.support.paths import ROOT
 
 TERRAFORM = ROOT / "infra" / "terraform"
 

@@ -3,7 +3,7 @@
 import os
 import subprocess
 
-from tests.support.paths import ROOT
+from harness.paths import ROOT
 
 KUBECTL = """#!/bin/sh
 case "$*" in *app=probe-store*) echo job.batch/probe-store-1 && exit ;; esac

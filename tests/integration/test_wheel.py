@@ -12,7 +12,7 @@ from unittest.mock import patch
 import httpx
 import pytest
 
-from tests.support.worlds.served_model import LABELS, REF, ROWS, late_registry, served
+from harness.worlds.served_model import LABELS, REF, ROWS, late_registry, served
 
 ROOT = Path(__file__).parents[2]
 UV = ROOT / ".venv/bin/uv"

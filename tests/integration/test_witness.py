@@ -12,6 +12,10 @@ from pathlib import Path
 import httpx
 import pytest
 
+from harness.fakes.ledger_state import header_of
+from harness.paths import ROOT
+from harness.servers.http_server import free_port, running
+from harness.worlds.ledger_world import Assets, Chain, chain
 from polyshare.api import LedgerProof, SealedHeader
 from polyshare.errors import Undecided
 from polyshare.ledger.embedded.log import HeaderLog, Standing, Witness
@@ -19,10 +23,6 @@ from polyshare.ledger.embedded.witness import WitnessSigner, serve
 from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint
 from polyshare.ports import Log, TrustRoot
 from polyshare.verify.proof import check_block
-from tests.support.fakes.ledger_state import header_of
-from tests.support.paths import ROOT
-from tests.support.servers.http_server import free_port, running
-from tests.support.worlds.ledger_world import Assets, Chain, chain
 
 PROGRAMS = ROOT / ".make" / "witness"
 Start = Callable[[VerifierKey], Witness]  # starts a witness that knows a log

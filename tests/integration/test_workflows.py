@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 import yaml
 
+from harness.paths import ROOT
 from polyshare.domain.assets import Action
 from polyshare.domain.job import Job
 from polyshare.jobs.argo import queues
-from tests.support.paths import ROOT
 
 FOLDER = ROOT / "infra" / "workflows"
 ARGO = os.environ.get("ARGO") or shutil.which("argo")

@@ -4,11 +4,11 @@ from collections.abc import Iterator
 
 import pytest
 
+from harness.servers import minio as minio_server
+from harness.servers.seaweedfs import SeaweedFS, serving
+from harness.servers.stores import Emulator, emulating
+from harness.worlds.ledger_world import Deployed, chain, qbft
 from polyshare.store.s3 import S3Store
-from tests.support.servers import minio as minio_server
-from tests.support.servers.seaweedfs import SeaweedFS, serving
-from tests.support.servers.stores import Emulator, emulating
-from tests.support.worlds.ledger_world import Deployed, chain, qbft
 
 
 @pytest.fixture(scope="session")

@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import ADMIN, ALICE, CAROL, EVERYBODY, Files, World, rebuilt_on
 from polyshare import api, events
 from polyshare.catalogue import Catalogue, outbox
 from polyshare.catalogue.engine import make_engine
@@ -38,7 +39,6 @@ from polyshare.operations.uploads.checks import check_contents
 from polyshare.operations.uploads.lifecycle import collect
 from polyshare.operations.uploads.parts import Wanted, sign_parts
 from polyshare.ports import Bucket
-from tests.support.worlds.world import ADMIN, ALICE, CAROL, EVERYBODY, Files, World, rebuilt_on
 
 MANY = 4
 

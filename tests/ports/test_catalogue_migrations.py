@@ -15,14 +15,14 @@ import sqlalchemy as sa
 from alembic.config import Config
 from alembic.script import ScriptDirectory
 
+from harness.machines import releases
+from harness.servers.http_server import free_port
+from harness.servers.postgres_server import MakeDatabase, Server, server
+from harness.worlds.world import World
 from polyshare.catalogue import Catalogue, engine, migrate, names, tables
 from polyshare.catalogue.__main__ import main
 from polyshare.errors import Conflict, Misconfigured, Unavailable
 from polyshare.stack.formats import FORMAT
-from tests.support.machines import releases
-from tests.support.servers.http_server import free_port
-from tests.support.servers.postgres_server import MakeDatabase, Server, server
-from tests.support.worlds.world import World
 
 FOLDER = Path(migrate.__file__).with_name("migrations")
 

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 import sqlalchemy as sa
 
+from harness.servers.postgres_server import Server
 from polyshare.catalogue import Catalogue
 from polyshare.errors import Unavailable
-from tests.support.servers.postgres_server import Server
 
 
 def test_open_connections_last_and_new_ones_wait_for_the_file(postgres: Server, tmp_path: Path) -> None:

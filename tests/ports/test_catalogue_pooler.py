@@ -5,9 +5,9 @@ from contextlib import ExitStack, closing
 import pytest
 import sqlalchemy as sa
 
+from harness.servers.pooler import pooler
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.assets import get_assets
-from tests.support.servers.pooler import pooler
 
 PREPARED = sa.text("SELECT count(*) FROM pg_prepared_statements")
 

@@ -15,18 +15,18 @@ import msgspec
 import pytest
 import sqlalchemy as sa
 
+from harness.fakes.runner import FakeRunner
+from harness.fakes.store import MemoryStore
+from harness.servers import google_storage
+from harness.servers.azure_blobs import Azure
+from harness.servers.google_storage import Google
+from harness.servers.seaweedfs import over_http
+from harness.servers.stores import ACCOUNT
+from harness.worlds.world import RunnerTransport, World
 from polyshare.catalogue.tables import assets
 from polyshare.errors import Invalid, Misconfigured, NotFound, TooLarge, Unavailable
 from polyshare.ports import Bucket, Inbox, Signed
 from polyshare.store.inbox import CloudInbox, StoreInbox
-from tests.support.fakes.runner import FakeRunner
-from tests.support.fakes.store import MemoryStore
-from tests.support.servers import google_storage
-from tests.support.servers.azure_blobs import Azure
-from tests.support.servers.google_storage import Google
-from tests.support.servers.seaweedfs import over_http
-from tests.support.servers.stores import ACCOUNT
-from tests.support.worlds.world import RunnerTransport, World
 
 Read = Callable[[Signed], tuple[int, bytes]]
 Drop = Callable[[str, bytes], None]

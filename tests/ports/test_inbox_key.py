@@ -19,6 +19,9 @@ from botocore.client import Config
 from botocore.exceptions import ClientError
 from botocore.parsers import ResponseParserError
 
+from harness.paths import ROOT as ROOT_FOLDER
+from harness.servers.minio import ROOT_KEY, Minio, SessionCredentials
+from harness.servers.upload_keys import assert_only_uploads
 from polyshare.api import InboxCredentials
 from polyshare.domain.assets import Uploader
 from polyshare.errors import Invalid, Misconfigured, Unavailable
@@ -32,9 +35,6 @@ from polyshare.store.inbox_gate import InboxGate
 from polyshare.store.inbox_session import inbox_session
 from polyshare.store.keys import AccessKey, StaticCredentials
 from polyshare.store.sign import UrlSigner
-from tests.support.paths import ROOT as ROOT_FOLDER
-from tests.support.servers.minio import ROOT_KEY, Minio, SessionCredentials
-from tests.support.servers.upload_keys import assert_only_uploads
 
 INBOX, BLOBS = weed.BUCKETS["inbox"], weed.BUCKETS["blobs"]
 ROOT = ("root-access", "root-secret")

@@ -9,6 +9,8 @@ from dataclasses import dataclass, replace
 import msgspec
 import pytest
 
+from harness.fakes.ledger import FakeLedger
+from harness.worlds.ledger_world import CHAINS, Assets, Deployed
 from polyshare.api import LedgerProof
 from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import keccak256
@@ -20,8 +22,6 @@ from polyshare.ledger.proofs.headers import Header
 from polyshare.ledger.record import COUNT, HEAD, SUCCESSOR, clone_code, next_head, record_of, result_digest
 from polyshare.ports import Ledger, Receipt, Register
 from polyshare.verify.proof import ProvenState, check_block
-from tests.support.fakes.ledger import FakeLedger
-from tests.support.worlds.ledger_world import CHAINS, Assets, Deployed
 
 ZERO = bytes(32)
 

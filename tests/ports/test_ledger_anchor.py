@@ -12,6 +12,9 @@ from typing import Any
 import pytest
 import sqlalchemy as sa
 
+from harness.fakes.ledger import FakeLedger
+from harness.worlds.anchor_world import CrashCountdown, CrashingCatalogue, CrashingLedger, Family, ProcessKilled
+from harness.worlds.ledger_world import CHAINS, Assets, SettableClock, ports_for, states
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import transactions, writes
 from polyshare.domain.assets import Kind
@@ -21,9 +24,6 @@ from polyshare.ledger.chain.read import read_registry
 from polyshare.ledger.rpc import Nodes
 from polyshare.operations.registration.anchor import anchor
 from polyshare.ports import Ledger, Register
-from tests.support.fakes.ledger import FakeLedger
-from tests.support.worlds.anchor_world import CrashCountdown, CrashingCatalogue, CrashingLedger, Family, ProcessKilled
-from tests.support.worlds.ledger_world import CHAINS, Assets, SettableClock, ports_for, states
 
 
 @pytest.fixture(params=["fake", *CHAINS])

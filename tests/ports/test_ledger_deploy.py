@@ -9,6 +9,8 @@ from typing import Any
 
 import pytest
 
+from harness.servers.http_server import free_port
+from harness.worlds.ledger_world import CHAINS, Assets, Chain, Deployed, chain, qbft, read_contract_of
 from polyshare.errors import Conflict, Forbidden, Misconfigured, Mismatch, Unavailable
 from polyshare.ledger.chain.contract import call_data, created_address, is_writer, wait_for_receipt
 from polyshare.ledger.chain.deploy import DeploymentStep, allow, deploy, plan, send
@@ -23,8 +25,6 @@ from polyshare.ledger.embedded.node import NodeFolder
 from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import NodeRefused, Nodes, Rpc, hexadecimal
 from polyshare.settings import Settings
-from tests.support.servers.http_server import free_port
-from tests.support.worlds.ledger_world import CHAINS, Assets, Chain, Deployed, chain, qbft, read_contract_of
 
 
 @pytest.fixture(params=CHAINS, scope="module")

@@ -19,6 +19,8 @@ from cryptography.hazmat.primitives.asymmetric.utils import Prehashed
 from moto.kms.utils import ECDSAPrivateKey
 from moto.server import ThreadedMotoServer
 
+from harness.servers.http_server import free_port
+from harness.worlds.ledger_world import Assets, Chain, chain
 from polyshare.cli import main
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Misconfigured, Unavailable
@@ -27,8 +29,6 @@ from polyshare.ledger.chain.keys import ORDER
 from polyshare.ledger.chain.kms import KmsSigner
 from polyshare.ledger.chain.signing import find_signer, sign_transaction
 from polyshare.ledger.chain.writer import ChainLedger
-from tests.support.servers.http_server import free_port
-from tests.support.worlds.ledger_world import Assets, Chain, chain
 
 REGION = "eu-central-1"
 

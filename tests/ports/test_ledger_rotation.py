@@ -9,6 +9,8 @@ from typing import Any
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.anchor_world import CrashCountdown, CrashingLedger, Family, ProcessKilled
+from harness.worlds.ledger_world import CHAINS, Assets, Deployed, SettableClock, chain, ports_for, qbft, states
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import transactions
 from polyshare.errors import Misconfigured
@@ -17,8 +19,6 @@ from polyshare.ledger.chain.keys import make_key
 from polyshare.ledger.chain.rights import allowing
 from polyshare.ledger.chain.writer import ChainLedger
 from polyshare.operations.registration.anchor import anchor
-from tests.support.worlds.anchor_world import CrashCountdown, CrashingLedger, Family, ProcessKilled
-from tests.support.worlds.ledger_world import CHAINS, Assets, Deployed, SettableClock, chain, ports_for, qbft, states
 
 
 @pytest.fixture(params=CHAINS, scope="module")

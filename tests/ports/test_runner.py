@@ -17,13 +17,13 @@ from typing import Any
 
 import pytest
 
+from harness.cluster.kube_stub import Kube, serving
+from harness.fakes.runner import FakeRunner
 from polyshare.domain.job import NO_ROOM, Job, Runner, RunnerState, RunState
 from polyshare.errors import Invalid, Unavailable
 from polyshare.jobs.argo.kubernetes import WORKFLOWS
 from polyshare.jobs.argo.runner import ArgoRunner
 from polyshare.jobs.local import LocalRunner
-from tests.support.cluster.kube_stub import Kube, serving
-from tests.support.fakes.runner import FakeRunner
 
 
 class Nobody:

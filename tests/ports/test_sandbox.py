@@ -17,12 +17,12 @@ from pathlib import Path
 import psutil
 import pytest
 
+from harness.attackers.sandbox_attacks import ATTACKS, Ended, attack, bare
+from harness.machines.machine import wait_until
+from harness.paths import ROOT
 from polyshare.sandbox.isolation import bubblewrap, host
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import HOME, Mount, Prepared, Run
-from tests.support.attackers.sandbox_attacks import ATTACKS, Ended, attack, bare
-from tests.support.machines.machine import wait_until
-from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.slow
 
@@ -47,7 +47,7 @@ def attack_targets(tmp_path_factory: pytest.TempPathFactory) -> Iterator[dict[st
 
 def ordinary(command: list[str], *, namespaces: bool = True) -> list[str]:
     """A command that runs as an ordinary user, with user namespaces allowed or forbidden."""
-    refuse = [sys.executable if os.geteuid() else _python(), str(ROOT / "tests/support/machines/without_namespaces.py")]
+    refuse = [sys.executable if os.geteuid() else _python(), str(ROOT / "harness/machines/without_namespaces.py")]
     inner = command if namespaces else [*refuse, *command]
     if os.geteuid() != 0:
         return inner
@@ -71,7 +71,7 @@ def program(*arguments: str, namespaces: bool = True) -> subprocess.CompletedPro
     """Run sandbox_attacks.py as an ordinary user."""
     python = sys.executable if os.geteuid() else _python()
     packages = next(path for path in sys.path if path.endswith("site-packages"))
-    command = [python, str(ROOT / "tests/support/attackers/sandbox_attacks.py"), *arguments]
+    command = [python, str(ROOT / "harness/attackers/sandbox_attacks.py"), *arguments]
     environ = {
         **os.environ,
         "PYTHONPATH": f"{ROOT}/shared:{packages}",
@@ -127,7 +127,7 @@ def start_runner(tmp_path: Path, before: str = "") -> subprocess.Popen[bytes]:
     (tmp_path / "model").mkdir(parents=True)
     starter = (
         "import os, sys; from pathlib import Path; from polyshare.sandbox.isolation import bubblewrap\n"
-        "from polyshare.sandbox.run import *; from tests.support.attackers.sandbox_attacks import bare\n"
+        "from polyshare.sandbox.run import *; from harness.attackers.sandbox_attacks import bare\n"
         f"folder = Path({str(tmp_path)!r})\n"
         "code = \"import time\\nwhile True: open('/opt/ml/model/alive', 'a').write('x'); time.sleep(.05)\"\n"
         "sandbox = bubblewrap.probe(); print(flush=True)\n"

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
+from harness.paths import CACHE, ROOT
 from polyshare.errors import Invalid, NotFound, Unavailable
 from polyshare.sandbox import environment
 from polyshare.sandbox.isolation import bubblewrap, container
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Mount, Prepared, Run
-from tests.support.paths import CACHE, ROOT
 
 pytestmark = pytest.mark.slow
 

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from harness.attackers.sandbox_attacks import MIB, bare
 from polyshare.sandbox.isolation import bubblewrap
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Run
-from tests.support.attackers.sandbox_attacks import MIB, bare
 
 pytestmark = pytest.mark.slow
 

@@ -9,15 +9,15 @@ from pathlib import Path
 import psutil
 import pytest
 
+from harness.attackers.sandbox_attacks import bare
+from harness.machines.machine import wait_until
+from harness.paths import ROOT
+from harness.samples.folders import write
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.isolation import bubblewrap, landlock
 from polyshare.sandbox.isolation.process import PlainProcess
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Mount, Run
-from tests.support.attackers.sandbox_attacks import bare
-from tests.support.machines.machine import wait_until
-from tests.support.paths import ROOT
-from tests.support.samples.folders import write
 
 pytestmark = pytest.mark.slow
 

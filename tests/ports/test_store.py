@@ -15,13 +15,13 @@ from dataclasses import dataclass
 
 import pytest
 
+from harness.fakes.store import MemoryStore
+from harness.servers.seaweedfs import SeaweedFS, over_http, s3_store
+from harness.servers.stores import Emulator, new_name
 from polyshare.errors import Mismatch, NotFound, Unavailable
 from polyshare.ports import Bucket, Signed, Store
 from polyshare.store.probe import as_store
 from polyshare.store.s3 import S3Store
-from tests.support.fakes.store import MemoryStore
-from tests.support.servers.seaweedfs import SeaweedFS, over_http, s3_store
-from tests.support.servers.stores import Emulator, new_name
 
 BIG = 5 * 1024 * 1024  # the minimum size of all parts but the last in S3
 Make = Callable[[str, Signed, bytes], tuple[int, bytes]]

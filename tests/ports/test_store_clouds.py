@@ -12,13 +12,13 @@ from azure.core.credentials import AccessToken
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
+from harness.servers.stores import ACCOUNT, emulating, new_name
 from polyshare.domain.store_url import StoreUrl
 from polyshare.errors import Misconfigured, Unavailable
 from polyshare.ports import Bucket
 from polyshare.store.azure import AzureStore
 from polyshare.store.google import GoogleStore
 from polyshare.store.probe import probe
-from tests.support.servers.stores import ACCOUNT, emulating, new_name
 
 pytestmark = pytest.mark.slow
 BUCKETS = {bucket: f"test-{bucket}" for bucket in Bucket}

@@ -7,6 +7,8 @@ from dataclasses import replace
 
 import pytest
 
+from harness.servers.minio import Minio
+from harness.worlds.world import World
 from polyshare.catalogue.tables import assets
 from polyshare.errors import Conflict
 from polyshare.operations.uploads.lifecycle import drop
@@ -14,8 +16,6 @@ from polyshare.ports import Bucket
 from polyshare.store.inbox import StoreInbox
 from polyshare.store.probe import probe
 from polyshare.store.s3 import S3Store
-from tests.support.servers.minio import Minio
-from tests.support.worlds.world import World
 
 
 @pytest.fixture

@@ -17,13 +17,13 @@ from botocore.auth import S3SigV4QueryAuth
 from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
+from harness.servers.http_server import QuietHandler
 from polyshare import bootstrap
 from polyshare.errors import Misconfigured, Unavailable
 from polyshare.ports import Bucket
 from polyshare.settings import Settings
 from polyshare.store.keys import RoleCredentials
 from polyshare.store.s3 import S3Store
-from tests.support.servers.http_server import QuietHandler
 
 REGION = "eu-west-1"
 HOUR, SOON = 3600, 300  # botocore renews sessions that expire within 10 minutes

@@ -24,6 +24,8 @@ from botocore.client import Config
 from botocore.exceptions import ClientError
 from botocore.parsers import ResponseParserError
 
+from harness.servers.http_server import QuietHandler
+from harness.servers.seaweedfs import serving
 from polyshare.errors import Invalid
 from polyshare.ports import Bucket
 from polyshare.stack.keyring import Keyring
@@ -32,8 +34,6 @@ from polyshare.stack.listening import inner_ports
 from polyshare.stack.processes import Supervisor
 from polyshare.stack.seaweedfs import weed
 from polyshare.stack.seaweedfs.inbox_keys import InboxKeys
-from tests.support.servers.http_server import QuietHandler
-from tests.support.servers.seaweedfs import serving
 
 INBOX, BLOBS = weed.BUCKETS["inbox"], weed.BUCKETS["blobs"]
 

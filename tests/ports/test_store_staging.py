@@ -10,6 +10,11 @@ import httpx
 import pytest
 from azure.storage.blob import BlobClient
 
+from harness.fakes.runner import FakeRunner
+from harness.seed import SEED
+from harness.servers.seaweedfs import over_http
+from harness.servers.stores import new_name
+from harness.worlds.world import Files, RunnerTransport, World
 from polyshare import api
 from polyshare.catalogue.tables import assets
 from polyshare.domain.hashing import SMALLEST_PART
@@ -19,11 +24,6 @@ from polyshare.ports import Bucket, Signed
 from polyshare.store.inbox import StoreInbox
 from polyshare.store.probe import as_store
 from polyshare.store.staging import STAGING, StagingStore
-from tests.support.fakes.runner import FakeRunner
-from tests.support.seed import SEED
-from tests.support.servers.seaweedfs import over_http
-from tests.support.servers.stores import new_name
-from tests.support.worlds.world import Files, RunnerTransport, World
 
 pytestmark = pytest.mark.slow
 LARGE = bytes(SMALLEST_PART) + b"tail"

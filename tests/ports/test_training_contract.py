@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
+from harness import contract
 from polyshare.errors import Unavailable
 from polyshare.jobs.steps import perform
 from polyshare.sandbox import environment
 from polyshare.sandbox.isolation import bubblewrap, container, landlock
 from polyshare.sandbox.isolation.process import PlainProcess
-from tests.support import contract
 
 
 def engine():

@@ -9,10 +9,10 @@ import tarfile
 import tempfile
 from pathlib import Path
 
+from harness.machines import releases
+from harness.machines.machine import Machine
+from harness.paths import VECTORS
 from tests.releases.registries import describe, fill
-from tests.support.machines import releases
-from tests.support.machines.machine import Machine
-from tests.support.paths import VECTORS
 
 # Logs and caches name the paths of the machine that recorded them.
 _LEFT_OUT = ("./.cache", "./data/log")

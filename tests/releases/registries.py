@@ -9,10 +9,10 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from harness.machines import releases
+from harness.machines.machine import wait_until
 from polyshare.errors import PolyshareError
 from polyshare.stack.layout import read_json
-from tests.support.machines import releases
-from tests.support.machines.machine import wait_until
 
 PROGRAMS = Path(__file__).with_name("programs")
 PREDICT = "run", "fetched/translation/model.onnx", "--input", "digit.csv", "--output"

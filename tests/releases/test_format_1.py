@@ -16,6 +16,9 @@ import pytest
 import sqlalchemy as sa
 from msgspec import convert, to_builtins
 
+from harness.machines.format_1 import Cluster, Embedded
+from harness.machines.machine import polyshare_command, wait_until
+from harness.proofs.verdicts import in_javascript
 from polyshare import Client, api
 from polyshare.client import Profile
 from polyshare.client.proofs.successor import follow
@@ -31,9 +34,6 @@ from polyshare.stack.layout import read_json
 from polyshare.verify import LocalFiles, verify, verify_document
 from tests.releases.pages import check_pages
 from tests.releases.registries import check_refused
-from tests.support.machines.format_1 import Cluster, Embedded
-from tests.support.machines.machine import polyshare_command, wait_until
-from tests.support.proofs.verdicts import in_javascript
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]  # the first run installs the environments of both releases
 

@@ -7,13 +7,13 @@ import time
 
 import pytest
 
+from harness.documentation.manual import blocks
+from harness.machines import releases
+from harness.machines.machine import Machine, wait_until
+from harness.paths import ROOT
 from polyshare.stack.formats import FORMAT, format_of
 from polyshare.stack.layout import Layout
 from tests.releases import registries
-from tests.support.documentation.manual import blocks
-from tests.support.machines import releases
-from tests.support.machines.machine import Machine, wait_until
-from tests.support.paths import ROOT
 
 pytestmark = pytest.mark.slow
 

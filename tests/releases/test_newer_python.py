@@ -5,9 +5,9 @@ import subprocess
 import pandas as pd
 import pytest
 
-from tests.support.machines import releases
-from tests.support.machines.machine import Machine
-from tests.support.paths import ROOT
+from harness.machines import releases
+from harness.machines.machine import Machine
+from harness.paths import ROOT
 
 NEWEST = ".make/newest-python"
 DIGITS = ROOT / "examples/digits/train"

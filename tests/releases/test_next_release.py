@@ -14,13 +14,13 @@ from typing import Any
 import pytest
 import sqlalchemy as sa
 
+from harness.machines.machine import Machine
+from harness.paths import ROOT, STARTUP
+from harness.servers.postgres_server import MakeDatabase
 from polyshare.catalogue.migrate import upgrade
 from polyshare.catalogue.tables import REVISION
 from polyshare.stack.formats import FORMAT, format_of, write_format
 from polyshare.stack.layout import Layout, read_json
-from tests.support.machines.machine import Machine
-from tests.support.paths import ROOT, STARTUP
-from tests.support.servers.postgres_server import MakeDatabase
 
 pytestmark = pytest.mark.slow
 

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
+from harness.machines import releases
+from harness.worlds.world import World, listed_for, rebuilt
 from polyshare.catalogue.migrate import upgrade
 from polyshare.errors import Erased
 from polyshare.ports import Bucket
 from polyshare.stack.doctor.machine import older_translations
-from tests.support.machines import releases
-from tests.support.worlds.world import World, listed_for, rebuilt
 
 MEMBERS = {"alice", "bob", "rita", "ada"}
 ALL = {*MEMBERS, "carol", "dave", "anybody"}

@@ -7,13 +7,13 @@ import tarfile
 
 import pytest
 
+from harness.machines import releases
+from harness.machines.machine import Machine
 from polyshare.stack.formats import FORMAT
 from polyshare.stack.layout import read_json
 from tests.releases import registries
 from tests.releases.pages import check_pages
 from tests.releases.record import archive_of
-from tests.support.machines import releases
-from tests.support.machines.machine import Machine
 
 pytestmark = pytest.mark.slow
 

@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 import sqlalchemy as sa
 
+from harness.machines import releases
+from harness.machines.machine import Machine
+from harness.servers.postgres_server import MakeDatabase
 from polyshare.catalogue import migrate
 from polyshare.errors import Conflict
 from polyshare.stack.formats import FORMAT
 from tests.releases.registries import check_refused
-from tests.support.machines import releases
-from tests.support.machines.machine import Machine
-from tests.support.servers.postgres_server import MakeDatabase
 
 pytestmark = pytest.mark.slow
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.machines import releases
-from tests.support.paths import ROOT
+from harness.machines import releases
+from harness.paths import ROOT
 
 CONTRACTS = "shared/polyshare/ledger/contracts"
 DIGESTS = {  # by the first format that had these contracts

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from harness.machines import releases
 from polyshare.sandbox import definitions, sources
-from tests.support.machines import releases
 
 pytestmark = pytest.mark.slow
 

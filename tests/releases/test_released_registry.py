@@ -14,14 +14,14 @@ from typing import Any
 
 import pytest
 
+from harness.machines import releases
+from harness.machines.machine import Machine, wait_until
+from harness.paths import CACHE
 from polyshare.sandbox import sources
 from polyshare.stack.formats import FORMAT
 from polyshare.stack.layout import read_json
 from tests.releases import registries
 from tests.releases.pages import check_pages
-from tests.support.machines import releases
-from tests.support.machines.machine import Machine, wait_until
-from tests.support.paths import CACHE
 
 pytestmark = [pytest.mark.slow, pytest.mark.in_ci("format-2-sqlite")]
 

@@ -4,14 +4,14 @@ import json
 
 import pytest
 
+from harness.machines import releases
+from harness.machines.machine import Machine
+from harness.paths import ROOT
+from harness.samples.folders import write
 from polyshare.jobs import contract
 from polyshare.sandbox import sources
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
-from tests.support.machines import releases
-from tests.support.machines.machine import Machine
-from tests.support.paths import ROOT
-from tests.support.samples.folders import write
 
 pytestmark = pytest.mark.slow
 LIBRARY = "shared/polyshare"

@@ -9,6 +9,7 @@ import msgspec
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import ADMIN, ALICE, ANONYMOUS, World
 from polyshare.catalogue.tables import jobs
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import digest_bytes
@@ -17,7 +18,6 @@ from polyshare.operations.jobs.requests import begin
 from polyshare.operations.reading.fetch_asset import document
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.rebuild import rebuild
-from tests.support.worlds.world import ADMIN, ALICE, ANONYMOUS, World
 
 OWNER = Caller("olga", {"other": Role.PUBLISHER})
 FRAMEWORK = {"framework": "scikit-learn"}  # the framework used to translate the fake runner's models

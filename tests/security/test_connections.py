@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 import uvicorn
 
+from harness.machines.machine import Machine
 from polyshare.web.connection import LimitedProtocol
-from tests.support.machines.machine import Machine
 
 GET = b"GET / HTTP/1.1\r\nhost: here\r\n"
 POST = b"POST / HTTP/1.1\r\nhost: here\r\ncontent-length: 12\r\n\r\n"

@@ -14,12 +14,12 @@ from pathlib import Path
 import httpx
 import pytest
 
+from harness.paths import CACHE
+from harness.servers.job_platform import Platform, serving
+from harness.servers.local_runner import daemon
 from polyshare.domain.job import Job, RunnerState, RunState
 from polyshare.jobs.local import LocalRunner
 from polyshare.sandbox import environment
-from tests.support.paths import CACHE
-from tests.support.servers.job_platform import Platform, serving
-from tests.support.servers.local_runner import daemon
 
 pytestmark = pytest.mark.slow
 

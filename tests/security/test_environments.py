@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
+from harness.machines.machine import Machine, wait_until
+from harness.paths import CACHE, ROOT
+from harness.samples.parcels import write
 from polyshare.sandbox import environment, sources
-from tests.support.machines.machine import Machine, wait_until
-from tests.support.paths import CACHE, ROOT
-from tests.support.samples.parcels import write
 
 
 @pytest.fixture

@@ -5,17 +5,17 @@ from dataclasses import replace
 import msgspec
 import pytest
 
+from harness.access.doors import DOORS, knock
+from harness.samples.echo_model import echo_model
+from harness.samples.parcels import HEADER, changed, text
+from harness.servers.receiver import receiving
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.scored_models import ROWS, add_model, add_rows, evaluate, translation
+from harness.worlds.world import ADMIN, ALICE, CAROL, DAVE, World
 from polyshare.domain.assets import Caller, Role
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
 from polyshare.operations.evaluations.views import OTHER_ERROR, PARTNER_ERRORS
 from polyshare.operations.recovery.rebuild import rebuild
-from tests.support.access.doors import DOORS, knock
-from tests.support.samples.echo_model import echo_model
-from tests.support.samples.parcels import HEADER, changed, text
-from tests.support.servers.receiver import receiving
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.scored_models import ROWS, add_model, add_rows, evaluate, translation
-from tests.support.worlds.world import ADMIN, ALICE, CAROL, DAVE, World
 
 MARKER = "zyxwell"
 PARTNERS_ADMIN = Caller("cora", {"other": Role.ADMIN})

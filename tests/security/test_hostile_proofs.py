@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import Browser
 
-from tests.support.attackers.attacks import ATTACKS, attacked, case
-from tests.support.proofs.verdicts import FILE, PAGE, in_javascript, judge, verdicts
+from harness.attackers.attacks import ATTACKS, attacked, case
+from harness.proofs.verdicts import FILE, PAGE, in_javascript, judge, verdicts
 
 
 def test_verifier_for_browsers_reads_the_list_of_a_packed_dataset() -> None:

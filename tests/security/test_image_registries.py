@@ -12,12 +12,12 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from harness.servers.http_server import running
+from harness.worlds.world import World
 from polyshare.errors import Invalid, Unavailable
 from polyshare.sandbox import image_tags
 from polyshare.sandbox.isolation import container
 from polyshare.transport.destinations import Destinations
-from tests.support.servers.http_server import running
-from tests.support.worlds.world import World
 
 DIGEST = "sha256:" + "ab" * 32
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import msgspec
 import pytest
 
+from harness.worlds.world import World
 from polyshare.ports import Bucket
-from tests.support.worlds.world import World
 
 HUGE = 40_000_000
 

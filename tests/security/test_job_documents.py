@@ -8,12 +8,12 @@ from typing import Any
 import httpx
 import pytest
 
+from harness.paths import CACHE
+from harness.servers.job_platform import Platform
 from polyshare.errors import Invalid
 from polyshare.jobs.remote import JobUrl
 from polyshare.jobs.steps import Place, perform
 from polyshare.sandbox import environment
-from tests.support.paths import CACHE
-from tests.support.servers.job_platform import Platform
 
 PIN = f"sha256:{'0' * 64}"
 

@@ -14,14 +14,14 @@ from pathlib import Path
 import psutil
 import pytest
 
+from harness.machines.machine import wait_until
+from harness.paths import CACHE
+from harness.servers.job_platform import Platform
+from harness.servers.local_runner import daemon
 from polyshare.domain.job import Job
 from polyshare.jobs.local import MOST_FAILURES, LocalRunner
 from polyshare.sandbox import environment
 from polyshare.translation import model_search
-from tests.support.machines.machine import wait_until
-from tests.support.paths import CACHE
-from tests.support.servers.job_platform import Platform
-from tests.support.servers.local_runner import daemon
 
 pytestmark = pytest.mark.slow
 

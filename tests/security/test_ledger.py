@@ -10,9 +10,9 @@ from typing import Any
 import httpx
 import pytest
 
+from harness.machines.machine import Machine, wait_until
+from harness.paths import ROOT
 from polyshare.stack.layout import read_json
-from tests.support.machines.machine import Machine, wait_until
-from tests.support.paths import ROOT
 
 ADDRESS = "0x" + "11" * 20
 

@@ -7,14 +7,14 @@ from urllib.parse import quote
 import httpx
 import pytest
 
+from harness.access import marked
+from harness.access.doors import DOORS
+from harness.access.marked import FORMATS, MARK, marks_in
+from harness.access.planted import Planted, unzipped
+from harness.machines.machine import Machine, wait_until
+from harness.samples.folders import write
+from harness.seed import SEED
 from polyshare.errors import Conflict
-from tests.support.access import marked
-from tests.support.access.doors import DOORS
-from tests.support.access.marked import FORMATS, MARK, marks_in
-from tests.support.access.planted import Planted, unzipped
-from tests.support.machines.machine import Machine, wait_until
-from tests.support.samples.folders import write
-from tests.support.seed import SEED
 
 pytestmark = pytest.mark.slow
 TABLE = Planted().table.drop(columns="account")[["owner", "town", "r0", "r1", "grade"]]

@@ -11,9 +11,9 @@ import httpx
 import psutil
 import pytest
 
+from harness.machines.machine import Machine
 from polyshare.stack.embedded.app import create
 from polyshare.stack.layout import read_json, write_json
-from tests.support.machines.machine import Machine
 
 pytestmark = pytest.mark.slow
 

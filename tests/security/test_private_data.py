@@ -9,10 +9,10 @@ import httpx
 import numpy as np
 import pytest
 
-from tests.support.access import planted
-from tests.support.access.planted import Planted
-from tests.support.samples.folders import write
-from tests.support.seed import SEED
+from harness.access import planted
+from harness.access.planted import Planted
+from harness.samples.folders import write
+from harness.seed import SEED
 
 PLACES = random.Random(SEED).sample(sorted(planted.PLACES), len(planted.PLACES))
 NETWORK = planted.network(zip(planted.FORMS, itertools.cycle(PLACES))).replace('os.environ["SM_MODEL_DIR"] + "/', '"')

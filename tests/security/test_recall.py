@@ -4,6 +4,7 @@ from contextlib import closing
 
 import pytest
 
+from harness.worlds.world import ALICE, BOB, CAROL, Files, World, listed_for, rebuilt
 from polyshare.catalogue.assets import get_asset
 from polyshare.catalogue.tables import files
 from polyshare.domain.assets import ANONYMOUS
@@ -11,7 +12,6 @@ from polyshare.errors import Conflict, Forbidden, NotFound
 from polyshare.operations.journal.changes import ErasureBegun
 from polyshare.operations.reading.status import status
 from polyshare.ports import Bucket
-from tests.support.worlds.world import ALICE, BOB, CAROL, Files, World, listed_for, rebuilt
 
 pytestmark = pytest.mark.in_ci("sqlite")
 

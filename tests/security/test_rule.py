@@ -1,6 +1,6 @@
-"""Every route × kind of asset × history × caller, against tests/support/access/rule.py.
+"""Every route × kind of asset × history × caller, against harness/access/rule.py.
 
-Classify each new route: in tests/support/access/doors.py if it leads to an asset, and otherwise in OTHERS.
+Classify each new route: in harness/access/doors.py if it leads to an asset, and otherwise in OTHERS.
 """
 
 import sqlite3
@@ -8,10 +8,7 @@ from contextlib import closing
 
 import pytest
 
-from polyshare.domain.assets import ANONYMOUS
-from polyshare.operations.reading.status import status
-from polyshare.operations.recovery.outdated import check_database
-from tests.support.access.doors import (
+from harness.access.doors import (
     DATASET,
     DOORS,
     FILES,
@@ -23,9 +20,12 @@ from tests.support.access.doors import (
     filled,
     knock,
 )
-from tests.support.access.rule import Facts
-from tests.support.worlds.http_world import FOLDER, HttpWorld
-from tests.support.worlds.world import ADMIN, ALICE, BOB, CAROL, DAVE, READER, function
+from harness.access.rule import Facts
+from harness.worlds.http_world import FOLDER, HttpWorld
+from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, DAVE, READER, function
+from polyshare.domain.assets import ANONYMOUS
+from polyshare.operations.reading.status import status
+from polyshare.operations.recovery.outdated import check_database
 
 OTHERS = """
 # Jobs, which have their requester's access: see test_access.py.

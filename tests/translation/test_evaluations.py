@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from tests.support.paths import TRANSLATION
-from tests.support.samples.parcels import write
-from tests.support.translation import workshop
-from tests.support.translation.evaluations import evaluated
+from harness.paths import TRANSLATION
+from harness.samples.parcels import write
+from harness.translation import workshop
+from harness.translation.evaluations import evaluated
 
 pytestmark = pytest.mark.slow
 

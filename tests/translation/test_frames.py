@@ -9,6 +9,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from harness.paths import CACHE
+from harness.translation.workshop import run
 from polyshare.client.mlflow_model import OnnxModel
 from polyshare.hardware.conform import conform
 from polyshare.hardware.providers import Target, named
@@ -17,8 +19,6 @@ from polyshare.hardware.unsandboxed import run as run_onnx
 from polyshare.translation import certificate
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.pipeline import TranslationFailed
-from tests.support.paths import CACHE
-from tests.support.translation.workshop import run
 
 pytestmark = pytest.mark.slow
 
@@ -38,7 +38,7 @@ def predictions(model, file):
 @pytest.mark.parametrize(("seed", "booster"), SEEDS)
 def test_run_answers_as_predict_does(seed, booster, residents, tmp_path):
     environment = "uv:translator-boosting" if booster else "uv:translator-sklearn"
-    run(environment, "-P", "-m", "tests.support.translation.frames", str(seed), str(tmp_path), booster)
+    run(environment, "-P", "-m", "harness.translation.frames", str(seed), str(tmp_path), booster)
     expected = json.loads((tmp_path / "expected.json").read_text())
     made = residents.workshop(tmp_path / "w").translate(tmp_path, EXAMPLE)
     document = certificate.decode(made.certificate.read_bytes())
@@ -61,7 +61,7 @@ def test_run_answers_as_predict_does(seed, booster, residents, tmp_path):
 
 @pytest.mark.exhaustive
 def test_conform_generates_the_same_rows_of_the_file(residents, tmp_path):
-    run("uv:translator-sklearn", "-P", "-m", "tests.support.translation.frames", "0", str(tmp_path))
+    run("uv:translator-sklearn", "-P", "-m", "harness.translation.frames", "0", str(tmp_path))
     made = residents.workshop(tmp_path / "w").translate(tmp_path, EXAMPLE)
     found = conform(made.model.parent, CPU, cache=CACHE, data=tmp_path / "test")
     assert (found.outcome, found.as_certified, found.rows["file"]) == ("MATCH", True, 300)

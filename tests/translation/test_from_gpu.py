@@ -5,9 +5,9 @@ import json
 import numpy as np
 import pytest
 
+from harness.translation import from_gpu
+from harness.translation.workshop import Workshop, run
 from polyshare.translation import certificate
-from tests.support.translation import from_gpu
-from tests.support.translation.workshop import Workshop, run
 
 PROGRAM = """
 import sys, torch

@@ -9,6 +9,7 @@ from pathlib import Path
 import jsonschema
 import pytest
 
+from harness.translation.workshop import Workshop, handmade_translator, prepare
 from polyshare.sandbox.run import Prepared
 from polyshare.translation import agreement, certificate
 from polyshare.translation.certificate import Certificate
@@ -17,7 +18,6 @@ from polyshare.translation.model_search import NativeModel
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.pipeline import TranslationFailed
 from polyshare.translation.translators import Translator
-from tests.support.translation.workshop import Workshop, handmade_translator, prepare
 
 pytestmark = pytest.mark.slow
 

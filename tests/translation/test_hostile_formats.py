@@ -14,10 +14,10 @@ from pathlib import Path
 
 import pytest
 
+from harness.paths import TRANSLATION
+from harness.translation.workshop import Workshop, run, train
 from polyshare.sandbox.limits import Limits
 from polyshare.translation.pipeline import TranslationFailed
-from tests.support.paths import TRANSLATION
-from tests.support.translation.workshop import Workshop, run, train
 
 pytestmark = pytest.mark.slow
 

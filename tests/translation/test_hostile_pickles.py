@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
+from harness.paths import TRANSLATION
+from harness.translation.workshop import Workshop, run
 from polyshare.errors import Invalid
 from polyshare.sandbox.limits import Limits
 from polyshare.translation.pipeline import TranslationFailed
-from tests.support.paths import TRANSLATION
-from tests.support.translation.workshop import Workshop, run
 
 pytestmark = pytest.mark.slow
 

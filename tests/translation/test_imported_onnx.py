@@ -4,9 +4,9 @@ import shutil
 
 import pytest
 
+from harness.paths import VECTORS
+from harness.translation.workshop import Workshop
 from polyshare.translation.pipeline import TranslationFailed
-from tests.support.paths import VECTORS
-from tests.support.translation.workshop import Workshop
 
 pytestmark = pytest.mark.slow
 

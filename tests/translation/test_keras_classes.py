@@ -7,15 +7,15 @@ import json
 import numpy as np
 import pytest
 
+from harness.translation import own_answers
+from harness.translation.workshop import Workshop, run
 from polyshare.translation.pipeline import TranslationFailed
-from tests.support.translation import own_answers
-from tests.support.translation.workshop import Workshop, run
 
 pytestmark = pytest.mark.exhaustive
 
 PROGRAM = """
 import os, sys, keras, numpy
-from tests.support.translation.own_answers import record
+from harness.translation.own_answers import record
 
 class Block(keras.layers.Layer):
     def __init__(self, units):

@@ -7,8 +7,8 @@ import json
 import numpy as np
 import pytest
 
+from harness.translation import own_answers, workshop
 from polyshare.translation.pipeline import TranslationFailed
-from tests.support.translation import own_answers, workshop
 
 pytestmark = pytest.mark.exhaustive  # a minute, mostly for three imports of TensorFlow
 
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.exhaustive  # a minute, mostly for three imports of Ten
 @pytest.fixture(scope="module")
 def trained(slow, tmp_path_factory):
     folder = tmp_path_factory.mktemp("programs")
-    workshop.run("uv:translator-tensorflow", "-P", "-m", "tests.support.translation.keras_programs", str(folder))
+    workshop.run("uv:translator-tensorflow", "-P", "-m", "harness.translation.keras_programs", str(folder))
     return folder
 
 

@@ -5,8 +5,8 @@ import json
 import numpy as np
 import pytest
 
+from harness.translation import workshop
 from polyshare.toolkit.data.scores import ClassScores, Finds, LabelledAnswers, baseline
-from tests.support.translation import workshop
 
 pytestmark = pytest.mark.slow
 

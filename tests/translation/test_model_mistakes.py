@@ -9,9 +9,9 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from harness.translation.workshop import Workshop, run
 from polyshare.translation import certificate
 from polyshare.translation.pipeline import TranslationFailed
-from tests.support.translation.workshop import Workshop, run
 
 pytestmark = pytest.mark.exhaustive
 
@@ -51,7 +51,7 @@ HARMLESS = ("ChangesItsInput", "BranchOnType", "TiesOfSorting", "BranchScripted"
 @pytest.fixture(scope="module")
 def saved(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("mistakes")
-    run("uv:translator-torch", "-P", "-m", "tests.support.translation.models.torch_mistakes", str(folder))
+    run("uv:translator-torch", "-P", "-m", "harness.translation.models.torch_mistakes", str(folder))
     assert {path.name for path in folder.iterdir()} == {*MISTAKES, *HARMLESS}
     return folder
 

@@ -12,12 +12,12 @@ from pathlib import Path
 import jsonschema
 import pytest
 
+from harness.paths import TRANSLATION
+from harness.translation import declared, from_gpu
+from harness.translation.measurement import measuring
+from harness.translation.workshop import Workshop, run, train
 from polyshare.translation import certificate
 from polyshare.translation.pipeline import Translated, TranslationFailed
-from tests.support.paths import TRANSLATION
-from tests.support.translation import declared, from_gpu
-from tests.support.translation.measurement import measuring
-from tests.support.translation.workshop import Workshop, run, train
 
 AGAIN = TRANSLATION / "again.py"
 MODELS = declared.models()

@@ -11,6 +11,9 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from harness.predictions.doors import Doors, Refusal
+from harness.translation.workshop import Workshop
+from harness.worlds.served_model import as_model, call
 from polyshare.client.mlflow_model import OnnxModel
 from polyshare.hardware.model_folder import read_certificate
 from polyshare.toolkit.inference import Predictor, Refused
@@ -19,9 +22,6 @@ from polyshare.translation import model_search
 from polyshare.translation.answers import OtherAnswers
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.runs import TranslationFailed
-from tests.support.predictions.doors import Doors, Refusal
-from tests.support.translation.workshop import Workshop
-from tests.support.worlds.served_model import as_model, call
 from tests.translation.programs import final_answers, later_rows, series
 from tests.translation.programs import generated as ways
 from tests.translation.programs.generated import cases

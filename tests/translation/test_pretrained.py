@@ -6,16 +6,16 @@ import shutil
 import numpy as np
 import pytest
 
+from harness.paths import CACHE
+from harness.translation import pretrained, workshop
+from harness.translation.measurement import measuring
+from harness.translation.workshop import Workshop
 from polyshare.hardware.providers import Target, named
 from polyshare.hardware.run import InputPath, limits_for, run
 from polyshare.sandbox.limits import Limits
 from polyshare.translation import certificate
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.pipeline import TranslationFailed
-from tests.support.paths import CACHE
-from tests.support.translation import pretrained, workshop
-from tests.support.translation.measurement import measuring
-from tests.support.translation.workshop import Workshop
 
 pytestmark = pytest.mark.slow
 LIMITS = Limits(memory_bytes=8 * 1024**3, disk_bytes=16 * 1024**3)

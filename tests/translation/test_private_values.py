@@ -8,6 +8,11 @@ from functools import partial
 import numpy as np
 import pytest
 
+from harness.access import planted
+from harness.access.planted import Planted
+from harness.paths import CACHE
+from harness.samples.folders import write
+from harness.seed import SEED
 from polyshare.domain.job_request import CONTRACT_REVISION
 from polyshare.jobs import contract
 from polyshare.sandbox import environment, sources
@@ -15,11 +20,6 @@ from polyshare.sandbox.choose import choose
 from polyshare.sandbox.limits import Limits
 from polyshare.toolkit.data.report import MESSAGES
 from polyshare.translation.pipeline import TranslationFailed
-from tests.support.access import planted
-from tests.support.access.planted import Planted
-from tests.support.paths import CACHE
-from tests.support.samples.folders import write
-from tests.support.seed import SEED
 from tests.translation.programs.trainings import Trained
 
 pytestmark = pytest.mark.slow

@@ -11,12 +11,12 @@ from pathlib import Path
 
 import pytest
 
+from harness.paths import TRANSLATION
+from harness.translation import declared
+from harness.translation.measurement import measuring
+from harness.translation.workshop import Workshop, run, train
 from polyshare.translation import certificate
 from polyshare.translation.pipeline import TranslationFailed
-from tests.support.paths import TRANSLATION
-from tests.support.translation import declared
-from tests.support.translation.measurement import measuring
-from tests.support.translation.workshop import Workshop, run, train
 
 pytestmark = pytest.mark.exhaustive
 MODELS = declared.models(declared.REAL)

@@ -6,8 +6,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.support.paths import ROOT
-from tests.support.seed import SEED
+from harness.paths import ROOT
+from harness.seed import SEED
 
 pytestmark = pytest.mark.slow
 

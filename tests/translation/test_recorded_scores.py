@@ -2,9 +2,9 @@
 
 import pytest
 
+from harness.samples.measurements import csv, drift, meter, notes, ordinary, patients, two_sites
 from polyshare.jobs.steps import perform
 from polyshare.sandbox import environment
-from tests.support.samples.measurements import csv, drift, meter, notes, ordinary, patients, two_sites
 
 FOREST = {"estimator": "random_forest", "n_estimators": 10}
 TRAINERS = [

@@ -10,8 +10,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.support.samples.parcels import write
-from tests.support.translation.evaluations import evaluated
+from harness.samples.parcels import write
+from harness.translation.evaluations import evaluated
 
 pytestmark = pytest.mark.slow
 

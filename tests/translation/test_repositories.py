@@ -6,6 +6,10 @@ import shutil
 import numpy as np
 import pytest
 
+from harness.paths import CACHE, TRANSLATION
+from harness.translation import workshop
+from harness.translation.workshop import Workshop
+from harness.worlds import served_model
 from polyshare.errors import Mismatch
 from polyshare.hardware.conform import conform
 from polyshare.hardware.providers import Target, named
@@ -15,10 +19,6 @@ from polyshare.toolkit.inference import Predictor
 from polyshare.translation import certificate
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.pipeline import TranslationFailed
-from tests.support.paths import CACHE, TRANSLATION
-from tests.support.translation import workshop
-from tests.support.translation.workshop import Workshop
-from tests.support.worlds import served_model
 
 pytestmark = pytest.mark.slow
 CPU = Target(named("cpu"))

@@ -6,14 +6,14 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from harness.paths import CACHE, ROOT
+from harness.samples.staff import LOWEST_SALARY, staff
 from polyshare.domain.job_request import CONTRACT_REVISION
 from polyshare.domain.row_values import FIELD, from_field
 from polyshare.domain.saved import was_searched_for_row_values
 from polyshare.jobs.row_search import find_row_values
 from polyshare.jobs.steps import Place, perform
 from polyshare.sandbox import environment
-from tests.support.paths import CACHE, ROOT
-from tests.support.samples.staff import LOWEST_SALARY, staff
 
 pytestmark = pytest.mark.slow
 

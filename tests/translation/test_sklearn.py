@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
+from harness.paths import TRANSLATION
+from harness.translation.workshop import Workshop, run, train
 from polyshare.sandbox.run import PROGRAMS
 from polyshare.translation import certificate
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.pipeline import Translated, TranslationFailed
-from tests.support.paths import TRANSLATION
-from tests.support.translation.workshop import Workshop, run, train
 
 pytestmark = pytest.mark.slow
 

@@ -8,9 +8,9 @@ import shutil
 
 import pytest
 
+from harness.translation import own_answers, workshop
 from polyshare.errors import Invalid
 from polyshare.translation.pipeline import TranslationFailed
-from tests.support.translation import own_answers, workshop
 
 PROGRAMS = [
     "bundle",
@@ -66,7 +66,7 @@ MISTAKES = [
 @pytest.fixture(scope="module")
 def trained(slow, tmp_path_factory):
     folder = tmp_path_factory.mktemp("programs")
-    workshop.run("uv:translator-boosting", "-P", "-m", "tests.support.translation.table_programs", str(folder))
+    workshop.run("uv:translator-boosting", "-P", "-m", "harness.translation.table_programs", str(folder))
     return folder
 
 

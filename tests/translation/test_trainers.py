@@ -9,14 +9,14 @@ import httpx
 import numpy as np
 import pytest
 
+from harness.paths import CACHE
+from harness.samples.parcels import write
+from harness.servers.job_platform import Platform
+from harness.translation.evaluations import evaluated
+from harness.translation.workshop import Workshop
 from polyshare.jobs.steps import Place, perform
 from polyshare.sandbox import environment
 from polyshare.translation import certificate
-from tests.support.paths import CACHE
-from tests.support.samples.parcels import write
-from tests.support.servers.job_platform import Platform
-from tests.support.translation.evaluations import evaluated
-from tests.support.translation.workshop import Workshop
 
 pytestmark = pytest.mark.exhaustive
 

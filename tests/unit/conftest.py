@@ -1,6 +1,6 @@
 import pytest
 
-from tests.support.worlds.served_model import late_registry
+from harness.worlds.served_model import late_registry
 
 
 @pytest.fixture

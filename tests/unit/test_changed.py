@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.support.paths import ROOT
+from harness.paths import ROOT
 from tools.suites.catalogue import SUITES
 from tools.suites.changed import SUBJECTS, code_of, covering, files_of
 
@@ -21,7 +21,7 @@ def test_a_changed_test_covers_itself_and_prose_needs_no_test():
 
 def test_a_helper_gets_the_tests_around_it():
     assert "tests/e2e/page/test_browser.py" in covering(["tests/e2e/conftest.py"])[0]
-    assert covering(["tests/support/machines/machine.py"])[0] == covering(["tests"])[0]
+    assert covering(["harness/machines/machine.py"])[0] == covering(["tests"])[0]
     assert "qbft" in covering(["tests/infra/qbft/network.py"])[1]
 
 

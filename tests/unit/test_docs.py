@@ -7,14 +7,15 @@ from pathlib import Path
 import click
 import pytest
 
+from harness.paths import ROOT, make_rules
 from polyshare.cli import polyshare
-from tests.support.paths import ROOT, make_rules
 from tools.references import anchor
 
 _PATTERNS = ("*.md", "docs/**/*.md", "examples/*.md", "contracts/*.md", "infra/**/README.md")
 _PAGES = sorted(page for pattern in _PATTERNS for page in ROOT.glob(pattern) if ".terraform" not in page.parts)
 _FOLDERS = (
     "benchmarks",
+    "harness",
     "contracts",
     "docs",
     "examples",
@@ -47,7 +48,7 @@ def test_paths_exist(page: Path) -> None:
     folders = tuple(f"{folder}/" for folder in _FOLDERS)
     paths = {word for word in words if word.startswith(folders) or word.endswith((".py", ".sh", ".sol", ".js"))}
     assert not {path for path in paths - _EXAMPLES if f"/{path.rstrip('/.')}\n" not in _tree()}
-    for module in re.findall(r"python -m ((?:polyshare|benchmarks|tests|tools)[\w.]*)", "\n".join(_code(page))):
+    for module in re.findall(r"python -m ((?:polyshare|benchmarks|harness|tests|tools)[\w.]*)", "\n".join(_code(page))):
         assert re.search(rf"/{module.replace('.', '/')}(/__main__)?\.py\n", _tree()), module
 
 

@@ -12,14 +12,14 @@ from typing import Any
 import pytest
 import sqlalchemy as sa
 
+from harness.paths import ROOT
+from harness.servers.http_server import QuietHandler, listening
+from harness.worlds.http_world import EVENT_TOKEN, HttpWorld, Reply
 from polyshare import events
 from polyshare.catalogue import outbox, tables
 from polyshare.errors import Invalid, Unavailable
 from polyshare.events import BrokerBus, Event
 from polyshare.settings import function_url
-from tests.support.paths import ROOT
-from tests.support.servers.http_server import QuietHandler, listening
-from tests.support.worlds.http_world import EVENT_TOKEN, HttpWorld, Reply
 
 EVENT = Event(events.JOB_READY, "0199f3a1-5c3e-7b02-9c55-0d8f6f2f1a11", subject="a", data={"b": 1.5, "a": ["é"]})
 

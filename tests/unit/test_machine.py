@@ -3,11 +3,11 @@
 import subprocess
 import sys
 
-from tests.support.machines.machine import choose_port
-from tests.support.paths import ROOT
+from harness.machines.machine import choose_port
+from harness.paths import ROOT
 
 
 def test_another_worker_skips_a_chosen_port_on_which_nothing_listens_yet():
     port = choose_port(12_000)
-    program = f"from tests.support.machines.machine import choose_port; print(choose_port({port}))"
+    program = f"from harness.machines.machine import choose_port; print(choose_port({port}))"
     assert int(subprocess.check_output([sys.executable, "-c", program], cwd=ROOT, timeout=120)) > port

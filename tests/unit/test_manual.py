@@ -2,8 +2,8 @@
 
 import re
 
-from tests.support.documentation.manual import DOCS, PAGES, pages_named_in, source_files
-from tests.support.paths import ROOT
+from harness.documentation.manual import DOCS, PAGES, pages_named_in, source_files
+from harness.paths import ROOT
 
 
 def test_the_index_links_to_every_page():

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
+from harness.paths import ROOT
+from harness.worlds.http_world import HttpWorld
 from polyshare import Client, verify
 from polyshare.api import WebhookData
 from polyshare.settings import Settings
 from polyshare.telemetry import logs
-from tests.support.paths import ROOT
-from tests.support.worlds.http_world import HttpWorld
 from tools import references
 from tools.definitions import Definition
 

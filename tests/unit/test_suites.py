@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from tests.support.paths import ROOT, make_rules
+from harness.paths import ROOT, make_rules
 from tools.suites.catalogue import SUITES
 from tools.suites.runs import Suite
 

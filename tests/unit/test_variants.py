@@ -4,7 +4,7 @@ import os
 import subprocess
 import sys
 
-from tests.support.paths import ROOT
+from harness.paths import ROOT
 
 # The marker is filled in, or `make test-changed` would take this file for one with exhaustive tests.
 TEST = """
@@ -20,7 +20,7 @@ def test_it(size, database):
 
 def collect(folder, name, selection):
     (folder / "test_it.py").write_text(TEST.format("in_ci", name))
-    command = [sys.executable, "-m", "pytest", "-p", "tests.support.variants", "--collect-only", "-q", "-m", selection]
+    command = [sys.executable, "-m", "pytest", "-p", "harness.variants", "--collect-only", "-q", "-m", selection]
     environ = os.environ | {"PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_ADDOPTS": ""}
     return subprocess.run(command, cwd=folder, env=environ, capture_output=True, text=True, timeout=120)
 

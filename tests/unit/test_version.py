@@ -2,9 +2,9 @@
 
 import tomllib
 
+from harness.paths import ROOT
+from harness.worlds.http_world import HttpWorld
 from polyshare.cli import main
-from tests.support.paths import ROOT
-from tests.support.worlds.http_world import HttpWorld
 
 VERSION = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
 

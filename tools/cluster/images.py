@@ -10,8 +10,8 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tests.support.cluster.images import Content, ImageRegistry
-from tests.support.paths import BIN, ROOT
+from harness.cluster.images import Content, ImageRegistry
+from harness.paths import BIN, ROOT
 
 _TOOLS = ("cat", "chmod", "chown", "cp", "mkdir", "mv", "rm", "sed")  # called by start.sh of database and ledger
 _POSTGRES = "/usr/lib/postgresql/18"

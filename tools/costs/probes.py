@@ -9,7 +9,7 @@ import marshal
 import py_compile
 from pathlib import Path
 
-from tests.support.paths import ROOT
+from harness.paths import ROOT
 
 FOLDER = ROOT / ".make/costs"
 MAP_BYTES = 65_536

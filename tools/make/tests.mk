@@ -5,7 +5,7 @@ test-demo: .make/newest-python/ready  ## the demo on the newest Python, as in a 
 
 # On a fresh clone, the tests' workers would download and compile the same packages at the same time.
 compile-tests: .make/dev
-	$(WITH_PIP_SETTINGS) $(BIN)/python -m tests.support.machines.large_environments
+	$(WITH_PIP_SETTINGS) $(BIN)/python -m harness.machines.large_environments
 	$(BIN)/pytest --collect-only >/dev/null || true  # the tests report the errors
 
 # Go's compiler, Terraform and its providers are short-lived, and would spend much of their time collecting garbage.

@@ -7,7 +7,7 @@ Two runs with different suites can share a checkout, but the benchmarks need an 
 import argparse
 import sys
 
-from tests.support.paths import ROOT
+from harness.paths import ROOT
 from tools.suites.catalogue import SUITES
 from tools.suites.runs import Suite, changed_since
 

@@ -1,7 +1,7 @@
 """The suites that CI leaves out. Each is a list of steps, and a step is the arguments of a call of `make`."""
 
 from benchmarks.__main__ import BENCHES
-from tests.support.seed import SEED
+from harness.seed import SEED
 
 # Other suites run these tests.
 _ELSEWHERE = (

@@ -7,7 +7,7 @@ import sys
 import tomllib
 from pathlib import Path
 
-from tests.support.paths import ROOT
+from harness.paths import ROOT
 from tools.suites.catalogue import SUITES
 from tools.suites.runs import changed_since
 
@@ -80,7 +80,9 @@ def _in_checkout(text):
 
 
 def _users_of(path):
-    """A test stands for itself, and a helper of tests for the nearest folder around it that has tests."""
+    """A test stands for itself, and a helper of tests for the nearest folder around it. All use the harness."""
+    if path.is_relative_to(ROOT / "harness"):
+        return ROOT / "tests"
     is_helper = path.is_relative_to(ROOT / "tests") and not path.name.startswith("test_")
     if is_helper and not any(path.rglob("test_*.py")):
         return _users_of(path.parent)

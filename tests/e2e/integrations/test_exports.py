@@ -14,8 +14,8 @@ import yaml
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from tests.support.machines.machine import Machine
-from tests.support.machines.packages import python
+from harness.machines.machine import Machine
+from harness.machines.packages import python
 
 pytestmark = pytest.mark.slow
 

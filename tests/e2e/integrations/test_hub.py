@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from tests.support.machines.machine import Machine
+from harness.machines.machine import Machine
 
 pytestmark = pytest.mark.slow
 

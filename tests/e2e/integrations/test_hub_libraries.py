@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.machines.machine import Machine
-from tests.support.machines.packages import python
+from harness.machines.machine import Machine
+from harness.machines.packages import python
 
 TRANSFORMERS = """
 import sys, torch

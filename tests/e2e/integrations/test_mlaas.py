@@ -13,9 +13,9 @@ import boto3
 import pytest
 import requests
 
+from harness.machines.machine import Machine
+from harness.machines.packages import python
 from polyshare.domain.hashing import SMALLEST_PART
-from tests.support.machines.machine import Machine
-from tests.support.machines.packages import python
 
 pytestmark = pytest.mark.slow
 SECONDS = 60

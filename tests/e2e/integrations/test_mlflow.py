@@ -10,13 +10,13 @@ from typing import Any
 
 import pytest
 
+from harness.attackers.lying_registry import lying_registry
+from harness.machines.machine import Machine
+from harness.paths import HARNESS
+from harness.translation.workshop import run as run_program
 from polyshare import Client
 from polyshare.domain.assets import Visibility
 from polyshare.errors import Mismatch
-from tests.support.attackers.lying_registry import lying_registry
-from tests.support.machines.machine import Machine
-from tests.support.paths import SUPPORT
-from tests.support.translation.workshop import run as run_program
 
 pytestmark = pytest.mark.slow
 
@@ -75,7 +75,7 @@ def run(stack: Machine, folder: Path, program: str, *arguments: str, **environ: 
 
 
 def test_onnx_models_are_loaded_and_others_refused_with_its_own_errors(stack: Machine, tmp_path: Path) -> None:
-    run_program("uv:gate", str(SUPPORT / "samples/hardware_models.py"), "columns", str(tmp_path / "columns.onnx"))
+    run_program("uv:gate", str(HARNESS / "samples/hardware_models.py"), "columns", str(tmp_path / "columns.onnx"))
     with stack.client() as client:
         for _ in range(3):
             client.import_model(tmp_path / "columns.onnx", name="columns")

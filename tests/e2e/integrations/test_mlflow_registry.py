@@ -11,12 +11,12 @@ from uuid import uuid4
 
 import pytest
 
+from harness.machines.machine import Machine
 from polyshare import Client
 from polyshare.client import Profile
 from polyshare.disk.progress import Silent
 from polyshare.domain.assets import Visibility
 from polyshare.errors import Conflict, Invalid
-from tests.support.machines.machine import Machine
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore")]
 

@@ -17,14 +17,14 @@ import pytest
 from PIL import Image
 from playwright.sync_api import Browser, Page, expect
 
+from harness.machines.machine import Machine
+from harness.paths import ROOT
+from harness.predictions.models import Readings, certify
+from harness.samples.echo_model import echo_model, weighted_model
+from harness.samples.measurements import csv, meter, notes
+from harness.samples.parcels import from_german_excel, parcels, text
+from harness.seed import SEED
 from polyshare.toolkit.inference import Predictor
-from tests.support.machines.machine import Machine
-from tests.support.paths import ROOT
-from tests.support.predictions.models import Readings, certify
-from tests.support.samples.echo_model import echo_model, weighted_model
-from tests.support.samples.measurements import csv, meter, notes
-from tests.support.samples.parcels import from_german_excel, parcels, text
-from tests.support.seed import SEED
 
 OWN = re.compile(r"(blob:)?http://(127\.0\.0\.1|[0-9a-f]+\.localhost):")
 expect.set_options(timeout=30_000)  # on a busy machine, a page takes a while

@@ -12,10 +12,10 @@ from urllib.parse import urlsplit
 import pytest
 from playwright.sync_api import Browser, Page
 
+from harness.machines.machine import Machine
+from harness.paths import ROOT
 from polyshare.stack.layout import Layout
 from polyshare.stack.listening import functions_port, unused_port
-from tests.support.machines.machine import Machine
-from tests.support.paths import ROOT
 
 LARGE_BYTES = 17 * 1024 * 1024  # the browser sends this to the store, in two parts
 

@@ -2,11 +2,11 @@
 
 import pytest
 
+from harness.machines.machine import Machine
+from harness.servers.http_server import free_port
+from harness.standard_clients.runner import CLIENTS, run
+from harness.standard_clients.tunnel import tunnel
 from polyshare.stack.embedded.caddy import authority_path
-from tests.support.machines.machine import Machine
-from tests.support.servers.http_server import free_port
-from tests.support.standard_clients.runner import CLIENTS, run
-from tests.support.standard_clients.tunnel import tunnel
 
 HOST = "models.polyshare.test"
 

@@ -15,8 +15,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.support.cluster.images import ImageRegistry
-from tests.support.cluster.world import Cluster, ClusterStack, get, kubectl
+from harness.cluster.images import ImageRegistry
+from harness.cluster.world import Cluster, ClusterStack, get, kubectl
 
 
 def _missing() -> str | None:

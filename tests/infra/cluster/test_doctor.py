@@ -13,12 +13,12 @@ from typing import Any
 
 import pytest
 
+from harness.cluster.world import get, kubectl, wait
+from harness.machines.machine import Machine, polyshare_command
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.stack.doctor import api_server
 from polyshare.stack.doctor.preflight import network
 from polyshare.stack.doctor.preflight.probes import Probes
-from tests.support.cluster.world import get, kubectl, wait
-from tests.support.machines.machine import Machine, polyshare_command
 
 DOCTOR = ("doctor", "--cluster", "--namespace", "polyshare-unused")
 NETWORK = "NetworkPolicy, DNS and API server"

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from tests.support.cluster.world import Cluster, ClusterStack, gpus, kubectl, wait
-from tests.support.paths import SUPPORT
+from harness.cluster.world import Cluster, ClusterStack, gpus, kubectl, wait
+from harness.paths import HARNESS
 
-TRAINER = SUPPORT / "cluster" / "trainer.py"
+TRAINER = HARNESS / "cluster" / "trainer.py"
 
 pytestmark = pytest.mark.timeout(900)  # a test can wait for several workflows
 
@@ -170,8 +170,8 @@ def test_a_job_leaves_no_token_behind(cluster: Cluster, cluster_stack: ClusterSt
 
 
 def test_files_in_the_inbox_become_a_dataset(cluster_stack: ClusterStack) -> None:
+    from harness.machines.machine import s3
     from polyshare.api import InboxCredentials
-    from tests.support.machines.machine import s3
 
     key = InboxCredentials(**cluster_stack.json("inbox", "credentials"))
     client = s3(key)
@@ -183,7 +183,7 @@ def test_files_in_the_inbox_become_a_dataset(cluster_stack: ClusterStack) -> Non
 def test_a_model_is_trained_and_translated_in_the_images_of_its_environments(
     cluster: Cluster, cluster_stack: ClusterStack
 ) -> None:
-    from tests.support.cluster.environments import push
+    from harness.cluster.environments import push
 
     for name in ("sklearn", "translator-sklearn", "gate"):
         push(cluster, name)

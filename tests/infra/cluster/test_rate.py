@@ -12,11 +12,11 @@ from pathlib import Path
 import pytest
 import yaml
 
+from harness.cluster.submissions import submit
+from harness.cluster.world import Cluster, get, kubectl
 from polyshare.domain.job import RunState
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.jobs.argo.runner import ArgoRunner
-from tests.support.cluster.submissions import submit
-from tests.support.cluster.world import Cluster, get, kubectl
 
 COUNT = 300
 WAITING = {

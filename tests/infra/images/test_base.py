@@ -7,8 +7,8 @@ import subprocess
 
 import pytest
 
+from harness.paths import ROOT
 from polyshare.sandbox.isolation import container
-from tests.support.paths import ROOT
 
 IMAGE = "localhost/polyshare-base:built"
 IMPORT_ALL = """

@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from tests.support.paths import ROOT
+from harness.paths import ROOT
 
 NOT_SOURCES = (".git", ".make", ".venv*", ".*_cache", "node_modules")
 

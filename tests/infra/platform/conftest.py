@@ -29,17 +29,17 @@ from typing import Any
 
 import pytest
 
+from harness.cluster.images import ImageRegistry
+from harness.cluster.world import kubectl
+from harness.paths import ROOT
 from tests.infra.platform.deployment import HOST, NAMESPACE, Deployment, forwarded
 from tests.infra.platform.figures import Figures
 from tests.infra.platform.names.sitecustomize import install
 from tests.infra.platform.node import Node
 from tests.infra.platform.progress import Progress
 from tests.infra.platform.user import User
-from tests.support.cluster.images import ImageRegistry
-from tests.support.cluster.world import kubectl
-from tests.support.paths import ROOT
 
-TRAINER = ROOT / "tests/support/cluster/trainer.py"
+TRAINER = ROOT / "harness/cluster/trainer.py"
 _PROGRESS = Progress(ROOT / ".make/platform")
 
 

@@ -17,11 +17,11 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
+from harness.cluster.images import ImageRegistry
+from harness.cluster.world import get, kubectl, wait
+from harness.paths import ROOT
 from tests.infra.platform.node import CLASS, GPU_LABEL, Node
 from tests.infra.platform.progress import Progress
-from tests.support.cluster.images import ImageRegistry
-from tests.support.cluster.world import get, kubectl, wait
-from tests.support.paths import ROOT
 
 NAMESPACE, JOBS = "polyshare", "polyshare-jobs"
 HOST, RECEIVER = "models.polyshare.test", "receiver.default.svc.cluster.local"

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
+from harness.cluster.world import get, kubectl
 from tests.infra.platform.progress import Progress
-from tests.support.cluster.world import get, kubectl
 
 CLASS = "polyshare-test"
 GPU_LABEL = "polyshare-test/gpu"  # of the nodes of the GPU type "labelled"

@@ -10,10 +10,10 @@ import subprocess
 import httpx
 import pytest
 
+from harness.cluster.world import get, kubectl, wait
+from harness.paths import BIN, ROOT
+from harness.servers.stores import ACCOUNT, ACCOUNT_KEY, emulating
 from tests.infra.platform.deployment import HOST, NAMESPACE, forwarded
-from tests.support.cluster.world import get, kubectl, wait
-from tests.support.paths import BIN, ROOT
-from tests.support.servers.stores import ACCOUNT, ACCOUNT_KEY, emulating
 
 
 @pytest.fixture

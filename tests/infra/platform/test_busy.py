@@ -4,13 +4,13 @@ import json
 import time
 from contextlib import ExitStack
 
+from harness.cluster.world import get, kubectl, wait
 from polyshare.domain.assets import Action
 from polyshare.domain.job import Job, RunState
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.jobs.argo.runner import ArgoRunner
 from polyshare.stack.doctor.cluster_queues import check_argo
 from tests.infra.platform.deployment import JOBS
-from tests.support.cluster.world import get, kubectl, wait
 
 BACKLOG, SMALL, AT_ONCE = 40, 2, 4
 ENDED = ("trained", "failed")

@@ -2,9 +2,9 @@
 
 import pytest
 
+from harness.standard_clients.runner import CLIENTS, run
+from harness.standard_clients.tunnel import tunnel
 from tests.infra.platform.deployment import HOST
-from tests.support.standard_clients.runner import CLIENTS, run
-from tests.support.standard_clients.tunnel import tunnel
 
 
 @pytest.mark.parametrize("client", CLIENTS)

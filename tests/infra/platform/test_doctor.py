@@ -3,9 +3,9 @@
 import json
 from contextlib import ExitStack
 
+from harness.cluster.world import get, kubectl
 from tests.infra.platform.deployment import NAMESPACE
 from tests.infra.platform.user import User
-from tests.support.cluster.world import get, kubectl
 
 
 def test_doctor_trains_and_translates(user: User) -> None:

@@ -1,6 +1,6 @@
 """An evaluation as an Argo workflow, on the ledger of four validators."""
 
-from tests.support.paths import ROOT
+from harness.paths import ROOT
 
 
 def test_a_model_is_evaluated_and_its_scores_are_proven(user):

@@ -2,9 +2,9 @@
 
 import time
 
+from harness.clients.fleet import watcher
+from harness.cluster.world import kubectl, wait
 from tests.infra.platform.deployment import NAMESPACE, kill, pods
-from tests.support.clients.fleet import watcher
-from tests.support.cluster.world import kubectl, wait
 
 PROVE = "serving.knative.dev/service=prove"
 

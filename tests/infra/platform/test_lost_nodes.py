@@ -8,9 +8,9 @@ from contextlib import ExitStack
 
 import pytest
 
+from harness.cluster.world import get, gpus, kubectl, wait
 from tests.infra.platform.deployment import JOBS
 from tests.infra.platform.node import GPU_LABEL, SMALL_GPU
-from tests.support.cluster.world import get, gpus, kubectl, wait
 
 SPARE, KUBELET = os.environ.get("POLYSHARE_TEST_SPARE_NODE"), os.environ.get("POLYSHARE_TEST_KUBELET")
 needs_spare_node = pytest.mark.skipif(

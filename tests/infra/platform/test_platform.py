@@ -19,15 +19,15 @@ from typing import Any, TypeVar
 import httpx
 import pytest
 
+from harness.cluster.world import get, gpus, kubectl, wait
+from harness.machines.machine import s3
+from harness.paths import ROOT
 from polyshare.api import InboxCredentials
 from polyshare.errors import Unavailable
 from tests.infra.platform.deployment import HOST, JOBS, NAMESPACE, NODES, RECEIVER, Deployment, kill, pods
 from tests.infra.platform.figures import Figures
 from tests.infra.platform.node import SMALL_GPU
 from tests.infra.platform.user import User
-from tests.support.cluster.world import get, gpus, kubectl, wait
-from tests.support.machines.machine import s3
-from tests.support.paths import ROOT
 
 REGISTRATIONS = 50
 SECONDS = 20.0  # seconds of measurement for each rate

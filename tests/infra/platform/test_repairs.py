@@ -5,8 +5,8 @@ from contextlib import ExitStack
 
 import pytest
 
+from harness.cluster.world import get, kubectl, wait
 from tests.infra.platform.deployment import JOBS, NAMESPACE, in_database
-from tests.support.cluster.world import get, kubectl, wait
 
 CACHE = """
 import socket, sys

@@ -7,9 +7,9 @@ import subprocess
 import pytest
 import yaml
 
+from harness.cluster.world import get, kubectl, wait
+from harness.paths import ROOT
 from tests.infra.platform.deployment import HOST, NAMESPACE
-from tests.support.cluster.world import get, kubectl, wait
-from tests.support.paths import ROOT
 
 SERVING, NAME = "polyshare-serving", "reader-production"
 CALL = """

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import numpy as np
 
+from harness import contract
+from harness.cluster.world import kubectl, wait
+from harness.paths import BIN, ROOT
+from harness.samples import wheels
 from tests.infra.platform.deployment import JOBS, Deployment
 from tests.infra.platform.user import User
-from tests.support import contract
-from tests.support.cluster.world import kubectl, wait
-from tests.support.paths import BIN, ROOT
-from tests.support.samples import wheels
 
 ENVIRON = dict(os.environ)  # the fixture `user` later trusts only the certificate of the deployment
 AUTHORITIES = ssl.get_default_verify_paths().cafile

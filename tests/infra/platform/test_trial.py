@@ -2,9 +2,9 @@
 
 import subprocess
 
+from harness.cluster.world import get
+from harness.paths import BIN, ROOT
 from tests.infra.platform.deployment import NAMESPACE
-from tests.support.cluster.world import get
-from tests.support.paths import BIN, ROOT
 
 
 def trial(*options):

@@ -3,9 +3,9 @@
 import json
 from contextlib import ExitStack
 
+from harness.cluster.world import get, kubectl, wait
 from tests.infra.platform.deployment import NAMESPACE
 from tests.infra.platform.node import CLASS
-from tests.support.cluster.world import get, kubectl, wait
 
 SERVERS = "app in (postgres, store, validator)"
 LARGER = "21Gi"  # than the volumes of the test's storage class

@@ -8,10 +8,10 @@ import tomllib
 
 import pytest
 
+from harness.cluster.world import kubectl, wait
+from harness.machines import releases
+from harness.paths import ROOT
 from tests.infra.platform.deployment import NAMESPACE, NEWEST_KNATIVE, installed_knative
-from tests.support.cluster.world import kubectl, wait
-from tests.support.machines import releases
-from tests.support.paths import ROOT
 
 KEPT = ("address", "record", "metadata", "content", "request", "result", "lineage")
 LEAVES_WORK = """

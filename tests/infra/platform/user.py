@@ -9,11 +9,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from harness.cluster.world import wait
+from harness.machines.machine import Machine
 from polyshare import Client
 from polyshare.client import Profile
 from tests.infra.platform.deployment import NAMESPACE
-from tests.support.cluster.world import wait
-from tests.support.machines.machine import Machine
 
 
 class User(Machine):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from dataclasses import dataclass
 
+from harness.worlds.ledger_world import Assets, ports_for, states
 from polyshare.catalogue import Catalogue
 from polyshare.domain.assets import Kind
 from polyshare.errors import Unavailable
@@ -15,7 +16,6 @@ from polyshare.ledger.rpc import Nodes, Rpc
 from polyshare.operations.registration.anchor import anchor
 from polyshare.ports import Register, SystemClock, TrustRoot
 from tests.infra.qbft.network import Network
-from tests.support.worlds.ledger_world import Assets, ports_for, states
 
 
 @dataclass

@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
+from harness.worlds.ledger_world import Assets
 from polyshare.catalogue import Catalogue
 from polyshare.ledger.chain.deploy import deploy
 from polyshare.ledger.chain.keys import make_key
 from polyshare.ledger.rpc import Nodes
 from tests.infra.qbft.anchoring import Anchoring
 from tests.infra.qbft.network import PROGRAM, Network, network
-from tests.support.worlds.ledger_world import Assets
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -20,10 +20,10 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from harness.paths import ROOT
 from polyshare.errors import PolyshareError
 from polyshare.ledger.chain.keys import Key
 from polyshare.ledger.rpc import Rpc
-from tests.support.paths import ROOT
 
 PROGRAM = ROOT / ".make" / "geth-quorum"
 NODES = "POLYSHARE_TEST_QBFT"  # URLs, comma separated

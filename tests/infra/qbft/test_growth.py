@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
+from harness.paths import ROOT
 from polyshare.stack.doctor.cluster_volumes import LEDGER_BYTES_PER_DAY
 from polyshare.waiting import polls, wait_until
 from tests.infra.qbft.anchoring import Anchoring
 from tests.infra.qbft.network import Network, Validator
-from tests.support.paths import ROOT
 
 BLOCKS_PER_DAY = 86_400
 FIVE_YEARS = 5 * 365.25  # days

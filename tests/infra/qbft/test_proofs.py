@@ -13,6 +13,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from harness.proofs.vectors import with_history, write_vector
+from harness.worlds.proven_world import ProvenWorld
 from polyshare.api import AssetDocument
 from polyshare.errors import Undecided
 from polyshare.ledger.chain.deploy import deploy
@@ -23,8 +25,6 @@ from polyshare.ports import TrustRoot, Validators
 from polyshare.verify.proof import check_block
 from tests.infra.qbft.network import Network, Validator
 from tests.infra.qbft.votes import propose, wait_until
-from tests.support.proofs.vectors import with_history, write_vector
-from tests.support.worlds.proven_world import ProvenWorld
 
 
 def join(network: Network) -> Validator:

@@ -19,16 +19,16 @@ import httpx
 import pytest
 import sqlalchemy as sa
 
+from harness.servers import seaweedfs
+from harness.servers.http_server import QuietHandler, listening
+from harness.servers.postgres_server import MakeDatabase
+from harness.servers.served import TOKEN, FunctionHost, Served
+from harness.worlds.ledger_world import Assets, chain, states
 from polyshare.catalogue import Catalogue, migrate, tables
 from polyshare.domain.hashing import digest_bytes
 from polyshare.events import ASSET_REGISTERED
 from polyshare.ledger.record import trust_root_document
 from polyshare.stack.seaweedfs import weed
-from tests.support.servers import seaweedfs
-from tests.support.servers.http_server import QuietHandler, listening
-from tests.support.servers.postgres_server import MakeDatabase
-from tests.support.servers.served import TOKEN, FunctionHost, Served
-from tests.support.worlds.ledger_world import Assets, chain, states
 
 BYTES = b"1,2\n3,4\n"
 

@@ -10,9 +10,9 @@ import time
 
 import pytest
 
-from tests.support.machines.machine import wait_until
-from tests.support.machines.packages import python
-from tests.support.worlds.served_model import LABELS, REF, ROWS, late_registry, served
+from harness.machines.machine import wait_until
+from harness.machines.packages import python
+from harness.worlds.served_model import LABELS, REF, ROWS, late_registry, served
 
 pytestmark = pytest.mark.slow
 

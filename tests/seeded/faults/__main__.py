@@ -10,8 +10,8 @@ import tempfile
 import time
 from pathlib import Path
 
+from harness.seed import SEED
 from tests.seeded.faults.rounds import run
-from tests.support.seed import SEED
 
 
 def main() -> None:

@@ -17,9 +17,9 @@ from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, TypeVar
 
+from harness.machines.machine import Machine, s3
 from polyshare import Client
 from polyshare.errors import Conflict, Unavailable
-from tests.support.machines.machine import Machine, s3
 
 if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client

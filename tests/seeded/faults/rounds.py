@@ -12,9 +12,9 @@ from collections import Counter
 from collections.abc import Callable
 from pathlib import Path
 
+from harness.machines.machine import PARTS, Machine
 from tests.seeded.faults.books import check
 from tests.seeded.faults.load import Load
-from tests.support.machines.machine import PARTS, Machine
 
 _STUCK = 300.0  # seconds without an acknowledgement that count as a hang
 

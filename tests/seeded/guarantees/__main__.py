@@ -6,9 +6,9 @@ import os
 import sys
 import time
 
+from harness.seed import SEED
+from harness.worlds import quick_catalogues
 from tests.seeded.guarantees.history import play
-from tests.support.seed import SEED
-from tests.support.worlds import quick_catalogues
 
 REPORT_EVERY = 50  # histories; `--first` resumes an interrupted run
 

@@ -13,6 +13,8 @@ from unittest import mock
 import httpx
 import msgspec
 
+from harness.worlds.vouched_registry import vouched_registry
+from harness.worlds.world import ADMIN, ALICE, CAROL
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, TooManyRequests
 from polyshare.sandbox import definitions
 from polyshare.transport.connections import Connections
@@ -26,8 +28,6 @@ from tests.seeded.guarantees.registry import (
     Translation,
     evaluate_once,
 )
-from tests.support.worlds.vouched_registry import vouched_registry
-from tests.support.worlds.world import ADMIN, ALICE, CAROL
 
 LENGTHS = 5, 10, 15, 30  # steps between the first release and the recovery
 _REFUSALS = (Conflict, Erased, Forbidden, Invalid, NotFound, TooManyRequests)
@@ -58,10 +58,10 @@ def play(seed, steps=None):
         stack.enter_context(mock.patch.object(Connections, "_pool", return_value=transport))
         stack.enter_context(mock.patch.object(time, "time", server.clock.now))
         stack.enter_context(mock.patch.object(definitions, "folder_digest", _folder_digest))
-        stack.enter_context(mock.patch("tests.support.fakes.runner.evaluate", evaluate_once))
-        stack.enter_context(mock.patch("tests.support.fakes.runner.perform", return_value=FILES[True]))
+        stack.enter_context(mock.patch("harness.fakes.runner.evaluate", evaluate_once))
+        stack.enter_context(mock.patch("harness.fakes.runner.perform", return_value=FILES[True]))
         registry = RegistryWithFacts(server, folder / "registry")
-        stack.enter_context(mock.patch("tests.support.fakes.runner.perform", registry.outputs))
+        stack.enter_context(mock.patch("harness.fakes.runner.perform", registry.outputs))
         history = History(random.Random(seed), registry, outcome)
         history.set_up(profile, folder, stack)
         for _ in range(steps or history.chance.choice(LENGTHS)):

@@ -7,13 +7,13 @@ import sqlite3
 from contextlib import closing
 from dataclasses import dataclass, field
 
+from harness.fakes.evaluator import evaluate
+from harness.worlds import scored_models
+from harness.worlds.world import ADMIN, CAROL
 from polyshare.catalogue.tables import jobs
 from polyshare.errors import NotFound
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.outdated import check_database
-from tests.support.fakes.evaluator import evaluate
-from tests.support.worlds import scored_models
-from tests.support.worlds.world import ADMIN, CAROL
 
 NAME, ALIAS = "acme/late", "production"
 REF = f"{NAME}@{ALIAS}"

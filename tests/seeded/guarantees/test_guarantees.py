@@ -2,9 +2,9 @@
 
 import pytest
 
+from harness.seed import SEED
 from polyshare.serving.follower import Follower
 from tests.seeded.guarantees.history import play
-from tests.support.seed import SEED
 
 HISTORIES = 5  # `make test-guarantees` plays 10,000
 

@@ -8,8 +8,8 @@ import os
 import sys
 import time
 
+from harness.seed import SEED
 from tests.seeded.simulation.history import Outcome, play
-from tests.support.seed import SEED
 
 _SHOWN = 30  # lines of a trace
 

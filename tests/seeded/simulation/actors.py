@@ -9,6 +9,8 @@ from typing import Any
 
 import sqlalchemy as sa
 
+from harness.access.rule import Facts
+from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, IMAGE, Files
 from polyshare.api import Registered, Uploading
 from polyshare.catalogue.tables import assets, files
 from polyshare.domain.assets import Caller
@@ -17,8 +19,6 @@ from polyshare.errors import Conflict, PolyshareError, Unavailable
 from polyshare.events import INBOX_CHANGED, Event
 from polyshare.ports import Bucket, Signed
 from tests.seeded.simulation.cluster import Cluster, NoAnswer
-from tests.support.access.rule import Facts
-from tests.support.worlds.world import ADMIN, ALICE, BOB, CAROL, IMAGE, Files
 
 CONTENTS = tuple(b"%d,%d\n" % (n, n * n) for n in range(6))  # few, so that assets share bytes
 NAMES = ("digits", "iris", None)

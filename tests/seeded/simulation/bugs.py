@@ -18,6 +18,7 @@ import msgspec
 import sqlalchemy as sa
 
 import functions
+from harness.fakes.runner import FakeRunner
 from polyshare.api import CompleteJob
 from polyshare.catalogue import lease, outbox
 from polyshare.catalogue.assets import Asset, get_asset
@@ -39,7 +40,6 @@ from polyshare.operations.registration import anchor, register
 from polyshare.operations.uploads import reuse
 from polyshare.ports import Bucket
 from tests.seeded.simulation.cluster import Cluster
-from tests.support.fakes.runner import FakeRunner
 
 Bug = Callable[[Cluster], AbstractContextManager[None]]
 

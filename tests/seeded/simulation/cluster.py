@@ -11,6 +11,10 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from harness.fakes.runner import FakeRunner
+from harness.fakes.store import MemoryStore
+from harness.worlds.catalogue_copies import dump, restore
+from harness.worlds.world import ManualClock, SeededRandom, serve, settings_for, take_event
 from polyshare.auth.tokens import TokenAuthenticator
 from polyshare.catalogue import Catalogue, outbox, position
 from polyshare.context import Ports
@@ -33,10 +37,6 @@ from tests.seeded.simulation.faults import (
     SlowLedger,
 )
 from tests.seeded.simulation.scheduler import InTurn, Life, Scheduler, Task
-from tests.support.fakes.runner import FakeRunner
-from tests.support.fakes.store import MemoryStore
-from tests.support.worlds.catalogue_copies import dump, restore
-from tests.support.worlds.world import ManualClock, SeededRandom, serve, settings_for, take_event
 
 T = TypeVar("T")
 SERVERS = ("server-1", "server-2")

@@ -11,6 +11,8 @@ from typing import Any, TypeVar
 
 import sqlalchemy as sa
 
+from harness.fakes.ledger import FakeLedger
+from harness.fakes.store import MemoryStore
 from polyshare.catalogue import Catalogue
 from polyshare.domain.job import Job, Runner, RunnerState
 from polyshare.errors import Unavailable
@@ -28,8 +30,6 @@ from polyshare.ports import (
     TrustRoot,
 )
 from tests.seeded.simulation.scheduler import Crash, Life, Scheduler
-from tests.support.fakes.ledger import FakeLedger
-from tests.support.fakes.store import MemoryStore
 
 T = TypeVar("T")
 

@@ -8,10 +8,10 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 
+from harness.worlds.catalogue_copies import restorable_state
 from tests.seeded.simulation.actors import ClientRecords, actors
 from tests.seeded.simulation.cluster import UPLOAD_SECONDS, Cluster
 from tests.seeded.simulation.invariants import Checked, pending_work
-from tests.support.worlds.catalogue_copies import restorable_state
 
 LONGEST = 3600.0  # simulated seconds after the last fault within which all work must be done
 _TOO_MANY_TURNS = 400_000

@@ -9,6 +9,8 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
+from harness.fakes.runner import perform
+from harness.worlds.world import EVERYBODY, file_json
 from polyshare.catalogue.attestations import attestations_of
 from polyshare.catalogue.tables import (
     aliases,
@@ -35,8 +37,6 @@ from polyshare.ports import Bucket
 from polyshare.verify.attestations import digest
 from tests.seeded.simulation.actors import ClientRecords
 from tests.seeded.simulation.cluster import Cluster
-from tests.support.fakes.runner import perform
-from tests.support.worlds.world import EVERYBODY, file_json
 
 ENDS = {
     Kind.DATASET: {State.REGISTERED},

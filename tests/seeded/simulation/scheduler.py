@@ -13,7 +13,7 @@ from typing import Any
 
 from greenlet import getcurrent, greenlet
 
-from tests.support.worlds.world import ManualClock
+from harness.worlds.world import ManualClock
 
 
 class Crash(BaseException):

@@ -9,8 +9,8 @@ import subprocess
 
 import pytest
 
-from tests.support.paths import BIN, ROOT
-from tests.support.worlds.served_model import LABELS, PROBABILITIES, REF, ROWS, late_registry
+from harness.paths import BIN, ROOT
+from harness.worlds.served_model import LABELS, PROBABILITIES, REF, ROWS, late_registry
 
 # Without this description of the emulated processor, ONNX Runtime reads that of the real one, and crashes.
 CPUINFO = """processor\t: 0

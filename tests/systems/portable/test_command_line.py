@@ -15,17 +15,17 @@ import numpy as np
 import pytest
 
 import polyshare
+from harness.paths import VECTORS
+from harness.samples.parcels import HEADER, parcels, text
 from polyshare.cli import main, table
 from polyshare.cli.examples import examples_of
 from polyshare.client.profile import save_profile
 from polyshare.disk.private_files import write_private
 from polyshare.disk.scan import scan
 from polyshare.toolkit.inference.files import Given
-from tests.support.paths import VECTORS
-from tests.support.samples.parcels import HEADER, parcels, text
 
 # The client's unit tests need these fixtures. tests.txt turns every conftest.py off, because some of them need Linux.
-pytest_plugins = ["tests.support.servers.scripted_registry"]
+pytest_plugins = ["harness.servers.scripted_registry"]
 pytestmark = pytest.mark.skipif(sys.platform == "linux", reason="is for Windows and macOS")
 on_windows = pytest.mark.skipif(sys.platform != "win32", reason="is for Windows")
 

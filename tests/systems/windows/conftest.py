@@ -5,9 +5,9 @@ import subprocess
 
 import pytest
 
-from tests.support.documentation.manual import blocks
-from tests.support.machines.machine import Machine
-from tests.support.paths import ROOT
+from harness.documentation.manual import blocks
+from harness.machines.machine import Machine
+from harness.paths import ROOT
 from tests.systems.windows import wine
 
 

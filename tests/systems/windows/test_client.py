@@ -13,14 +13,14 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ed25519
 
+from harness.documentation.manual import blocks
+from harness.paths import ROOT
+from harness.samples import wheels
+from harness.servers.http_server import free_port
+from harness.servers.receiver import receiving
 from polyshare.cli import table
 from polyshare.ledger.embedded.anvil import ensure_anvil
 from polyshare.sandbox.definitions import pin
-from tests.support.documentation.manual import blocks
-from tests.support.paths import ROOT
-from tests.support.samples import wheels
-from tests.support.servers.http_server import free_port
-from tests.support.servers.receiver import receiving
 
 MODEL = "local/species@production"
 TRAIN = "model add --dataset local/penguins --image uv:sklearn --param target=species --no-translate"

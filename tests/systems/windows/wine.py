@@ -6,7 +6,7 @@ import subprocess
 import sys
 from contextlib import contextmanager
 
-from tests.support.paths import BIN, ROOT
+from harness.paths import BIN, ROOT
 
 FOLDER = ROOT / ".make/windows"
 _CONDA = FOLDER / "python"

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
+from harness.paths import ROOT
+from harness.translation import workshop
 from polyshare.sandbox.run import NO_TELEMETRY
-from tests.support.paths import ROOT
-from tests.support.translation import workshop
 
 PYTEST_MODULES = (
     "pytest",

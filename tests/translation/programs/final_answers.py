@@ -5,7 +5,7 @@ import random
 import numpy as np
 import pandas as pd
 
-from tests.support.seed import SEED
+from harness.seed import SEED
 
 SKLEARN = """
 import copy, json, os, pickle, joblib, numpy as np, pandas as pd

@@ -9,7 +9,7 @@ import random
 
 import pytest
 
-from tests.support.seed import SEED
+from harness.seed import SEED
 
 SKLEARN = """
 import os, pickle, joblib, numpy as np, pandas as pd

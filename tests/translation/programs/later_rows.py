@@ -9,7 +9,7 @@ from dataclasses import dataclass
 import numpy as np
 import pandas as pd
 
-from tests.support.seed import SEED
+from harness.seed import SEED
 
 PROGRAM = """
 import io, os, joblib, numpy as np, pandas as pd

@@ -22,10 +22,10 @@ from pathlib import Path
 
 import numpy as np
 
+from harness.machines.machine import Machine
 from polyshare.api import Visibility
 from polyshare.errors import PolyshareError
 from polyshare.verify.document import inputs_of
-from tests.support.machines.machine import Machine
 
 
 def main(out, cases):

@@ -4,7 +4,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.support.seed import SEED
+from harness.seed import SEED
 
 START = """
 import os, joblib, numpy as np, pandas as pd

@@ -11,11 +11,11 @@ import numpy as np
 import pandas as pd
 from PIL import Image
 
+from harness.seed import SEED
 from polyshare.hardware.model_folder import read_certificate
 from polyshare.toolkit.inference import Predictor
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.runs import REPEATABLE
-from tests.support.seed import SEED
 
 PRELOADED = {
     "sklearn": ("pandas", "sklearn.ensemble", "sklearn.compose", "skops.io"),

@@ -9,7 +9,7 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 
-from tests.support.seed import SEED
+from harness.seed import SEED
 from tests.translation.tables import cases
 from tests.translation.tables.journey import Outcome, travel
 from tests.translation.tables.residents import Residents

@@ -19,8 +19,8 @@ from typing import Literal
 
 import numpy as np
 
-from tests.support.samples.parcels import write
-from tests.support.seed import SEED
+from harness.samples.parcels import write
+from harness.seed import SEED
 from tests.translation.tables import fleets
 from tests.translation.tables.fleets import FRESH_PARTS, LAYOUTS, TARGET
 from tests.translation.tables.residents import Residents

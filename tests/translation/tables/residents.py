@@ -15,10 +15,10 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from harness.translation import workshop
 from polyshare.sandbox.run import PROGRAMS, Finished, Prepared, Run, never
 from polyshare.translation import model_search, pipeline
 from polyshare.translation.runs import REPEATABLE
-from tests.support.translation import workshop
 
 _LOOP = Path(__file__).with_name("resident_loop.py")
 _TIME_LIMIT = 240  # seconds of one run

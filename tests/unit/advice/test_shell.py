@@ -8,9 +8,9 @@ import sys
 
 import pytest
 
+from harness.seed import SEED
 from polyshare.advice import shell
 from polyshare.toolkit.data.report import as_typed
-from tests.support.seed import SEED
 
 ORDINARY = ["plain", "two words", "f1>=0.9", "a,b", "a&b", "(x)", "it's", "@name", "*.csv", "#1"]
 PATHS = ["C:\\data\\new", "C:\\my data\\new", "C:\\Users\\ALICE~1"]

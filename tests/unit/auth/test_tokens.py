@@ -14,13 +14,13 @@ import pytest
 from joserfc import jws, jwt
 from joserfc.jwk import ECKey, RSAKey
 
+from harness.servers.local_issuer import NOW, LocalIssuer
+from harness.worlds.http_world import ISSUER, HttpWorld
+from harness.worlds.world import ALICE
 from polyshare.auth.tokens import AUDIENCE, AcceptedIssuer, TokenAuthenticator
 from polyshare.domain.assets import ANONYMOUS, Role
 from polyshare.errors import Misconfigured, Unauthenticated, Unavailable
 from polyshare.web.access.callers import caller_of
-from tests.support.servers.local_issuer import NOW, LocalIssuer
-from tests.support.worlds.http_world import ISSUER, HttpWorld
-from tests.support.worlds.world import ALICE
 
 
 @pytest.fixture

@@ -4,10 +4,10 @@ import random
 
 import pytest
 
+from harness.seed import SEED
+from harness.worlds.world import ALICE, CAROL, World
 from polyshare.operations.reading import listing as module
 from polyshare.operations.reading.listing import listing
-from tests.support.seed import SEED
-from tests.support.worlds.world import ALICE, CAROL, World
 
 ODD_TEXTS = ('"', 'a"b', "a%", "%", "a b", "a*", "a OR b", "a/_", "ä", "'", "\\", "name:a")
 

@@ -7,11 +7,11 @@ from pathlib import Path
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds import scored_models
+from harness.worlds.world import ADMIN, World
 from polyshare.operations.governance.impact import impact
 from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.overview import View
-from tests.support.worlds import scored_models
-from tests.support.worlds.world import ADMIN, World
 
 SYSTEM_PYTHON = Path("/usr/bin/python3")
 PARSE = """

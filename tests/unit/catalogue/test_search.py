@@ -7,11 +7,11 @@ from collections.abc import Iterator
 
 import pytest
 
+from harness.worlds.world import ALICE, CAROL, World
 from polyshare.catalogue import search
 from polyshare.domain.conditions import read_conditions
 from polyshare.errors import Invalid
 from polyshare.operations.reading.listing import listing
-from tests.support.worlds.world import ALICE, CAROL, World
 
 
 @pytest.fixture

@@ -6,12 +6,12 @@ import msgspec
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import World
 from polyshare.catalogue import tables
 from polyshare.catalogue.asset_transitions import move_asset
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import JobRow, JobState, get_job, move_job
 from polyshare.domain.assets import State
-from tests.support.worlds.world import World
 
 
 @pytest.mark.parametrize(("table", "kind"), [(tables.assets, Asset), (tables.jobs, JobRow)])

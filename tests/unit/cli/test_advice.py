@@ -5,9 +5,9 @@ import sys
 
 import pytest
 
+from harness.samples.parcels import HEADER, parcels, text
+from harness.worlds.served_model import REF
 from polyshare.cli import main
-from tests.support.samples.parcels import HEADER, parcels, text
-from tests.support.worlds.served_model import REF
 
 
 @pytest.fixture

@@ -14,6 +14,12 @@ from dataclasses import replace
 import pytest
 import yaml
 
+from harness.documentation.advice import advised, advising_texts, covers
+from harness.fakes.ledger import FakeLedger
+from harness.machines.machine import Machine, polyshare_command
+from harness.paths import ROOT
+from harness.servers.http_server import running
+from harness.worlds.served_model import FILES, REF
 from polyshare.cli import main
 from polyshare.client import Client
 from polyshare.client.copies import Policy, verified
@@ -29,12 +35,6 @@ from polyshare.ports import Bucket
 from polyshare.serving.commands.follow import Follow
 from polyshare.serving.copy_store import CopyStore
 from polyshare.serving.follower import Follower
-from tests.support.documentation.advice import advised, advising_texts, covers
-from tests.support.fakes.ledger import FakeLedger
-from tests.support.machines.machine import Machine, polyshare_command
-from tests.support.paths import ROOT
-from tests.support.servers.http_server import running
-from tests.support.worlds.served_model import FILES, REF
 
 pytestmark = pytest.mark.slow
 

@@ -12,6 +12,8 @@ from pathlib import Path
 import click
 import pytest
 
+from harness.paths import ROOT
+from harness.servers.http_server import QuietHandler, listening
 from polyshare.api import Status
 from polyshare.cli import _missing_extra, main, polyshare
 from polyshare.cli.find.follow import follow_asset
@@ -20,8 +22,6 @@ from polyshare.cli.output import Output
 from polyshare.cli.start.access import _link_in
 from polyshare.client import Client, Profile
 from polyshare.transport.connections import Connections
-from tests.support.paths import ROOT
-from tests.support.servers.http_server import QuietHandler, listening
 
 
 def commands() -> Iterator[tuple[str, click.Command]]:

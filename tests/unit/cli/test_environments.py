@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
+from harness.machines.machine import polyshare_command
 from polyshare.cli import main
 from polyshare.sandbox.definitions import folder_digest
-from tests.support.machines.machine import polyshare_command
 
 
 @pytest.fixture(autouse=True)

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from harness.servers.http_server import QuietHandler, listening
 from polyshare.cli import main
-from tests.support.servers.http_server import QuietHandler, listening
 
 ASSET = {
     "id": "01a2835f-2b4d-71e2-ac55-b8aea5031a92",

@@ -9,6 +9,9 @@ import unicodedata
 
 import pytest
 
+from harness.seed import SEED
+from harness.worlds.served_model import REF
+from harness.worlds.world import RunnerTransport
 from polyshare.cli import main
 from polyshare.cli.output import echo, fields, style, table, warn
 from polyshare.client.connection import Connection
@@ -19,9 +22,6 @@ from polyshare.jobs.record import RunRecord
 from polyshare.serving.copy_store import CopyStore
 from polyshare.serving.follower import Follower
 from polyshare.telemetry import logs
-from tests.support.seed import SEED
-from tests.support.worlds.served_model import REF
-from tests.support.worlds.world import RunnerTransport
 
 BREAKS = ["\n", "\r", "\r\n", "\v", "\f", "\x1c", "\x1e", "\x85", "\u2028", "\u2029"]
 COMMANDS = ["\x1b[2K", "\x1b[1A", "\x1bE", "\x9b1A", "\x1b]0;title\x07", "\b\b", "\u202e"]

@@ -1,1 +1,1 @@
-from tests.support.servers.scripted_registry import client, registry, store  # noqa: F401
+from harness.servers.scripted_registry import client, registry, store  # noqa: F401

@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
+from harness.machines.systems import posix_only
+from harness.servers.http_server import reply
+from harness.servers.scripted_registry import problem
 from polyshare import api, errors
 from polyshare.client import Client, Profile
-from tests.support.machines.systems import posix_only
-from tests.support.servers.http_server import reply
-from tests.support.servers.scripted_registry import problem
 
 
 def answer(code: int, document: object, **headers: str) -> Any:

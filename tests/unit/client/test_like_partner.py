@@ -4,12 +4,12 @@ from dataclasses import replace
 
 import pytest
 
+from harness.samples.folders import read, write
+from harness.worlds.manual_job import ManualJob
+from harness.worlds.world import CAROL, IMAGE
+from harness.worlds.world_server import serving
 from polyshare import Client
 from polyshare.errors import Invalid
-from tests.support.samples.folders import read, write
-from tests.support.worlds.manual_job import ManualJob
-from tests.support.worlds.world import CAROL, IMAGE
-from tests.support.worlds.world_server import serving
 
 SOURCES = {
     "one file": {"train.py": "print()"},

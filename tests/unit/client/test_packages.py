@@ -8,15 +8,15 @@ from pathlib import Path
 
 import pytest
 
+from harness.samples import wheels
+from harness.servers.http_server import QuietHandler, listening
+from harness.worlds.world_server import serving
 from polyshare.api import Environment
 from polyshare.client import Client, Profile
 from polyshare.client.packages.resolve import Resolver, Unresolvable
 from polyshare.client.registration.package_dataset import build_packages, register_packages
 from polyshare.disk.progress import Silent
 from polyshare.jobs import requirements
-from tests.support.samples import wheels
-from tests.support.servers.http_server import QuietHandler, listening
-from tests.support.worlds.world_server import serving
 
 HAS = {"base": "2.0", "top": "2.0", "torch": "1.0", "trees-cpu": "1.0"}
 

@@ -14,12 +14,12 @@ from datetime import UTC, datetime
 import numpy as np
 import pytest
 
+from harness.samples.parcels import write
+from harness.seed import SEED
 from polyshare.client.repetition import causes, files
 from polyshare.client.repetition.files import Difference
 from polyshare.client.repetition.stamps import Stamps
 from polyshare.sandbox.limits import Limits
-from tests.support.samples.parcels import write
-from tests.support.seed import SEED
 
 FIRST, NOW = 1_798_000_000, 1_900_000_000
 STAMPS = Stamps(NOW - 5, NOW + 5)

@@ -7,12 +7,12 @@ from pathlib import Path
 
 import pytest
 
+from harness.worlds.world import IMAGE
+from harness.worlds.world_server import serving
 from polyshare.catalogue.assets import get_asset
 from polyshare.disk.packs import FEWEST
 from polyshare.disk.progress import Silent
 from polyshare.errors import Conflict, Invalid
-from tests.support.worlds.world import IMAGE
-from tests.support.worlds.world_server import serving
 
 ROWS = "name,dose\nann,4\n"
 PROJECT = {

@@ -5,12 +5,12 @@ import inspect
 import click
 import pytest
 
+from harness.samples.folders import write
+from harness.worlds.world import IMAGE
 from polyshare import api
 from polyshare.cli.register.model import add_model
 from polyshare.client import Client
 from polyshare.disk.packs import FEWEST
-from tests.support.samples.folders import write
-from tests.support.worlds.world import IMAGE
 
 FIELDS = set(api.TrainingOptions.__struct_fields__)
 

@@ -6,11 +6,11 @@ import tarfile
 
 import pytest
 
+from harness.machines.memory import last_line_under_cap
+from harness.samples.archives import entry, tar_gz
 from polyshare.disk import archives
 from polyshare.domain.selection import Selection
 from polyshare.errors import Invalid, TooLarge
-from tests.support.machines.memory import last_line_under_cap
-from tests.support.samples.archives import entry, tar_gz
 
 LIMITS = archives.Limits(files=3, size=2**30)
 END = bytes(1024)

@@ -10,9 +10,9 @@ from eth_utils import keccak  # type: ignore[attr-defined]
 from hypothesis import given
 from hypothesis import strategies as st
 
+from harness.paths import VECTORS
 from polyshare.domain.metadata import Field, Metadata, check_fields, keccak256, verify_field
 from polyshare.errors import Invalid
-from tests.support.paths import VECTORS
 
 FIELDS: dict[str, Any] = {
     "name": "digits",

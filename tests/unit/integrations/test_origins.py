@@ -10,11 +10,11 @@ from pathlib import Path
 import fsspec
 import pytest
 
+from harness.servers.http_server import listening
 from polyshare import errors
 from polyshare.disk.progress import Silent
 from polyshare.disk.scan import scan
 from polyshare.integrations.origins import local
-from tests.support.servers.http_server import listening
 
 
 def test_a_folder_is_downloaded_for_the_registration() -> None:

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from harness.samples.parcels import write
 from polyshare.errors import Invalid
 from polyshare.jobs import contract
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
-from tests.support.samples.parcels import write
 
 PARAMETERS = {"epochs": 3, "name": "x", "flag": True, "layers": [1, 2]}
 

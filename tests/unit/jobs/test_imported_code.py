@@ -2,9 +2,9 @@
 
 import pytest
 
+from harness.samples.folders import write
 from polyshare.jobs import imported_code
 from polyshare.translation.options import ConversionOptions
-from tests.support.samples.folders import write
 
 BOOSTER = {"model.json": '{"learner": {}}'}
 WEIGHTS = b"\x02\0\0\0\0\0\0\0{}"

@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
+from harness.paths import CACHE
+from harness.samples import wheels
+from harness.samples.parcels import write
 from polyshare.domain.channels import PACKAGES
 from polyshare.jobs import contract, launcher
 from polyshare.sandbox import environment
 from polyshare.sandbox.choose import choose
 from polyshare.sandbox.run import HOME, Run
-from tests.support.paths import CACHE
-from tests.support.samples import wheels
-from tests.support.samples.parcels import write
 
 SHOW = "; print(VALUE)"
 PKG = {"pkg/__init__.py": "", "pkg/model.py": "VALUE = 'found'"}

@@ -11,13 +11,13 @@ import sysconfig
 
 import pytest
 
+from harness.samples.parcels import write
 from polyshare.domain.job_request import CONTRACT_REVISION
 from polyshare.jobs import contract
 from polyshare.jobs.launcher.arguments import WARNING
 from polyshare.jobs.launcher.plan import TAKEN, UNRECOGNISED, WORK_LIST, Plan, Registered
 from polyshare.sandbox.supervision.processes import sigterm_handlers, terminate
 from polyshare.translation import model_search
-from tests.support.samples.parcels import write
 
 SAVE = """import os, pathlib, shutil
 def save(path, data=b'1'):

@@ -14,13 +14,13 @@ from pathlib import Path
 
 import pytest
 
+from harness.machines.machine import wait_until
+from harness.paths import CACHE
+from harness.servers.job_platform import Platform
 from polyshare.domain.assets import Action
 from polyshare.domain.job import Job
 from polyshare.jobs.local import LocalRunner
 from polyshare.sandbox import environment
-from tests.support.machines.machine import wait_until
-from tests.support.paths import CACHE
-from tests.support.servers.job_platform import Platform
 
 # A runner on a machine with one GPU, which is too old for CUDA 13. Any device file will do.
 PROGRAM = """

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from harness.samples import wheels
 from polyshare.disk.folder_cache import FolderCache
 from polyshare.domain.channels import PACKAGES
 from polyshare.domain.job_request import CONTRACT_REVISION
@@ -12,7 +13,6 @@ from polyshare.jobs import outputs
 from polyshare.jobs.steps import perform
 from polyshare.sandbox import environment
 from polyshare.sandbox.supervision import scratch
-from tests.support.samples import wheels
 
 pytestmark = pytest.mark.slow
 START = """import glob, os, pathlib, time

@@ -7,10 +7,10 @@ import zipfile
 
 import pytest
 
+from harness.samples.staff import staff
 from polyshare.domain.metadata import check_fields
 from polyshare.domain.row_values import FIELD, Finding, Reveal, as_field, from_field, shown_by_paths
 from polyshare.jobs.row_search import find_row_values
-from tests.support.samples.staff import staff
 
 TABLE = staff().to_csv(index=False).encode()
 NAMES = json.dumps(staff().name.tolist()).encode()

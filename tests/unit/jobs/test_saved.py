@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
+from harness.machines.machine import wait_until
+from harness.servers.local_runner import daemon
 from polyshare.jobs.local import LocalRunner
 from polyshare.jobs.steps import perform
 from polyshare.sandbox import environment
 from polyshare.sandbox.choose import choose
-from tests.support.machines.machine import wait_until
-from tests.support.servers.local_runner import daemon
 
 pytestmark = pytest.mark.slow
 ON_SIGTERM = b"""

@@ -5,13 +5,13 @@ import subprocess
 
 import pytest
 
+from harness.access import planted
+from harness.access.planted import Planted
+from harness.access.planted_reports import REPORTS
+from harness.translation import workshop
 from polyshare.jobs.launcher.observation import Uses
 from polyshare.jobs.launcher.plan import UNRECOGNISED
 from polyshare.jobs.launcher.working_folder import WorkingFolder
-from tests.support.access import planted
-from tests.support.access.planted import Planted
-from tests.support.access.planted_reports import REPORTS
-from tests.support.translation import workshop
 
 pytestmark = pytest.mark.slow
 

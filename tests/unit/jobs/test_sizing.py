@@ -8,6 +8,8 @@ from typing import Any
 import httpx
 import pytest
 
+from harness.servers.job_platform import Platform
+from harness.worlds.world import World
 from polyshare.api import JobDocument
 from polyshare.catalogue.tables import assets, files
 from polyshare.domain.assets import Action
@@ -17,8 +19,6 @@ from polyshare.jobs.steps import Place, perform
 from polyshare.operations.jobs.requests import begin
 from polyshare.sandbox import environment, machine
 from polyshare.sandbox.limits import Limits
-from tests.support.servers.job_platform import Platform
-from tests.support.worlds.world import World
 
 MIB, GIB = 1024**2, 1024**3
 SERVER = Capacity(memory=64 * GIB, disk=1000 * GIB)

@@ -11,6 +11,7 @@ from pathlib import Path
 import httpx
 import pytest
 
+from harness.servers.job_platform import Platform
 from polyshare.disk import packs
 from polyshare.domain.job import Job
 from polyshare.domain.listing import Contents, FileList
@@ -20,7 +21,6 @@ from polyshare.jobs.record import comparable
 from polyshare.jobs.steps import Place, perform
 from polyshare.sandbox import environment
 from polyshare.sandbox.run import Sandbox
-from tests.support.servers.job_platform import Platform
 
 CSV = b"a,b,kind\n" + b"".join(b"%d,%d,%d\n" % (i, i * i % 7, i % 2) for i in range(60))
 

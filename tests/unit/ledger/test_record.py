@@ -8,6 +8,7 @@ from eth_abi import encode
 from hypothesis import given
 from hypothesis import strategies as st
 
+from harness.paths import VECTORS
 from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import keccak256
 from polyshare.errors import Invalid, Misconfigured
@@ -24,7 +25,6 @@ from polyshare.ledger.record import (
     trust_root_document,
 )
 from polyshare.ports import TrustRoot
-from tests.support.paths import VECTORS
 
 CLONES = json.loads((VECTORS / "clone.json").read_bytes())
 ROOT = trust_root({"chain_id": 1, **{k: CLONES[k] for k in ("registry", "definitions")}})

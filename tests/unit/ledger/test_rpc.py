@@ -12,9 +12,9 @@ from typing import Any
 
 import pytest
 
+from harness.servers.http_server import QuietHandler
 from polyshare.errors import Misconfigured, Mismatch, Unavailable
 from polyshare.ledger.rpc import NodeRefused, Nodes, Rpc
-from tests.support.servers.http_server import QuietHandler
 
 
 class Node(ThreadingHTTPServer):

@@ -1,6 +1,6 @@
 import pytest
 
-from tests.support.worlds.world import World
+from harness.worlds.world import World
 
 
 @pytest.fixture

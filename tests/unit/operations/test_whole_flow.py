@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import sqlalchemy as sa
 
+from harness.worlds.world import World
 from polyshare.catalogue.tables import assets, outbox, writes
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.ledger.record import Record, result_digest
-from tests.support.worlds.world import World
 
 
 def test_dataset_model_and_translation_are_anchored_on_the_ledger(world: World) -> None:

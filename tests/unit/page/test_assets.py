@@ -5,12 +5,12 @@ from html import unescape
 
 import pytest
 
+from harness.clients.page_requests import EVIL, get, send, tab
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.packed import SMALL, Packed
+from harness.worlds.world import ALICE, ANONYMOUS, BOB, CAROL, READER
 from polyshare.domain.scores import show_score
 from polyshare.page.views import charts
-from tests.support.clients.page_requests import EVIL, get, send, tab
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.packed import SMALL, Packed
-from tests.support.worlds.world import ALICE, ANONYMOUS, BOB, CAROL, READER
 
 
 @pytest.fixture

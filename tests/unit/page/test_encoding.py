@@ -8,14 +8,14 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from harness.paths import ROOT
+from harness.samples.measurements import csv, meter, notes, ordinary
+from harness.samples.parcels import read, text
 from polyshare.toolkit.data import bounds
 from polyshare.toolkit.data.cells.spelling import BY_MARK
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.inputs import Reader
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
-from tests.support.paths import ROOT
-from tests.support.samples.measurements import csv, meter, notes, ordinary
-from tests.support.samples.parcels import read, text
 
 PROGRAM = Path(__file__).with_name("encode_rows.mjs")
 ENCODING_JS = ROOT / "shared/polyshare/page/static/encoding.js"

@@ -10,15 +10,15 @@ from pathlib import Path
 import pytest
 import sqlalchemy as sa
 
+from harness.clients.page_requests import EVIL, get, send, tab
+from harness.fakes.runner import entry_of
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.world import ADMIN, ALICE, ANONYMOUS, CAROL, READER, Files
 from polyshare.catalogue.tables import audit
 from polyshare.client.auth.signing import sign
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.manifest import content_root
 from polyshare.domain.signature import statement
-from tests.support.clients.page_requests import EVIL, get, send, tab
-from tests.support.fakes.runner import entry_of
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.world import ADMIN, ALICE, ANONYMOUS, CAROL, READER, Files
 
 PNG = b"\x89PNG\r\n\x1a\n" + bytes(20)
 

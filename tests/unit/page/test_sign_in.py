@@ -14,12 +14,12 @@ from urllib.parse import parse_qsl
 
 import pytest
 
+from harness.servers.http_server import QuietHandler, listening
+from harness.worlds.http_world import HttpWorld, Reply
 from polyshare.client.auth.device_flow import sign_in
 from polyshare.errors import Unauthenticated
 from polyshare.page.sign_in import codes as links
 from polyshare.page.sign_in import sessions
-from tests.support.servers.http_server import QuietHandler, listening
-from tests.support.worlds.http_world import HttpWorld, Reply
 
 GROUPS = [f"department-{number}" for number in range(500)]
 

@@ -5,10 +5,10 @@ from html import unescape
 
 import pytest
 
+from harness.clients.page_requests import get, send
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.world import ALICE, CAROL
 from polyshare.catalogue.tables import assets
-from tests.support.clients.page_requests import get, send
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.world import ALICE, CAROL
 
 CODE = {"run.py": b"import lib", "lib/__init__.py": b"x = 1"}
 

@@ -10,9 +10,9 @@ from functools import cache
 import pytest
 from packaging.version import Version
 
+from harness.paths import ROOT
+from harness.samples.folders import write
 from polyshare.sandbox import definitions, environment, sources
-from tests.support.paths import ROOT
-from tests.support.samples.folders import write
 
 TRAINERS = ("sklearn", "boosting", "torch", "tensorflow", "jax")
 

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
+from harness.machines.machine import wait_until
+from harness.servers.job_platform import Platform
+from harness.servers.local_runner import daemon
 from polyshare.errors import TooLarge
 from polyshare.jobs.local import LocalRunner
 from polyshare.sandbox.isolation import container
-from tests.support.machines.machine import wait_until
-from tests.support.servers.job_platform import Platform
-from tests.support.servers.local_runner import daemon
 
 # A container is a file with its arguments. Like a real one, it outlives the process that started it.
 ENGINE = """#!/bin/sh

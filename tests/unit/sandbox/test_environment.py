@@ -18,12 +18,12 @@ import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
+from harness.paths import CACHE, ROOT
+from harness.samples import wheels
 from polyshare.errors import Invalid, NotFound, Unavailable
 from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.sandbox import definitions, environment, installer, sources
 from polyshare.sandbox.run import ignore_log
-from tests.support.paths import CACHE, ROOT
-from tests.support.samples import wheels
 
 ENVIRONMENTS = ROOT / "shared" / "environments"
 

@@ -9,9 +9,9 @@ from contextlib import suppress
 
 import pytest
 
+from harness.servers.http_server import QuietHandler, listening
 from polyshare.errors import Misconfigured, NotFound, Unavailable
 from polyshare.sandbox import environment, image_tags
-from tests.support.servers.http_server import QuietHandler, listening
 
 DIGEST = "sha256:" + "ab" * 32
 BASIC = "Basic bWU6czNjcmV0"  # me:s3cret

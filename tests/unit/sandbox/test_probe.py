@@ -8,6 +8,7 @@ from pathlib import Path
 import httpx
 import pytest
 
+from harness.servers.job_platform import Platform
 from polyshare.domain.assets import Action
 from polyshare.errors import Unavailable
 from polyshare.jobs.steps import Place, perform
@@ -15,7 +16,6 @@ from polyshare.sandbox import environment
 from polyshare.sandbox.isolation import bubblewrap
 from polyshare.sandbox.isolation.trial import try_out
 from polyshare.sandbox.run import Sandbox
-from tests.support.servers.job_platform import Platform
 
 
 @pytest.fixture

@@ -10,10 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from harness.paths import HARNESS
+from harness.samples.folders import write
 from polyshare.sandbox.isolation import bubblewrap
 from polyshare.sandbox.isolation.remedy import remedy
-from tests.support.paths import SUPPORT
-from tests.support.samples.folders import write
 
 ENGINE = """#!/bin/sh
 case "$*" in
@@ -40,7 +40,7 @@ def refused(folder: Path, fault: str, *command: str) -> subprocess.CompletedProc
         (folder / name).write_text(ENGINE.format(fault=fault))
         (folder / name).chmod(0o755)
     environ = {**os.environ, "PATH": f"{folder}:{os.environ['PATH']}", "TMPDIR": str(folder)}
-    prefix = sys.executable, SUPPORT / "machines/without_namespaces.py"
+    prefix = sys.executable, HARNESS / "machines/without_namespaces.py"
     done = subprocess.run([*prefix, *command], env=environ, cwd=folder, capture_output=True, text=True, timeout=120)
     if "machines/without_namespaces.py" in done.stderr:
         pytest.skip("this machine refuses user namespaces to the test itself")

@@ -8,9 +8,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 import polyshare
+from harness.worlds.served_model import REF, ROWS, call
 from polyshare.client import Client
 from polyshare.toolkit.data.report import as_typed, respelled
-from tests.support.worlds.served_model import REF, ROWS, call
 
 UNSURE = ROWS[0] | {"shipped": "03/04/2024"}
 PLAIN = ROWS[0] | {"shipped": "2024-04-03"}

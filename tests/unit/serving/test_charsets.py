@@ -7,7 +7,7 @@ import pandas as pd
 import pytest
 
 import polyshare
-from tests.support.worlds.served_model import REF, call
+from harness.worlds.served_model import REF, call
 
 ROWS = [{"town": "Köln", "shipped": "2024-02-02", "weight": 27.5, "price": 3616}]
 CSV = pd.DataFrame(ROWS).to_csv(index=False)

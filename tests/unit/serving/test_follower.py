@@ -8,15 +8,15 @@ from dataclasses import replace
 
 import pytest
 
+from harness.attackers.lying_registry import lying_registry
+from harness.worlds.followers import follower_of, poll, polled
+from harness.worlds.served_model import REF
 from polyshare.client.copies import Policy
 from polyshare.errors import Conflict, Invalid, NotFound, Unavailable
 from polyshare.serving.copy_store import CopyStore
 from polyshare.serving.hook import Hook
 from polyshare.serving.link import Link
 from polyshare.waiting import polls
-from tests.support.attackers.lying_registry import lying_registry
-from tests.support.worlds.followers import follower_of, poll, polled
-from tests.support.worlds.served_model import REF
 
 pytestmark = pytest.mark.slow
 

@@ -6,14 +6,14 @@ from contextlib import suppress
 
 import pytest
 
+from harness.worlds.followers import follower_of, polled
+from harness.worlds.served_model import REF, served
 from polyshare.api import Hint, RevokedDocument
 from polyshare.client import queries
 from polyshare.client.connection import Connection
 from polyshare.client.copies import Policy
 from polyshare.serving.schedule import Schedule
 from polyshare.waiting import wait_until
-from tests.support.worlds.followers import follower_of, polled
-from tests.support.worlds.served_model import REF, served
 
 
 def hint_for(late, follower):

@@ -3,12 +3,12 @@ import json
 import pytest
 import yaml
 
+from harness.worlds.served_model import REF, call, served
 from polyshare.cli import main
 from polyshare.errors import Unavailable
 from polyshare.serving import knative
 from polyshare.serving.commands.serve import serve
 from polyshare.serving.server.call import MOST_REQUESTS
-from tests.support.worlds.served_model import REF, call, served
 
 
 def downloading():

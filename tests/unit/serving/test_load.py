@@ -9,9 +9,9 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 import polyshare
+from harness.worlds.served_model import LABELS, PROBABILITIES, REF, ROWS
 from polyshare.cli import main
 from polyshare.client import Client, Profile
-from tests.support.worlds.served_model import LABELS, PROBABILITIES, REF, ROWS
 
 
 def test_alias_is_loaded_once_from_the_store_and_predicts_raw_rows(late):

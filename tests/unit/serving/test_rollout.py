@@ -7,12 +7,12 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 import yaml
 
+from harness.servers.http_server import QuietHandler, listening, reply
+from harness.worlds.served_model import REF
 from polyshare.cli import main
 from polyshare.client.profile import save_profile
 from polyshare.errors import Unavailable
 from polyshare.serving import knative
-from tests.support.servers.http_server import QuietHandler, listening, reply
-from tests.support.worlds.served_model import REF
 
 PLACEMENT = ["--node-selector", "pool=ml", "--toleration", "pool=ml:NoSchedule"]
 PRINT = ["serve", REF, "--max-age", "1h", *PLACEMENT, "--knative", "example.org/serve:1"]

@@ -16,6 +16,10 @@ from hypothesis import strategies as st
 from openapi_spec_validator import validate
 from PIL import Image
 
+from harness.predictions.models import Readings
+from harness.samples.echo_model import echo_model
+from harness.samples.parcels import from_german_excel, text
+from harness.worlds.served_model import LABELS, PARCELS, PROBABILITIES, REF, ROWS, as_model, call, late_registry
 from polyshare.client import Client
 from polyshare.errors import Unavailable
 from polyshare.serving.server import predictions
@@ -25,10 +29,6 @@ from polyshare.telemetry import logs
 from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.toolkit.inference import Predictor
 from polyshare.toolkit.inference.pretrained import media
-from tests.support.predictions.models import Readings
-from tests.support.samples.echo_model import echo_model
-from tests.support.samples.parcels import from_german_excel, text
-from tests.support.worlds.served_model import LABELS, PARCELS, PROBABILITIES, REF, ROWS, as_model, call, late_registry
 
 INFER = "/v2/models/late/infer"
 CSV = {"content-type": "text/csv"}

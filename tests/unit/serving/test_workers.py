@@ -11,8 +11,8 @@ from concurrent.futures import ProcessPoolExecutor
 import pytest
 
 import polyshare
+from harness.worlds.served_model import FILES, LABELS, REF, ROWS
 from polyshare.cli import main
-from tests.support.worlds.served_model import FILES, LABELS, REF, ROWS
 
 FORKS = f"""
 import os, pickle, sys, polyshare

@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from harness.cluster import cluster_api
 from polyshare.cli import main
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.stack.doctor.api_server import SocketAddress, allows
@@ -20,7 +21,6 @@ from polyshare.stack.doctor.preflight.load_balancer import judge_without_probe
 from polyshare.stack.doctor.preflight.network import judge_policies
 from polyshare.stack.doctor.preflight.storage import choose_class, judge_class, judge_volume
 from polyshare.stack.doctor.preflight.variables import Variables, assign, to_hcl
-from tests.support.cluster import cluster_api
 
 GKE = "cloud.google.com/gke-accelerator"
 

@@ -5,8 +5,8 @@ from datetime import date
 
 import pytest
 
+from harness.paths import ROOT
 from polyshare.stack.doctor.parts import check_support, read_parts
-from tests.support.paths import ROOT
 
 CONTROLLERS = ROOT / "infra/terraform/modules/controllers"
 

@@ -7,8 +7,8 @@ import sys
 
 import pytest
 
-from tests.support.paths import ROOT
-from tests.support.servers.http_server import QuietHandler, listening
+from harness.paths import ROOT
+from harness.servers.http_server import QuietHandler, listening
 
 OWN = json.loads((ROOT / "infra/terraform/modules/controllers/releases.json").read_text())
 NEWEST = int(list(OWN["knative"])[-1].split(".")[1])

@@ -11,11 +11,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from harness.paths import VECTORS
+from harness.worlds.http_world import EVENT_TOKEN, HttpWorld
+from harness.worlds.world import ALICE
 from polyshare.operations.inbox.sources import completed_by
 from polyshare.store.notifications import handshake, keys
-from tests.support.paths import VECTORS
-from tests.support.worlds.http_world import EVENT_TOKEN, HttpWorld
-from tests.support.worlds.world import ALICE
 
 NOTIFICATIONS = sorted((VECTORS / "notifications").glob("*.json"))
 NAMES = st.sampled_from(

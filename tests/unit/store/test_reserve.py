@@ -5,14 +5,14 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+from harness.machines.small_disk import fill, mounted
+from harness.worlds.world import ManualClock
 from polyshare.store.disk import free_bytes
 from polyshare.store.guard import Guard
 from polyshare.store.inbox_gate import InboxGate
 from polyshare.store.keys import StaticCredentials
 from polyshare.store.reserve import Reserve, Space
 from polyshare.store.sign import UrlSigner
-from tests.support.machines.small_disk import fill, mounted
-from tests.support.worlds.world import ManualClock
 
 MIB = 2**20
 

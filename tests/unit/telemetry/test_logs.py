@@ -12,9 +12,9 @@ from typing import Any
 
 import pytest
 
+from harness.worlds.http_world import EVENT_TOKEN, HttpWorld
 from polyshare.errors import Unavailable
 from polyshare.telemetry import logs
-from tests.support.worlds.http_world import EVENT_TOKEN, HttpWorld
 
 TRACE = "0af7651916cd43dd8448eb211c80319c"
 

@@ -9,6 +9,8 @@ import httpx
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.world import IMAGE
 from polyshare.catalogue import outbox
 from polyshare.catalogue.tables import jobs, parents, writes
 from polyshare.catalogue.tables import outbox as rows
@@ -16,8 +18,6 @@ from polyshare.domain.job import Job
 from polyshare.events import ASSET_ANCHORED, Event, parse
 from polyshare.jobs.remote import Remote
 from polyshare.telemetry import tracing
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.world import IMAGE
 
 TRACE, SPAN = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 SENT = {"traceparent": f"00-{TRACE}-{SPAN}-01"}

@@ -7,8 +7,8 @@ from types import FunctionType
 
 import pytest
 
+from harness.paths import ROOT
 from polyshare.toolkit.pickles.foreign_code import Origin, origin_of, recompiled
-from tests.support.paths import ROOT
 
 VECTOR = json.loads((ROOT / "tests/vectors/foreign-code/functions.json").read_text())
 

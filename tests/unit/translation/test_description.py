@@ -7,10 +7,10 @@ import jsonschema
 import numpy as np
 import pytest
 
+from harness.paths import ROOT
 from polyshare.domain.channels import channel_files
 from polyshare.toolkit.pickles import left_out
 from polyshare.translation import description
-from tests.support.paths import ROOT
 
 
 @pytest.mark.parametrize(

@@ -6,9 +6,9 @@ import json
 
 import pytest
 
+from harness.translation import declared
+from harness.translation.measurement import measuring
 from polyshare.sandbox import environment
-from tests.support.translation import declared
-from tests.support.translation.measurement import measuring
 from tools import translation_matrix
 
 AGREES = {"verdict": "agrees", "max_difference": 0.0, "deterministic": True, "dynamic_batch": True}

@@ -5,9 +5,9 @@ import json
 import msgspec
 import pytest
 
+from harness.paths import VECTORS
 from polyshare.toolkit.data.rules import ProcessingRules, ReadingRules, Rules, SeriesRules
 from polyshare.translation import certificate
-from tests.support.paths import VECTORS
 
 STORED = (VECTORS / "translation-format-2" / "certificate.json").read_bytes()
 

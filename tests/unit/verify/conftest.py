@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.fakes.ledger import FakeLedger
-from tests.support.worlds.proven_world import ProvenWorld
+from harness.fakes.ledger import FakeLedger
+from harness.worlds.proven_world import ProvenWorld
 
 
 @pytest.fixture

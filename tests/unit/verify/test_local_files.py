@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from harness.worlds.proven_world import FILES, ProvenWorld
 from polyshare.api import FileDocument
 from polyshare.disk import folder as folder_module
 from polyshare.disk.progress import Silent
@@ -22,7 +23,6 @@ from polyshare.errors import Invalid, Unavailable
 from polyshare.verify import verify
 from polyshare.verify.document import DOCUMENT, PARTIAL, facts, files_of, manifest_of, only, side_by_side
 from polyshare.verify.local_files import identify
-from tests.support.worlds.proven_world import FILES, ProvenWorld
 
 
 class StubClient:

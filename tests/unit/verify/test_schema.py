@@ -7,8 +7,8 @@ import json
 import pytest
 from jsonschema import Draft202012Validator
 
-from tests.support.paths import ROOT
-from tests.support.proofs.vectors import FOLDER
+from harness.paths import ROOT
+from harness.proofs.vectors import FOLDER
 from tools.proof_schema import schema
 
 

@@ -13,15 +13,15 @@ from typing import Any
 import msgspec
 import pytest
 
+from harness.attackers.attacks import Case
+from harness.proofs.verdicts import in_javascript, judge
+from harness.worlds.proven_world import attestation
 from polyshare.api import AssetDocument, Attestation, Repeated
 from polyshare.client.auth.signing import sign
 from polyshare.domain.assets import Kind
 from polyshare.domain.job import PLAIN_PROCESS
 from polyshare.ledger.record import trust_root_document
 from polyshare.verify.attestations import statement
-from tests.support.attackers.attacks import Case
-from tests.support.proofs.verdicts import in_javascript, judge
-from tests.support.worlds.proven_world import attestation
 
 
 def claims(

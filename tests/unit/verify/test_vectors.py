@@ -7,8 +7,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from harness.proofs.vectors import FOLDER, Vector
 from polyshare.verify import Report, verify
-from tests.support.proofs.vectors import FOLDER, Vector
 
 VECTORS = {path.stem: Vector.read(path) for path in sorted(FOLDER.glob("*.json"))}
 VOUCHED = {

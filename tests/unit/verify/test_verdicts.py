@@ -13,6 +13,10 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from harness.attackers.attacks import Case, case
+from harness.proofs.vectors import FOLDER, Vector
+from harness.proofs.verdicts import in_javascript, judge
+from harness.worlds.proven_world import ProvenWorld
 from polyshare.api import AssetDocument, LogProof, Relative, RelativeResult
 from polyshare.domain.assets import Kind
 from polyshare.domain.listing import FileList
@@ -22,10 +26,6 @@ from polyshare.ports import Log, Result
 from polyshare.verify import verify
 from polyshare.verify.document import files_of, manifest_of, only
 from polyshare.verify.versions import outcome_nodes
-from tests.support.attackers.attacks import Case, case
-from tests.support.proofs.vectors import FOLDER, Vector
-from tests.support.proofs.verdicts import in_javascript, judge
-from tests.support.worlds.proven_world import ProvenWorld
 
 REFUTED = "1 NOT VERIFIED: a claim is refuted"
 PARTIAL = "0 VERIFIED: only some of the asset's files"

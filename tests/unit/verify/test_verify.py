@@ -12,6 +12,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from harness.fakes.ledger import FakeLedger
+from harness.worlds.proven_world import ProvenWorld
 from polyshare.api import AssetDocument
 from polyshare.domain.assets import Kind
 from polyshare.domain.hashing import digest_bytes
@@ -23,8 +25,6 @@ from polyshare.ports import TrustRoot
 from polyshare.verify import Check, Outcome, Report
 from polyshare.verify.document import files_of, manifest_of, only
 from polyshare.verify.steps import Steps
-from tests.support.fakes.ledger import FakeLedger
-from tests.support.worlds.proven_world import ProvenWorld
 
 
 def outcomes(report: Report) -> dict[str, str]:

@@ -6,10 +6,10 @@ from hashlib import sha256
 
 import pytest
 
+from harness.worlds.http_world import HttpWorld
 from polyshare import api
 from polyshare.errors import Invalid
 from polyshare.integrations.huggingface.bodies import Operation
-from tests.support.worlds.http_world import HttpWorld
 from tools import openapi
 
 FILE = {"path": "a.csv", "size": 1, "digest": "sha256:" + sha256(b"a").hexdigest()}

@@ -9,11 +9,11 @@ from urllib.parse import quote
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.packed import SMALL, Packed
+from harness.worlds.world import READER
 from polyshare.catalogue.tables import audit
 from polyshare.ports import Bucket
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.packed import SMALL, Packed
-from tests.support.worlds.world import READER
 
 
 @pytest.fixture

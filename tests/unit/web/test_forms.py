@@ -5,6 +5,9 @@ import random
 import pytest
 import sqlalchemy as sa
 
+from harness.samples.archives import tar_gz
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.world import ALICE, CAROL, IMAGE, READER
 from polyshare.catalogue.tables import assets, multiparts
 from polyshare.domain.assets import Caller, Kind, Role
 from polyshare.domain.hashing import SMALLEST_PART
@@ -12,9 +15,6 @@ from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.operations.registration.staging import Staging
 from polyshare.ports import Bucket
 from polyshare.web.files.form import form_parts
-from tests.support.samples.archives import tar_gz
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.world import ALICE, CAROL, IMAGE, READER
 
 FORM = {"content-type": "multipart/form-data; boundary=edge"}
 END = b"--edge--\r\n"

@@ -10,13 +10,13 @@ from typing import Any
 
 import pytest
 
+from harness.worlds.http_world import HttpWorld, Reply
+from harness.worlds.world import IMAGE, READER
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import part_size
 from polyshare.events import INBOX_CHANGED, Event
 from polyshare.operations.tallies import Tally
 from polyshare.web.request import LARGEST_BODY
-from tests.support.worlds.http_world import HttpWorld, Reply
-from tests.support.worlds.world import IMAGE, READER
 
 DIGEST = "sha256:" + sha256(b"a").hexdigest()
 FILE = {"path": "a.csv", "size": 1, "digest": DIGEST}

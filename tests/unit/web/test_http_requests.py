@@ -14,14 +14,14 @@ import pytest
 import sqlalchemy as sa
 from jsonschema import Draft202012Validator
 
+from harness.worlds.http_world import EVENT_TOKEN, Broker, HttpWorld, path_of
+from harness.worlds.scored_models import add_model, add_rows, evaluate
+from harness.worlds.world import ADMIN, ALICE, ANONYMOUS, READER
 from polyshare import events
 from polyshare.catalogue.outbox import deliver
 from polyshare.catalogue.tables import jobs, outbox
 from polyshare.domain.assets import Caller, Role
 from polyshare.ports import Signed
-from tests.support.worlds.http_world import EVENT_TOKEN, Broker, HttpWorld, path_of
-from tests.support.worlds.scored_models import add_model, add_rows, evaluate
-from tests.support.worlds.world import ADMIN, ALICE, ANONYMOUS, READER
 from tools import openapi
 
 DOCUMENT = openapi.document()

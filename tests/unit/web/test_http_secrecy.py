@@ -11,11 +11,11 @@ from typing import Any
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.http_world import HttpWorld, Reply
+from harness.worlds.world import ANONYMOUS, IMAGE
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import digest_bytes
 from polyshare.web.function import database_guard
-from tests.support.worlds.http_world import HttpWorld, Reply
-from tests.support.worlds.world import ANONYMOUS, IMAGE
 
 STRANGER = Caller("mallory", {"other": Role.ADMIN})
 COLLEAGUE = Caller("bob", {"acme": Role.PUBLISHER})

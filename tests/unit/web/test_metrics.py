@@ -7,14 +7,14 @@ from dataclasses import replace
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
+from harness.machines.machine import wait_until
+from harness.servers.receiver import receiving
+from harness.worlds.catalogue_copies import note_as_compared
+from harness.worlds.http_world import EVENT_TOKEN, HttpWorld
+from harness.worlds.world import ADMIN, READER, unavailable
 from polyshare.catalogue import Catalogue
 from polyshare.errors import TooLarge
 from polyshare.operations.monitoring import read_state
-from tests.support.machines.machine import wait_until
-from tests.support.servers.receiver import receiving
-from tests.support.worlds.catalogue_copies import note_as_compared
-from tests.support.worlds.http_world import EVENT_TOKEN, HttpWorld
-from tests.support.worlds.world import ADMIN, READER, unavailable
 
 TOKEN = "for-prometheus"
 

@@ -13,9 +13,9 @@ import sqlalchemy as sa
 from joserfc import jwt
 from joserfc.jwk import RSAKey
 
+from harness.servers.local_issuer import LocalIssuer
+from harness.worlds.http_world import EVENT_TOKEN, HttpWorld
 from polyshare.catalogue.tables import assets
-from tests.support.servers.local_issuer import LocalIssuer
-from tests.support.worlds.http_world import EVENT_TOKEN, HttpWorld
 
 FILE = "acme/My Data (1).csv"
 ACCOUNT = "push@acme.iam.gserviceaccount.com"

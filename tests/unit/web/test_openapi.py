@@ -9,9 +9,9 @@ import pytest
 from jsonschema import Draft202012Validator
 from openapi_spec_validator import validate
 
+from harness.paths import ROOT
 from polyshare.errors import PolyshareError
 from polyshare.web.problems import PROBLEM
-from tests.support.paths import ROOT
 from tools import openapi
 
 DOCUMENT = openapi.document()

@@ -4,10 +4,10 @@ from dataclasses import replace
 
 import pytest
 
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.world import ALICE, BOB
 from polyshare.auth.request_counter import RequestCounter
 from polyshare.events import SWEEP_DUE, Event
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.world import ALICE, BOB
 
 
 @pytest.fixture

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
+from harness.worlds.http_world import HttpWorld, Reply, application
 from polyshare.context import Ports
 from polyshare.web import FUNCTIONS
 from polyshare.web.function import readiness
-from tests.support.worlds.http_world import HttpWorld, Reply, application
 
 
 @pytest.fixture

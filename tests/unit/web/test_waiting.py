@@ -8,13 +8,13 @@ import httpx
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.world import ADMIN, ALICE, CAROL
 from polyshare.api import CreateToken
 from polyshare.auth.request_counter import RequestCounter
 from polyshare.operations.governance import tokens
 from polyshare.web import waiting
 from polyshare.web.threads import together
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.world import ADMIN, ALICE, CAROL
 
 REF = "acme/late@production"
 

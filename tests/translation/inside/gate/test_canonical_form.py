@@ -5,7 +5,7 @@ import onnx
 import pytest
 from onnx import TensorProto, helper, numpy_helper
 
-from tests.support.translation.canonical_forms import check
+from harness.translation.canonical_forms import check
 
 
 def _with_subgraphs() -> onnx.ModelProto:

@@ -8,6 +8,7 @@ import onnx
 import pytest
 import soundfile
 
+from harness.translation import repositories
 from polyshare.toolkit.data.files import sources
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
 from polyshare.toolkit.inference.pretrained import media
@@ -15,7 +16,6 @@ from polyshare.toolkit.inference.pretrained.preprocessing import Preprocessor
 from polyshare.toolkit.programs.gate.admit import Refused, admit
 from polyshare.toolkit.programs.gate.canonical import canonical
 from polyshare.toolkit.programs.onnx_files.weights import DATA, Weights
-from tests.support.translation import repositories
 
 A, B = "Slow, dull, and far too long.", "I loved the café scene"
 TEXTS = {

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
+from harness.servers.http_server import QuietHandler, listening
 from polyshare.cli import main
 from polyshare.client.auth.device_flow import ProfileToken
 from polyshare.client.profile import Profile, read_profile, save_profile
-from tests.support.servers.http_server import QuietHandler, listening
 
 
 class Issuer(QuietHandler):

@@ -1,1 +1,1 @@
-from tests.support.worlds.logged_in import alice, other, server  # noqa: F401
+from harness.worlds.logged_in import alice, other, server  # noqa: F401

@@ -17,6 +17,10 @@ import msgspec
 import pytest
 from msgspec.structs import replace as replace_struct
 
+from harness.fakes.ledger import FakeLedger
+from harness.machines.systems import posix_only
+from harness.servers.scripted_registry import status
+from harness.worlds.proven_world import ProvenWorld
 from polyshare import errors
 from polyshare.cli.use.hardware import _runnable
 from polyshare.client import Client
@@ -31,10 +35,6 @@ from polyshare.integrations.exports.formats import manifest
 from polyshare.ledger.record import trust_root_document
 from polyshare.transport.connections import Connections
 from polyshare.verify.document import PARTIAL
-from tests.support.fakes.ledger import FakeLedger
-from tests.support.machines.systems import posix_only
-from tests.support.servers.scripted_registry import status
-from tests.support.worlds.proven_world import ProvenWorld
 
 LARGE = os.urandom(2 * SMALLEST_PART + 9)
 FILES = {"a.csv": b"1,2\n", "deep/er/b.bin": os.urandom(1000), "empty": b"", "large.bin": LARGE}

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import pytest
 
+from harness.samples.folders import Meanwhile, read, write
 from polyshare.cli import main
 from polyshare.client.registration.next_metadata import fields_of
 from polyshare.disk import packs
@@ -13,7 +14,6 @@ from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.domain.inheritance import DERIVED, stated
 from polyshare.errors import Conflict, Invalid
-from tests.support.samples.folders import Meanwhile, read, write
 
 FIELDS = {"licence": "CC-BY-NC-4.0", "description": "teh rows", "rows": 3}
 

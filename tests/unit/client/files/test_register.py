@@ -9,6 +9,9 @@ from typing import Any
 
 import pytest
 
+from harness.machines.systems import posix_only
+from harness.servers.http_server import reply
+from harness.servers.scripted_registry import hang_up, problem, status
 from polyshare import errors
 from polyshare.client import Client
 from polyshare.disk.folder import check_unchanged, hash_sources, split
@@ -17,9 +20,6 @@ from polyshare.disk.scan import scan
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.transport.connections import Aborted
 from polyshare.waiting import wait_until
-from tests.support.machines.systems import posix_only
-from tests.support.servers.http_server import reply
-from tests.support.servers.scripted_registry import hang_up, problem, status
 
 
 class Recorder(Silent):

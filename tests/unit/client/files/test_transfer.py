@@ -14,13 +14,13 @@ from typing import Any
 import httpx
 import pytest
 
+from harness.servers.http_server import reply
+from harness.servers.scripted_registry import hang_up, status
 from polyshare.domain.hashing import SMALLEST_PART, digest_bytes, part_range
 from polyshare.errors import Invalid, Mismatch, Unavailable
 from polyshare.transport.connections import Connections
 from polyshare.transport.retry import Expired
 from polyshare.transport.transfer import ATTEMPTS, expected_parts, get_part, put_part
-from tests.support.servers.http_server import reply
-from tests.support.servers.scripted_registry import hang_up, status
 
 DATA = bytes(range(256)) * 4096  # 1 MiB
 

@@ -9,14 +9,14 @@ from itertools import count
 
 import pytest
 
+from harness.samples.folders import Meanwhile, read, write
+from harness.worlds.world import ADMIN, BOB
 from polyshare.cli import main
 from polyshare.client.files.survey import survey
 from polyshare.client.files.update import Update
 from polyshare.disk import packs
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict, Mismatch, PolyshareError
-from tests.support.samples.folders import Meanwhile, read, write
-from tests.support.worlds.world import ADMIN, BOB
 
 pytestmark = pytest.mark.slow
 

@@ -13,6 +13,9 @@ import msgspec
 import pytest
 import sqlalchemy as sa
 
+from harness.attackers.lying_registry import lying_registry
+from harness.proofs.verdicts import in_javascript
+from harness.worlds.vouched_registry import vouched_registry
 from polyshare import api
 from polyshare.catalogue.tables import aliases
 from polyshare.client import Client
@@ -24,9 +27,6 @@ from polyshare.ledger.moves import KIND, move_record
 from polyshare.ledger.record import trust_root_document
 from polyshare.ports import Register
 from polyshare.verify import verify
-from tests.support.attackers.lying_registry import lying_registry
-from tests.support.proofs.verdicts import in_javascript
-from tests.support.worlds.vouched_registry import vouched_registry
 
 REF = "acme/late@production"
 on_both_ledgers = pytest.mark.parametrize("registry", ["log", "validators"], indirect=True)

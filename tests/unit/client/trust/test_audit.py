@@ -10,11 +10,11 @@ from typing import Any
 import msgspec
 import pytest
 
+from harness.worlds.world import World
 from polyshare import api
 from polyshare.client.paging import entries
 from polyshare.client.trust.audit import Audit, audit
 from polyshare.errors import Mismatch
-from tests.support.worlds.world import World
 
 
 class Reader:

@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
+from harness.fakes.ledger import FakeLedger
+from harness.fakes.ledger_state import header_of
+from harness.worlds.proven_world import ProvenWorld
 from polyshare.api import AssetDocument, LedgerProof
 from polyshare.client.proofs.memory import CheckpointMemory
 from polyshare.errors import Mismatch
 from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.proofs.headers import Header
-from tests.support.fakes.ledger import FakeLedger
-from tests.support.fakes.ledger_state import header_of
-from tests.support.worlds.proven_world import ProvenWorld
 
 
 @pytest.fixture

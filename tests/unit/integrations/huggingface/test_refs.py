@@ -7,12 +7,12 @@ from urllib.parse import quote
 
 import pytest
 
+from harness.clients.hub_client import Hub, file, large
+from harness.worlds.http_world import Reply
+from harness.worlds.world import ALICE, ANONYMOUS, BOB, CAROL, READER
 from polyshare.domain.assets import Caller
 from polyshare.domain.foreign_aliases import from_alias, is_alias, to_alias
 from polyshare.domain.gitignore import GitIgnore
-from tests.support.clients.hub_client import Hub, file, large
-from tests.support.worlds.http_world import Reply
-from tests.support.worlds.world import ALICE, ANONYMOUS, BOB, CAROL, READER
 
 API = "/api/models/acme/net"
 

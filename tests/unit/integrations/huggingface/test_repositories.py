@@ -12,14 +12,14 @@ from typing import Any
 import pytest
 import sqlalchemy as sa
 
+from harness.clients.hub_client import Hub, file, large, line
+from harness.worlds.packed import SMALL, Packed
+from harness.worlds.world import ALICE, ANONYMOUS, BOB, CAROL, READER, Files, file_json
 from polyshare.catalogue.tables import assets, multiparts
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict
 from polyshare.integrations.huggingface.operations.commits import commit
 from polyshare.ports import Bucket, Signed
-from tests.support.clients.hub_client import Hub, file, large, line
-from tests.support.worlds.packed import SMALL, Packed
-from tests.support.worlds.world import ALICE, ANONYMOUS, BOB, CAROL, READER, Files, file_json
 
 pytestmark = pytest.mark.slow
 

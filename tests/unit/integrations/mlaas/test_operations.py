@@ -14,14 +14,14 @@ from typing import Any
 import pytest
 from jsonschema import Draft202012Validator
 
+from harness.paths import ROOT
+from harness.worlds.http_world import HttpWorld, Reply, path_of
+from harness.worlds.world import ALICE, BOB, CAROL, READER
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import SMALLEST_PART, digest_bytes
 from polyshare.integrations.mlaas import bodies
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
-from tests.support.paths import ROOT
-from tests.support.worlds.http_world import HttpWorld, Reply, path_of
-from tests.support.worlds.world import ALICE, BOB, CAROL, READER
 from tools import openapi
 
 IMAGE = "example.org/trainer@sha256:" + "5e" * 32
@@ -488,9 +488,7 @@ def test_unavailable_store_is_reported_before_the_body_starts(client: Client) ->
     assert (head.status, head.headers["content-length"], head.body) == (200, str(len(ROWS)), b"")
 
 
-@pytest.mark.parametrize(
-    "name", sorted({Path(p).stem for p in ROOT.glob("tests/support/example_requests/mlaas/*.json")})
-)
+@pytest.mark.parametrize("name", sorted({Path(p).stem for p in ROOT.glob("harness/example_requests/mlaas/*.json")}))
 def test_example_request_gets_its_response(client: Client, name: str) -> None:
     example = openapi.example("mlaas", name)
     dataset = client.dataset()

@@ -2,9 +2,9 @@
 
 import pytest
 
+from harness.samples.folders import read, write
 from polyshare.errors import Conflict
 from polyshare.integrations.mlflow.destination import Destination
-from tests.support.samples.folders import read, write
 
 
 @pytest.fixture

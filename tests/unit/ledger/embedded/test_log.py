@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
+from harness.fakes.ledger_state import header_of
+from harness.servers.http_server import running
 from polyshare.domain.tree import Tree, check, check_growth, root
 from polyshare.errors import Mismatch
 from polyshare.ledger.embedded.log import HeaderLog, Standing, Witness
 from polyshare.ledger.embedded.witness import WitnessSigner, serve
 from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint, signature_line
-from tests.support.fakes.ledger_state import header_of
-from tests.support.servers.http_server import running
 
 
 def test_growing_tree_has_the_root_and_the_proofs_of_rfc_6962() -> None:

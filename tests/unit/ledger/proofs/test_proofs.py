@@ -6,11 +6,11 @@ import hashlib
 from collections.abc import Sequence
 from typing import Any, cast
 
+from harness.fakes.ledger import FakeLedger
 from polyshare.domain.assets import Kind
 from polyshare.ledger.proofs.prover import lineage_codes
 from polyshare.ledger.record import Record, asset_address, clone_code
 from polyshare.ledger.rpc import Rpc, hexadecimal
-from tests.support.fakes.ledger import FakeLedger
 
 ROOT = FakeLedger().trust_root()
 

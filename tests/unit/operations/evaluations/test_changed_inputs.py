@@ -2,9 +2,9 @@
 
 import pytest
 
+from harness.worlds.scored_models import add_model, translation
 from polyshare.translation.certificate import decode
 from polyshare.translation.required_inputs import differences
-from tests.support.worlds.scored_models import add_model, translation
 
 HEAT, DAMP = {"column": "heat"}, {"column": "damp"}
 TOWNS = [{"column": "town", "equals": "Ashby"}, {"column": "town", "equals": "Graz"}]

@@ -4,15 +4,9 @@ from contextlib import suppress
 
 import pytest
 
-from polyshare.catalogue import Catalogue
-from polyshare.disk.progress import Silent
-from polyshare.errors import Conflict, Invalid, NotFound
-from polyshare.operations.reading.status import status
-from polyshare.operations.recovery.check import CheckTally, check
-from polyshare.operations.recovery.rebuild import rebuild
-from tests.support.samples.parcels import changed, text
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.scored_models import (
+from harness.samples.parcels import changed, text
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.scored_models import (
     GOOD_ACCURACY,
     ROWS,
     add_bad_model,
@@ -22,7 +16,13 @@ from tests.support.worlds.scored_models import (
     translation,
     with_released_metrics,
 )
-from tests.support.worlds.world import ADMIN, ALICE, CAROL, EVERYBODY, IMAGE, rebuilt_on
+from harness.worlds.world import ADMIN, ALICE, CAROL, EVERYBODY, IMAGE, rebuilt_on
+from polyshare.catalogue import Catalogue
+from polyshare.disk.progress import Silent
+from polyshare.errors import Conflict, Invalid, NotFound
+from polyshare.operations.reading.status import status
+from polyshare.operations.recovery.check import CheckTally, check
+from polyshare.operations.recovery.rebuild import rebuild
 
 
 def viewers(world, evaluation):

@@ -3,15 +3,15 @@
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.scored_models import add_bad_model, add_model, add_rows, evaluate
+from harness.worlds.scored_models import translation as translation_files
+from harness.worlds.world import ADMIN, ALICE, CAROL, World
 from polyshare.catalogue.tables import stages
 from polyshare.errors import Conflict, Forbidden
 from polyshare.operations.evaluations.pins import PINNED
 from polyshare.operations.reading.archive import translation_of
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.rebuild import rebuild
-from tests.support.worlds.scored_models import add_bad_model, add_model, add_rows, evaluate
-from tests.support.worlds.scored_models import translation as translation_files
-from tests.support.worlds.world import ADMIN, ALICE, CAROL, World
 
 pytestmark = [pytest.mark.slow, pytest.mark.in_ci("sqlite")]
 

@@ -2,12 +2,8 @@
 
 import pytest
 
-from polyshare.api import Score
-from polyshare.client.profile import save_profile
-from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
-from polyshare.operations.recovery.rebuild import rebuild
-from tests.support.samples.parcels import HEADER, changed, text
-from tests.support.worlds.scored_models import (
+from harness.samples.parcels import HEADER, changed, text
+from harness.worlds.scored_models import (
     ROWS,
     add_bad_model,
     add_model,
@@ -16,8 +12,12 @@ from tests.support.worlds.scored_models import (
     translation,
     with_released_metrics,
 )
-from tests.support.worlds.vouched_registry import vouched_registry
-from tests.support.worlds.world import ADMIN, ALICE, CAROL, World
+from harness.worlds.vouched_registry import vouched_registry
+from harness.worlds.world import ADMIN, ALICE, CAROL, World
+from polyshare.api import Score
+from polyshare.client.profile import save_profile
+from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
+from polyshare.operations.recovery.rebuild import rebuild
 
 
 def require(world, dataset, caller=ADMIN, **terms):

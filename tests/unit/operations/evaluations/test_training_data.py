@@ -5,9 +5,9 @@ import io
 import numpy as np
 import pytest
 
-from tests.support.samples.parcels import HEADER, changed, from_german_excel, parcels, parquet, text
-from tests.support.worlds.scored_models import ROWS, add_model, add_rows, evaluate, translation
-from tests.support.worlds.world import CAROL, World
+from harness.samples.parcels import HEADER, changed, from_german_excel, parcels, parquet, text
+from harness.worlds.scored_models import ROWS, add_model, add_rows, evaluate, translation
+from harness.worlds.world import CAROL, World
 
 pytestmark = pytest.mark.slow
 

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import ALICE, ANONYMOUS, CAROL, READER, World
 from polyshare import api
 from polyshare.catalogue.tables import attestations, audit, writes
 from polyshare.client.auth.signing import sign
@@ -19,7 +20,6 @@ from polyshare.ledger.proofs.headers import Header
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.verify.attestations import digest, statement
 from polyshare.verify.proof import ProvenState
-from tests.support.worlds.world import ALICE, ANONYMOUS, CAROL, READER, World
 
 MACHINE = {"architecture": "x86_64", "cpu": "x86-64-v3"}
 

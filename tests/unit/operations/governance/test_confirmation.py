@@ -6,13 +6,13 @@ import sys
 
 import pytest
 
+from harness.clients.page_requests import send, tab
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.manual_job import ManualJob
+from harness.worlds.world import ADMIN, ALICE, BOB, World, rebuilt
 from polyshare.cli import main
 from polyshare.client import Client
 from polyshare.errors import Conflict
-from tests.support.clients.page_requests import send, tab
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.manual_job import ManualJob
-from tests.support.worlds.world import ADMIN, ALICE, BOB, World, rebuilt
 
 FINDINGS = {"row_values": "rows: the training rows in model.onnx\nextremes: the lowest salary in scaler.pkl"}
 BOTH = ["rows", "extremes"]

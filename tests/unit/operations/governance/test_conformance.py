@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
+from harness.worlds.world import CAROL, World
 from polyshare.errors import Invalid, NotFound
 from polyshare.operations.recovery.rebuild import rebuild
-from tests.support.worlds.world import CAROL, World
 
 OUTPUT = {"name": "y", "rows": 9} | dict.fromkeys(
     ("rows_outside", "labels_differ", "max_absolute", "max_relative", "max_ulp"), 0

@@ -6,6 +6,9 @@ from hashlib import sha256
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.catalogue_copies import dump
+from harness.worlds.manual_job import ManualJob
+from harness.worlds.world import ADMIN, ALICE, BOB, World
 from polyshare.catalogue.assets import get_asset
 from polyshare.catalogue.stages import ERASURE_COMPLETE, add_stage
 from polyshare.catalogue.tables import assets, files
@@ -22,9 +25,6 @@ from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.operations.recovery.rebuild import empty_catalogue, rebuild
 from polyshare.operations.storage.usage import usage
 from polyshare.ports import Bucket, Signed
-from tests.support.worlds.catalogue_copies import dump
-from tests.support.worlds.manual_job import ManualJob
-from tests.support.worlds.world import ADMIN, ALICE, BOB, World
 
 MODEL = {"model.bin": b"weights"}
 WORK = {"zebedee-7.csv": b"zebedee rows", "polyshare-examples.csv": b"zebedee examples", "same.bin": b"weights"}

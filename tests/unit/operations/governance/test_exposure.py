@@ -4,6 +4,10 @@ import json
 
 import pytest
 
+from harness.clients.page_requests import tab
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.manual_job import ManualJob
+from harness.worlds.world import ADMIN, ALICE, World, unavailable
 from polyshare.catalogue.tables import assets
 from polyshare.disk.progress import Silent
 from polyshare.errors import Conflict
@@ -11,10 +15,6 @@ from polyshare.operations.governance.exposure import exposures
 from polyshare.operations.jobs.cancel import cancel
 from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.sandbox.run import Finished, Wheel
-from tests.support.clients.page_requests import tab
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.manual_job import ManualJob
-from tests.support.worlds.world import ADMIN, ALICE, World, unavailable
 
 PICKLE = "polyshare-observed/module-0a1b2c3d.pkl"
 DESCRIPTION = "polyshare-observed/models.json"

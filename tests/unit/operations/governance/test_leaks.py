@@ -4,10 +4,10 @@ import json
 
 import pytest
 
+from harness.worlds.manual_job import ManualJob
 from polyshare.catalogue.assets import get_asset
 from polyshare.operations.governance.leaks import row_values_of
 from polyshare.sandbox.run import Finished
-from tests.support.worlds.manual_job import ManualJob
 
 DESCRIPTION = "polyshare-observed/models.json"
 SCALER = {DESCRIPTION: json.dumps({"models": [{"signature": {}, "extremes": ["MinMaxScaler"]}]}).encode()}

@@ -7,6 +7,7 @@ from dataclasses import replace
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import World, rebuilt_on
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.assets import get_asset
 from polyshare.catalogue.tables import aliases, writes
@@ -17,7 +18,6 @@ from polyshare.operations.journal.changes import AliasMoved
 from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.verify import LocalFiles, verify_document
-from tests.support.worlds.world import World, rebuilt_on
 
 
 @pytest.fixture

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from harness.worlds.world import ADMIN, ANONYMOUS, BOB, CAROL, READER, World
 from polyshare.errors import (
     Forbidden,
     Invalid,
@@ -11,7 +12,6 @@ from polyshare.errors import (
     PolyshareError,
     Unauthenticated,
 )
-from tests.support.worlds.world import ADMIN, ANONYMOUS, BOB, CAROL, READER, World
 
 READERS = {
     "private": {"alice"},

@@ -7,6 +7,8 @@ import pytest
 import sqlalchemy as sa
 from msgspec.structs import replace
 
+from harness.worlds.scored_models import add_model, add_rows
+from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, Files, World
 from polyshare.catalogue.tables import assets
 from polyshare.domain.assets import Kind
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
@@ -14,8 +16,6 @@ from polyshare.operations.governance.erasure import settling_seconds
 from polyshare.operations.reading.fetch_asset import read_file
 from polyshare.operations.reading.status import status
 from polyshare.operations.storage.usage import operator_usage
-from tests.support.worlds.scored_models import add_model, add_rows
-from tests.support.worlds.world import ADMIN, ALICE, BOB, CAROL, Files, World
 
 SKLEARN = {"framework": "scikit-learn"}
 

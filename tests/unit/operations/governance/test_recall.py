@@ -7,6 +7,8 @@ from typing import Any
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.scored_models import add_model, add_rows, evaluate
+from harness.worlds.world import ALICE, Files, World, unavailable
 from polyshare.catalogue.tables import assets, metadata, uploads
 from polyshare.errors import (
     Conflict,
@@ -17,8 +19,6 @@ from polyshare.errors import (
 from polyshare.ledger.record import revocation_digest
 from polyshare.operations.reading.status import status
 from polyshare.ports import Bucket, Signed
-from tests.support.worlds.scored_models import add_model, add_rows, evaluate
-from tests.support.worlds.world import ALICE, Files, World, unavailable
 
 
 def test_revocation_is_anchored_and_blocks_use_unless_allowed(world: World) -> None:

@@ -8,6 +8,7 @@ import msgspec
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import ADMIN, World, rebuilt_on
 from polyshare.catalogue.outbox import append, deliver
 from polyshare.catalogue.tables import assets, files, outbox
 from polyshare.errors import Misconfigured, NotFound, PolyshareError, Unavailable
@@ -15,7 +16,6 @@ from polyshare.events import JOB_READY
 from polyshare.operations.inbox.drops import look
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
-from tests.support.worlds.world import ADMIN, World, rebuilt_on
 
 
 def dropped(world: World) -> list[tuple[str, int | None]]:

@@ -5,10 +5,10 @@ import json
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.real_ingest import RealIngest
+from harness.worlds.world import ADMIN, World, rebuilt
 from polyshare.catalogue.tables import assets, jobs
 from polyshare.ports import Bucket
-from tests.support.worlds.real_ingest import RealIngest
-from tests.support.worlds.world import ADMIN, World, rebuilt
 
 SECRET = b"name,illness\nada,gout\n"
 PUBLIC = {"d/dataset.json": b'{"visibility": "public"}'}

@@ -7,6 +7,9 @@ from random import Random
 import pytest
 import sqlalchemy as sa
 
+from harness.seed import SEED
+from harness.worlds.real_ingest import RealIngest
+from harness.worlds.world import ADMIN, ALICE, CAROL, World
 from polyshare.catalogue.tables import assets, deliveries, files, webhooks
 from polyshare.disk import folder
 from polyshare.disk.progress import Silent
@@ -17,9 +20,6 @@ from polyshare.operations.inbox.fingerprints import key_of
 from polyshare.operations.reading.status import status as status_of
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
-from tests.support.seed import SEED
-from tests.support.worlds.real_ingest import RealIngest
-from tests.support.worlds.world import ADMIN, ALICE, CAROL, World
 
 pytestmark = pytest.mark.slow
 

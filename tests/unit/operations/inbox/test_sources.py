@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import ADMIN, World
 from polyshare.catalogue.stages import ERASURE_COMPLETE
 from polyshare.catalogue.tables import assets, files, stages
 from polyshare.operations.inbox.sources import name_of, status_key
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
-from tests.support.worlds.world import ADMIN, World
 
 VERSIONS = sa.select(assets).where(assets.c.version.is_not(None))
 

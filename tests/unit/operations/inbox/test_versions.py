@@ -7,10 +7,10 @@ import json
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import ADMIN, World
 from polyshare.catalogue.stages import ERASURE_COMPLETE
 from polyshare.catalogue.tables import assets, stages
 from polyshare.ports import Bucket
-from tests.support.worlds.world import ADMIN, World
 
 
 def drop(world: World, path: str, marker: bytes = b"{}") -> dict[str, str]:

@@ -5,11 +5,11 @@ import json
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import ADMIN, World, rebuilt
 from polyshare.catalogue.tables import assets, audit
 from polyshare.operations.inbox.privacy import readable_sources
 from polyshare.operations.inbox.sources import SINCE
 from polyshare.ports import Bucket
-from tests.support.worlds.world import ADMIN, World, rebuilt
 
 PUBLIC = {"dataset.json": b'{"visibility": "public"}'}
 PRIVATE = {"dataset.json": b'{"visibility": "private"}'}

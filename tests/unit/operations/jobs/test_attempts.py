@@ -7,6 +7,7 @@ from hashlib import sha256
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import ALICE, ANONYMOUS, World, file_json, unavailable
 from polyshare.catalogue.tables import assets, jobs, multiparts
 from polyshare.errors import (
     Conflict,
@@ -17,7 +18,6 @@ from polyshare.errors import (
 from polyshare.operations.jobs.requests import channels_of
 from polyshare.operations.reading.status import status
 from polyshare.ports import Bucket, Signed
-from tests.support.worlds.world import ALICE, ANONYMOUS, World, file_json, unavailable
 
 
 def test_job_requires_its_token_and_completes_once(world: World) -> None:

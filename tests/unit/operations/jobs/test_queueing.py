@@ -1,10 +1,10 @@
 """Waiting behind other jobs costs no attempt, and its reason is shown."""
 
+from harness.worlds.world import ADMIN, ALICE, CAROL, World
 from polyshare.domain.job import RunnerState, RunState
 from polyshare.jobs.argo import queues
 from polyshare.operations.jobs.attempts import ATTEMPTS, QUEUE_SECONDS
 from polyshare.operations.recovery.sweep import sweep
-from tests.support.worlds.world import ADMIN, ALICE, CAROL, World
 
 
 def submit(world, count, caller=ALICE, **options):

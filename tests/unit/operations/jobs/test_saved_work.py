@@ -8,6 +8,7 @@ from hashlib import sha256
 
 import pytest
 
+from harness.worlds.world import ALICE, ANONYMOUS, BOB, World, file_json
 from polyshare.catalogue import logs
 from polyshare.disk.progress import Silent
 from polyshare.domain.saved import LOST_ATTEMPT, RESUMED, RESUMED_WORK
@@ -19,7 +20,6 @@ from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket, Signed
-from tests.support.worlds.world import ALICE, ANONYMOUS, BOB, World, file_json
 
 STEP = {"saved/checkpoints/step": b"seven"}
 

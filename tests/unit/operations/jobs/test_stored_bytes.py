@@ -6,13 +6,13 @@ from hashlib import sha256
 import msgspec
 import pytest
 
+from harness.worlds.scored_models import add_model, add_rows, translation
+from harness.worlds.world import IMAGE, World
 from polyshare.catalogue.assets import read_asset
 from polyshare.catalogue.tables import assets
 from polyshare.domain.job_request import EvaluationRequest, TrainingRequest, TranslationRequest
 from polyshare.operations.registration.declare import commitment_of
 from polyshare.sandbox.environment import resolve
-from tests.support.worlds.scored_models import add_model, add_rows, translation
-from tests.support.worlds.world import IMAGE, World
 
 CODE = {"main.py": b"print(1)\n"}
 CODE_ROOT = "d4cd160c570444483ac523916bbea6976a51617b397554c2e33d2d74139c90df"

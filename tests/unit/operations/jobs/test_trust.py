@@ -4,14 +4,14 @@ from dataclasses import replace
 
 import pytest
 
+from harness.worlds.manual_job import ManualJob
+from harness.worlds.world import ALICE, CAROL, rebuilt
+from harness.worlds.world_server import serving
 from polyshare.catalogue.assets import get_asset
 from polyshare.catalogue.tables import assets
 from polyshare.client.local.job import LocalJob
 from polyshare.domain.job import PERSONAL_USER
 from polyshare.operations.jobs.trust import trust_in
-from tests.support.worlds.manual_job import ManualJob
-from tests.support.worlds.world import ALICE, CAROL, rebuilt
-from tests.support.worlds.world_server import serving
 
 ME = replace(ALICE, subject=PERSONAL_USER)
 COLLEAGUE = replace(ALICE, subject="colleague")

@@ -5,6 +5,10 @@ from hashlib import sha256
 import pytest
 import sqlalchemy as sa
 
+from harness.clients.page_requests import get, tab
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.manual_job import ManualJob
+from harness.worlds.world import ALICE, BOB, CAROL, EVERYBODY, World, rebuilt
 from polyshare.api import Prune
 from polyshare.catalogue.tables import files
 from polyshare.cli import main
@@ -19,10 +23,6 @@ from polyshare.operations.recovery.check import CheckTally, check
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.operations.storage.usage import usage
 from polyshare.ports import Bucket
-from tests.support.clients.page_requests import get, tab
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.manual_job import ManualJob
-from tests.support.worlds.world import ALICE, BOB, CAROL, EVERYBODY, World, rebuilt
 
 ROWS = b"private rows"
 MODEL = {"model.bin": b"weights"}

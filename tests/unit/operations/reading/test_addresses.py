@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from harness.worlds.world import CAROL, World
 from polyshare.domain.migrated import FORMER_ADDRESS
 from polyshare.errors import Invalid, NotFound
-from tests.support.worlds.world import CAROL, World
 
 
 def test_address_finds_the_asset_for_its_readers() -> None:

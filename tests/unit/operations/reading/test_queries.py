@@ -5,12 +5,12 @@ from contextlib import contextmanager
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import ALICE, BOB, World
 from polyshare.operations.reading.fetch_asset import document
 from polyshare.operations.reading.lineage import lineage
 from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.overview import View, summaries
 from polyshare.operations.reading.status import status
-from tests.support.worlds.world import ALICE, BOB, World
 
 REQUESTS = {  # each with its number of queries
     "status": (5, lambda ports, caller, model: status(ports, caller, model)),

@@ -3,16 +3,16 @@
 import msgspec
 import pytest
 
+from harness.clients.page_requests import get, tab
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.manual_job import ManualJob
+from harness.worlds.world import ADMIN, ALICE, ANONYMOUS, BOB, Files
 from polyshare.cli import main
 from polyshare.client import Client
 from polyshare.domain.log_tail import SEE_LOG
 from polyshare.errors import Forbidden
 from polyshare.operations.reading.archive import proven_archive
 from polyshare.operations.reading.fetch_asset import read_file
-from tests.support.clients.page_requests import get, tab
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.manual_job import ManualJob
-from tests.support.worlds.world import ADMIN, ALICE, ANONYMOUS, BOB, Files
 
 LOG = '{"epoch": 3, "val_loss": 0.25, "salary": 71234}\n{"name": "zebedee", "loss": 71234}\n7: salary=71234\n'
 PROGRESS = {"epoch": 3, "val_loss": 0.25}

@@ -7,6 +7,10 @@ import msgspec
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.catalogue_copies import restorable_state
+from harness.worlds.manual_job import ManualJob
+from harness.worlds.scored_models import add_model, add_rows, evaluate
+from harness.worlds.world import ADMIN, World
 from polyshare.catalogue.assets import get_asset
 from polyshare.catalogue.tables import assets, files
 from polyshare.errors import Conflict, Mismatch
@@ -14,10 +18,6 @@ from polyshare.operations import journal
 from polyshare.operations.journal.changes import KINDS, AliasMoved, read_change
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
-from tests.support.worlds.catalogue_copies import restorable_state
-from tests.support.worlds.manual_job import ManualJob
-from tests.support.worlds.scored_models import add_model, add_rows, evaluate
-from tests.support.worlds.world import ADMIN, World
 
 STORED = [  # as releases wrote them, apart from `schema` and `at`
     {"change": "share", "organisation": "other", "by": "alice", "expires": None},

@@ -8,6 +8,10 @@ from dataclasses import replace
 import pytest
 import sqlalchemy as sa
 
+from harness.servers import postgres_server
+from harness.worlds.catalogue_copies import dump, restore
+from harness.worlds.http_world import HttpWorld, application
+from harness.worlds.world import ADMIN, STORE_ROLE, Files, World, unavailable
 from polyshare.catalogue import Catalogue, position
 from polyshare.catalogue.migrate import upgrade
 from polyshare.catalogue.tables import advances, assets, audit, tokens
@@ -18,10 +22,6 @@ from polyshare.operations.recovery.rebuild import empty_catalogue, rebuild
 from polyshare.ports import Bucket
 from polyshare.web import FUNCTIONS
 from polyshare.web.function import database_guard
-from tests.support.servers import postgres_server
-from tests.support.worlds.catalogue_copies import dump, restore
-from tests.support.worlds.http_world import HttpWorld, application
-from tests.support.worlds.world import ADMIN, STORE_ROLE, Files, World, unavailable
 
 ROWS = {"files": Files({"a.csv": b"1,2\n"}).listed(inline=True), "name": "rows", "visibility": "public"}
 CHANGES = {

@@ -7,12 +7,12 @@ from dataclasses import replace
 import msgspec
 import pytest
 
+from harness.worlds.world import World
 from polyshare.catalogue.tables import assets, outbox
 from polyshare.errors import (
     Conflict,
 )
 from polyshare.operations.recovery.rebuild import rebuild
-from tests.support.worlds.world import World
 
 
 def test_rebuild_restores_assets_and_permissions(world: World) -> None:

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import sqlalchemy as sa
 
+from harness.worlds.world import World
 from polyshare import events
 from polyshare.catalogue import Catalogue, outbox, tables
 from polyshare.operations.recovery.sweep import sweep
-from tests.support.worlds.world import World
 
 
 class _CommittingBus:

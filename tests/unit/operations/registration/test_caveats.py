@@ -5,13 +5,13 @@ from dataclasses import replace
 
 import pytest
 
+from harness.clients.page_requests import get, send
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.world import IMAGE
 from polyshare import Client
 from polyshare.cli import main
 from polyshare.jobs import idle_gpus
 from polyshare.sandbox import definitions, environment
-from tests.support.clients.page_requests import get, send
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.world import IMAGE
 
 WARNING = "TensorFlow in uv:tensorflow runs on the CPU: use --image uv:tensorflow-gpu, or train with --gpus 0"
 ADD = ["model", "add", "--dataset", "acme/parcels", "--image", "uv:tensorflow"]

@@ -3,12 +3,12 @@
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.scored_models import add_model, add_rows
+from harness.worlds.world import ALICE, BOB, CAROL
 from polyshare.catalogue.tables import assets
 from polyshare.domain.assets import Caller, Kind, Role
 from polyshare.errors import Unavailable
 from polyshare.operations.registration import declare
-from tests.support.worlds.scored_models import add_model, add_rows
-from tests.support.worlds.world import ALICE, BOB, CAROL
 
 
 def begin(world, function, body, caller):

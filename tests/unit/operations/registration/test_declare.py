@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import BOB, World
 from polyshare.catalogue.tables import assets
 from polyshare.errors import (
     Conflict,
     Invalid,
 )
 from polyshare.ledger.record import Record
-from tests.support.worlds.world import BOB, World
 
 
 def test_reused_name_creates_a_version_that_supersedes_the_last(world: World) -> None:

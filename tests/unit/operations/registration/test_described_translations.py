@@ -4,12 +4,12 @@ import json
 
 import pytest
 
+from harness.worlds.world import ALICE, BOB, CAROL
+from harness.worlds.world_server import serving
 from polyshare.catalogue.tables import assets, files
 from polyshare.errors import Invalid, NotFound
 from polyshare.operations.jobs.requests import begin
 from polyshare.operations.reading.status import status
-from tests.support.worlds.world import ALICE, BOB, CAROL
-from tests.support.worlds.world_server import serving
 
 TORCH = {"framework": "pytorch", "model": "model.bin", "source": "train.py", "class": "Net"}
 CODE = {"train.py": b"class Net: pass"}

@@ -8,6 +8,9 @@ from http.server import BaseHTTPRequestHandler
 import pytest
 import sqlalchemy as sa
 
+from harness.paths import ROOT
+from harness.servers.http_server import listening
+from harness.worlds.world import ALICE, CAROL, World
 from polyshare.catalogue.tables import assets, stages
 from polyshare.domain.assets import Kind
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound
@@ -17,9 +20,6 @@ from polyshare.operations.registration.reserve import reserve
 from polyshare.sandbox import sources
 from polyshare.sandbox.definitions import files_digest
 from polyshare.sandbox.environment import resolve
-from tests.support.paths import ROOT
-from tests.support.servers.http_server import listening
-from tests.support.worlds.world import ALICE, CAROL, World
 
 EARLIER = "uv:sklearn@sha256:" + "0" * 64
 

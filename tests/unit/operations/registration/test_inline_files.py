@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import IMAGE, Files, World, file_json, unavailable
 from polyshare.api import Uploading
 from polyshare.catalogue.tables import assets
 from polyshare.catalogue.tables import files as files_table
@@ -19,7 +20,6 @@ from polyshare.errors import (
     Unavailable,
 )
 from polyshare.ports import Bucket
-from tests.support.worlds.world import IMAGE, Files, World, file_json, unavailable
 
 
 def test_inline_files_need_no_upload(world: World) -> None:

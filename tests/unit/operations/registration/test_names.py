@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
+from harness.worlds.world import ADMIN, ALICE, World
 from polyshare.errors import Conflict, Erased, Invalid, NotFound
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
-from tests.support.worlds.world import ADMIN, ALICE, World
 
 
 def version(world: World, reference: str) -> int | None:

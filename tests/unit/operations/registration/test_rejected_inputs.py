@@ -6,8 +6,8 @@ import uuid
 
 import sqlalchemy as sa
 
+from harness.worlds.world import World
 from polyshare.catalogue.tables import assets, writes
-from tests.support.worlds.world import World
 
 
 def test_training_on_a_rejected_dataset_fails(database: str) -> None:

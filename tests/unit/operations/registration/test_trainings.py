@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, World
 from polyshare.catalogue import search
 from polyshare.catalogue.tables import assets, audit, jobs, parents
 from polyshare.domain.channels import PACKAGES
@@ -12,7 +13,6 @@ from polyshare.domain.job import RunState
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
 from polyshare.operations.jobs.requests import channels_of
 from polyshare.operations.reading.status import status
-from tests.support.worlds.world import ADMIN, ALICE, BOB, CAROL, World
 
 
 def files_in(world: World, model: str) -> dict[str, int]:

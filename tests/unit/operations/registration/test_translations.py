@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import ALICE, BOB, CAROL, World
 from polyshare.catalogue.tables import assets, parents
 from polyshare.errors import (
     Forbidden,
@@ -12,7 +13,6 @@ from polyshare.errors import (
 )
 from polyshare.operations.jobs.cancel import cancel
 from polyshare.operations.reading.status import status
-from tests.support.worlds.world import ALICE, BOB, CAROL, World
 
 
 def test_translation_is_listed_with_its_model(world: World) -> None:

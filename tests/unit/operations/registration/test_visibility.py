@@ -2,13 +2,13 @@
 
 import pytest
 
+from harness.clients.page_requests import send
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.manual_job import ManualJob
+from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, IMAGE, World, rebuilt
 from polyshare.cli import main
 from polyshare.client import Client
 from polyshare.errors import Conflict
-from tests.support.clients.page_requests import send
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.manual_job import ManualJob
-from tests.support.worlds.world import ADMIN, ALICE, BOB, CAROL, IMAGE, World, rebuilt
 
 ONLY_ALICE = {"alice"}
 ACME = {"alice", "bob", "rita", "ada"}

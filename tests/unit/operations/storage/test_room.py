@@ -8,12 +8,12 @@ from hashlib import sha256
 
 import pytest
 
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.world import ALICE, BOB, CAROL, IMAGE, Files, World
 from polyshare.domain.hashing import SMALLEST_PART
 from polyshare.errors import Misconfigured, TooLarge
 from polyshare.operations.reading.status import status
 from polyshare.ports import Bucket, Signed
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.world import ALICE, BOB, CAROL, IMAGE, Files, World
 
 MIB = 2**20
 DATA = bytes(2000)

@@ -2,11 +2,11 @@
 
 import pytest
 
+from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, READER, Files, World
 from polyshare.api import NameUsage
 from polyshare.errors import Forbidden
 from polyshare.operations.storage.usage import operator_usage
 from polyshare.ports import Bucket
-from tests.support.worlds.world import ADMIN, ALICE, BOB, CAROL, READER, Files, World
 
 
 @pytest.fixture

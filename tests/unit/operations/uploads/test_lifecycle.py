@@ -7,6 +7,7 @@ from hashlib import sha256
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.world import ALICE, BOB, CAROL, IMAGE, Files, World, file_json, unavailable
 from polyshare.api import Registered
 from polyshare.catalogue.tables import assets, jobs, multiparts, uploads
 from polyshare.errors import (
@@ -20,7 +21,6 @@ from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.status import status
 from polyshare.operations.uploads.parts import Wanted, sign_parts
 from polyshare.ports import Bucket, Signed
-from tests.support.worlds.world import ALICE, BOB, CAROL, IMAGE, Files, World, file_json, unavailable
 
 
 def test_knowing_a_hash_gives_no_access_to_the_data(world: World) -> None:

@@ -18,6 +18,8 @@ import msgspec
 import pytest
 import sqlalchemy as sa
 
+from harness.worlds.packed import SMALL, Packed
+from harness.worlds.world import ALICE, Files, World
 from polyshare.api import Registered, Uploading
 from polyshare.catalogue.tables import files
 from polyshare.client.files.patches import Patcher
@@ -32,8 +34,6 @@ from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.operations.registration import register
 from polyshare.operations.uploads import checks
 from polyshare.ports import Bucket, Signed
-from tests.support.worlds.packed import SMALL, Packed
-from tests.support.worlds.world import ALICE, Files, World
 
 
 def read(world: World, asset: str, *paths: str) -> list[bytes]:

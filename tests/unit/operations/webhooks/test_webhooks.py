@@ -7,15 +7,15 @@ from email.utils import formatdate
 import pytest
 import sqlalchemy as sa
 
+from harness.servers.receiver import receiving
+from harness.worlds.catalogue_copies import note_as_compared
+from harness.worlds.http_world import ISSUER, HttpWorld
+from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, READER
 from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import audit, deliveries, webhooks
 from polyshare.domain.assets import Caller, Role
 from polyshare.operations.webhooks.delivery import RETRY_SECONDS
-from tests.support.servers.receiver import receiving
-from tests.support.worlds.catalogue_copies import note_as_compared
-from tests.support.worlds.http_world import ISSUER, HttpWorld
-from tests.support.worlds.world import ADMIN, ALICE, BOB, CAROL, READER
 
 DAY = 86_400
 

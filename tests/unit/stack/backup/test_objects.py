@@ -8,6 +8,8 @@ from pathlib import Path
 import pytest
 import sqlalchemy as sa
 
+from harness.fakes.store import MemoryStore
+from harness.worlds.world import ADMIN, World, rebuilt_on
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.tables import assets
 from polyshare.domain.hashing import digest_bytes
@@ -18,8 +20,6 @@ from polyshare.ports import Bucket
 from polyshare.stack.backup.folder import Backup, Index
 from polyshare.stack.backup.objects import Copier
 from polyshare.stack.backup.restore_inbox import mark_as_ingested, restore_inbox
-from tests.support.fakes.store import MemoryStore
-from tests.support.worlds.world import ADMIN, World, rebuilt_on
 
 
 class Vanishing(MemoryStore):

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from harness.servers.http_server import QuietHandler, listening
 from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
 from polyshare.cli.start.access import login
 from polyshare.client import Client
@@ -19,7 +20,6 @@ from polyshare.stack.embedded.issuer import issue
 from polyshare.stack.embedded.profile import make_profile, save_as_current
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
-from tests.support.servers.http_server import QuietHandler, listening
 
 ISSUER = "http://127.0.0.1:8080/issuer"
 

@@ -9,10 +9,10 @@ import pandas as pd
 import polars as pl
 import pytest
 
+from harness.predictions.encoded import inputs
+from harness.seed import SEED
 from polyshare.toolkit.data.report import Unreadable
 from polyshare.toolkit.data.training.dataset import Dataset
-from tests.support.predictions.encoded import inputs
-from tests.support.seed import SEED
 from tests.translation.tables import generator, loggers
 
 # Users get pandas's default format of dates in JSON, so the test keeps it.

@@ -4,10 +4,10 @@ import gzip
 
 import pytest
 
+from harness.samples.parcels import features, parcels, read, text
 from polyshare.toolkit.data.files import formats, sources
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
-from tests.support.samples.parcels import features, parcels, read, text
 
 ROWS = parcels()
 HEAD = "% Pumps, in halls 1, 2\n@RELATION 'my pumps'\n@attribute 'flow, l/min' REAL % a comment\n"

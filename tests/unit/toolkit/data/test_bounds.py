@@ -7,11 +7,11 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from harness.samples.measurements import csv
+from harness.samples.parcels import read
 from polyshare.toolkit.data import bounds
 from polyshare.toolkit.data.training import ranges
 from polyshare.translation.certificate import Feature
-from tests.support.samples.measurements import csv
-from tests.support.samples.parcels import read
 
 DRAWS = {
     "normal": lambda chance, count: chance.normal(25, 5, count),

@@ -4,10 +4,10 @@ import random
 
 import pytest
 
+from harness.samples.parcels import read, text
 from polyshare.toolkit.data.files import charsets
 from polyshare.toolkit.data.files.sources import BEGINNING, Source
 from polyshare.toolkit.data.report import Unreadable
-from tests.support.samples.parcels import read, text
 
 TOWNS = {
     "cp1252": ["Århus", "Besançon", "São Paulo"],

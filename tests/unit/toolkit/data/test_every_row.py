@@ -7,10 +7,10 @@ import openpyxl
 import pandas as pd
 import pytest
 
+from harness.samples.parcels import read, xlsx
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.inputs import Reader
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
-from tests.support.samples.parcels import read, xlsx
 
 GAP = -1
 

@@ -5,13 +5,13 @@ import random
 import numpy as np
 import pyarrow as pa
 
+from harness.seed import SEED
 from polyshare.toolkit.data import converters
 from polyshare.toolkit.data.cells import moments
 from polyshare.toolkit.data.conventions import Conventions
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import Totals, Unreadable
 from polyshare.toolkit.data.table import Table
-from tests.support.seed import SEED
 
 NUMBERS = ["7", "-12", "1,234", "-999,000", "0,125", "01,234", "1234,567", "3,5", ",5", "5,", "-0,000", "", "NA", "?"]
 ODD_NUMBERS = ["1,234,567", "1,5e3", "-", ",", "1-2", "--1", "inf", "much", "+1,5", "1.234,5"]

@@ -6,11 +6,11 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from harness.samples.measurements import csv, meter, notes, ordinary
+from harness.samples.parcels import read, text, write
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.inputs import Reader
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
-from tests.support.samples.measurements import csv, meter, notes, ordinary
-from tests.support.samples.parcels import read, text, write
 
 
 def as_in_run(folder, trained, data):

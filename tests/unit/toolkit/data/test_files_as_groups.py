@@ -4,8 +4,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.support.samples.measurements import csv, drift, meter, ordinary, patients
-from tests.support.samples.parcels import read
+from harness.samples.measurements import csv, drift, meter, ordinary, patients
+from harness.samples.parcels import read
 
 pytestmark = pytest.mark.slow
 

@@ -4,10 +4,7 @@ import datetime
 
 import pytest
 
-from polyshare.toolkit.data.files.sources import Source
-from polyshare.toolkit.data.inputs import Reader
-from polyshare.toolkit.data.report import ReadingReport, Unreadable
-from tests.support.samples.parcels import (
+from harness.samples.parcels import (
     HEADER,
     changed,
     features,
@@ -20,6 +17,9 @@ from tests.support.samples.parcels import (
     write,
     xlsx,
 )
+from polyshare.toolkit.data.files.sources import Source
+from polyshare.toolkit.data.inputs import Reader
+from polyshare.toolkit.data.report import ReadingReport, Unreadable
 
 ROWS = [["Ashby", datetime.date(2024, 3, 14), 3.5, 1200], ["Köln", datetime.date(2024, 9, 2), 36.5, 1500]]
 NAMES = HEADER[:4]

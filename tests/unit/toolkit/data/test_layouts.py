@@ -6,8 +6,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from polyshare.toolkit.data.report import Unreadable
-from tests.support.samples.parcels import (
+from harness.samples.parcels import (
     HEADER,
     changed,
     features,
@@ -20,6 +19,7 @@ from tests.support.samples.parcels import (
     text,
     zipped,
 )
+from polyshare.toolkit.data.report import Unreadable
 
 ROWS, OTHERS = parcels(), parcels(50, seed=1)
 TRAIN, TEST = text(ROWS), text(OTHERS)

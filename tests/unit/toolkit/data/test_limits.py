@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from tests.support.samples.parcels import parcels, read, text, write, zipped
+from harness.samples.parcels import parcels, read, text, write, zipped
 
 MIB = 1024**2
 CAPPED = """

@@ -6,13 +6,13 @@ import json
 import numpy as np
 import pytest
 
+from harness.samples.parcels import HEADER, changed, from_german_excel, parcels, parquet, text
 from polyshare.toolkit.data import encoding
 from polyshare.toolkit.data.files import formats, parts
 from polyshare.toolkit.data.files.header import Expected
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import Totals, Unreadable
-from tests.support.samples.parcels import HEADER, changed, from_german_excel, parcels, parquet, text
 
 ROWS = parcels(1100)
 SIZE = 2000  # so each part has 200 rows

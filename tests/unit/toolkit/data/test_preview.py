@@ -4,9 +4,9 @@ import gzip
 
 import pytest
 
-from tests.support.samples.parcels import HEADER, parcels, parquet, text, xlsx, zipped
-from tests.support.worlds.http_world import HttpWorld
-from tests.support.worlds.world import ALICE
+from harness.samples.parcels import HEADER, parcels, parquet, text, xlsx, zipped
+from harness.worlds.http_world import HttpWorld
+from harness.worlds.world import ALICE
 
 ROWS = parcels()
 FILES = {

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
+from harness.access.planted import UNOPENED, Planted
 from polyshare.toolkit.data.training.dataset import Dataset
-from tests.support.access.planted import UNOPENED, Planted
 
 
 @pytest.mark.parametrize("kind", UNOPENED)

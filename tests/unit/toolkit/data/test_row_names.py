@@ -4,8 +4,8 @@ import csv
 
 import pytest
 
+from harness.samples.parcels import HEADER, features, parcels, read, text
 from polyshare.toolkit.data.report import Unreadable
-from tests.support.samples.parcels import HEADER, features, parcels, read, text
 
 ROWS = parcels()
 NAMES = {

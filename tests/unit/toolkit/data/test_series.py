@@ -4,8 +4,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.support.samples.measurements import csv, drift, ordinary, two_sites
-from tests.support.samples.parcels import read
+from harness.samples.measurements import csv, drift, ordinary, two_sites
+from harness.samples.parcels import read
 
 
 @pytest.mark.parametrize("parameters", [{}, {"time": "at"}, {"time": "at", "group": "site"}], ids=str)

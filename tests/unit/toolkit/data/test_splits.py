@@ -4,9 +4,9 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from harness.samples.measurements import csv, drift, ordinary, patients
+from harness.samples.parcels import read
 from polyshare.toolkit.data.report import Unreadable
-from tests.support.samples.measurements import csv, drift, ordinary, patients
-from tests.support.samples.parcels import read
 
 
 def folds_of(folder, frame, **parameters):

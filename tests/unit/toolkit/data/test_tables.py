@@ -9,8 +9,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from polyshare.toolkit.data.report import Unreadable
-from tests.support.samples.parcels import (
+from harness.samples.parcels import (
     HEADER,
     changed,
     features,
@@ -22,6 +21,7 @@ from tests.support.samples.parcels import (
     xlsx,
     zipped,
 )
+from polyshare.toolkit.data.report import Unreadable
 
 ROWS = parcels()
 CLEAN = text(ROWS)

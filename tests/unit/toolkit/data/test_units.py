@@ -7,12 +7,12 @@ import pandas as pd
 import pyarrow as pa
 import pytest
 
+from harness.predictions.encoded import inputs
+from harness.samples.parcels import read
 from polyshare.toolkit.data import bounds
 from polyshare.toolkit.data.cells import durations
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
 from polyshare.toolkit.data.training.dataset import Dataset
-from tests.support.predictions.encoded import inputs
-from tests.support.samples.parcels import read
 
 START = 1_735_689_600  # 2025-01-01, in UTC
 NEW_KEYS = ("separator", "marks", "durations", "unix_times", "below_header")

@@ -4,10 +4,10 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from harness.samples.measurements import csv, drift, notes, ordinary, patients
+from harness.samples.parcels import read
 from polyshare.toolkit.data.encoding import columns_of
 from polyshare.toolkit.data.report import Unreadable
-from tests.support.samples.measurements import csv, drift, notes, ordinary, patients
-from tests.support.samples.parcels import read
 
 
 def trained(folder, frame, **parameters):

@@ -7,8 +7,8 @@ from functools import cache
 
 import pytest
 
+from harness.machines.memory import last_line_under_cap
 from polyshare.toolkit.data.files import sources
-from tests.support.machines.memory import last_line_under_cap
 
 MIB = 1024**2
 MEMBER = "[Content_Types].xml"  # openpyxl reads it first

@@ -14,6 +14,7 @@ import pandas as pd
 import pyarrow as pa
 import pytest
 
+from harness.samples.parcels import read, write
 from polyshare.toolkit.data import encoding
 from polyshare.toolkit.data.cells import moments, zones
 from polyshare.toolkit.data.files import records, timestamps
@@ -21,7 +22,6 @@ from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
 from polyshare.toolkit.data.table import Table
 from polyshare.toolkit.data.training import keys
-from tests.support.samples.parcels import read, write
 
 VIENNA, FIXED, SEASONS = {"zone": "Europe/Vienna"}, {"offsets": ["+01:00"]}, {"offsets": ["+01:00", "+02:00"]}
 YEAR = pd.date_range("2024-01-01", periods=200, freq="41h", tz="Europe/Vienna")

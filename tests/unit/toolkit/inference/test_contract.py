@@ -7,12 +7,12 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from harness.predictions import forms, models
+from harness.predictions.doors import MEDIA_TYPES, Doors, Refusal
+from harness.seed import SEED
 from polyshare.toolkit.data.cells import categories, zones
 from polyshare.toolkit.inference import tensors
 from polyshare.toolkit.inference.pretrained import text_tables
-from tests.support.predictions import forms, models
-from tests.support.predictions.doors import MEDIA_TYPES, Doors, Refusal
-from tests.support.seed import SEED
 
 SIZES = (1, 2, 3, 40)  # rows
 

@@ -7,9 +7,9 @@ import random
 import numpy as np
 import pytest
 
+from harness.samples.echo_model import echo_model
+from harness.seed import SEED
 from polyshare.toolkit.inference import Predictor, Refused
-from tests.support.samples.echo_model import echo_model
-from tests.support.seed import SEED
 
 WAVES = [
     {"column": "at", "time": cycle, "wave": wave, "cycles": cycles}

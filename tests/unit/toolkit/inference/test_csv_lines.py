@@ -4,8 +4,8 @@ import numpy as np
 import pyarrow as pa
 import pytest
 
+from harness.seed import SEED
 from polyshare.toolkit.inference import csv_lines
-from tests.support.seed import SEED
 
 ROWS = 4000
 TEXTS = ["yes", "", " ", "a,b", 'a"b', "a\nb", "a\r", "=1+1", "\u3000@x", "-1.5", "-a", "+", "é", "a\0b", "007", "a b"]

@@ -14,8 +14,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from polyshare.toolkit.inference import Predictor
-from tests.support.predictions.evaluator import (
+from harness.predictions.evaluator import (
     NUMBER,
     RULES,
     SCORES,
@@ -26,7 +25,7 @@ from tests.support.predictions.evaluator import (
     options,
     refusal,
 )
-from tests.support.samples.parcels import (
+from harness.samples.parcels import (
     HEADER,
     changed,
     from_german_excel,
@@ -38,6 +37,7 @@ from tests.support.samples.parcels import (
     xlsx,
     zipped,
 )
+from polyshare.toolkit.inference import Predictor
 
 ROWS = changed(parcels(60, 1), "late", lambda late: "no" if late == "yes" else "yes", only=range(0, 60, 10))
 FOUR_ROWS, TRANSPOSE = ("Identity", (4, 2), (4, 2)), ("Transpose", (None, 2), (2, None))

@@ -2,9 +2,9 @@
 
 import pytest
 
+from harness.predictions.evaluator import NUMBER, evaluator, refusal
+from harness.samples.parcels import xlsx
 from polyshare.toolkit.inference.evaluation.failure import Failure
-from tests.support.predictions.evaluator import NUMBER, evaluator, refusal
-from tests.support.samples.parcels import xlsx
 
 CODED = "x,y\n1,1\n2,-200\n3,3\n4,-200.0\n"
 

@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from tests.support.predictions.evaluator import NUMBER, SCORES, accuracy, answered, evaluator, refusal
-from tests.support.samples.parcels import text
+from harness.predictions.evaluator import NUMBER, SCORES, accuracy, answered, evaluator, refusal
+from harness.samples.parcels import text
 
 DETECTOR = {"label": ("int64", 1), "scores": ("float64", 1)}
 # The detector flags the first three rows. The first, the second and the fourth are outliers.

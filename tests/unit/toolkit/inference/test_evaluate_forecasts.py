@@ -5,10 +5,10 @@ import io
 import numpy as np
 import pytest
 
+from harness.predictions.evaluator import NUMBER, evaluator, refusal
+from harness.samples.echo_model import echo_model
+from harness.samples.parcels import text
 from polyshare.toolkit.inference import Predictor
-from tests.support.predictions.evaluator import NUMBER, evaluator, refusal
-from tests.support.samples.echo_model import echo_model
-from tests.support.samples.parcels import text
 
 PAIR = {"X": ("float64", 2)}
 TWO = {"targets": ["heat", "flow"]}

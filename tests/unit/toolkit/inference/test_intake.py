@@ -7,11 +7,11 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from harness.predictions import models
+from harness.predictions.doors import Doors
+from harness.samples.echo_model import echo_model
 from polyshare.toolkit.inference import Predictor, Refused, TooManyRows
 from polyshare.toolkit.inference.session import Session
-from tests.support.predictions import models
-from tests.support.predictions.doors import Doors
-from tests.support.samples.echo_model import echo_model
 
 SENSORS = [{"column": "heat", "missing": 20.0, "bounds": [10, 40]}, {"column": "damp", "bounds": [0, 1]}]
 

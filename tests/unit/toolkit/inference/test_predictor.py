@@ -16,13 +16,13 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from PIL import Image
 
+from harness.paths import VECTORS
+from harness.samples.echo_model import echo_model
+from harness.samples.parcels import HEADER, from_german_excel, parcels, parquet, saved, text, xlsx, zipped
 from polyshare.client.mlflow_model import OnnxModel
 from polyshare.errors import Invalid
 from polyshare.hardware.model_folder import read_certificate
 from polyshare.toolkit.inference import Predictor, Refused, Tensor
-from tests.support.paths import VECTORS
-from tests.support.samples.echo_model import echo_model
-from tests.support.samples.parcels import HEADER, from_german_excel, parcels, parquet, saved, text, xlsx, zipped
 
 STORED = VECTORS / "translation-format-2"  # by 2ee372d, with that release's answers to ROWS
 ROWS = parcels(5, 1, whole_year=False)

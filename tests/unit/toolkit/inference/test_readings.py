@@ -4,6 +4,12 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from harness.predictions.doors import Doors
+from harness.predictions.evaluator import options
+from harness.predictions.models import Readings
+from harness.samples.echo_model import echo_model
+from harness.samples.parcels import write
+from harness.seed import SEED
 from polyshare.hardware.model_folder import read_certificate
 from polyshare.toolkit.data.files import formats
 from polyshare.toolkit.data.files.sources import Source
@@ -13,12 +19,6 @@ from polyshare.toolkit.inference import Predictor, examples
 from polyshare.toolkit.inference.evaluation.evaluating import evaluate
 from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest
-from tests.support.predictions.doors import Doors
-from tests.support.predictions.evaluator import options
-from tests.support.predictions.models import Readings
-from tests.support.samples.echo_model import echo_model
-from tests.support.samples.parcels import write
-from tests.support.seed import SEED
 
 
 @pytest.fixture

@@ -1,8 +1,8 @@
 import numpy as np
 import pytest
 
+from harness.samples.echo_model import pair_model
 from polyshare.toolkit.inference.session import CUDA, ProviderChoice, RunFailed, Session
-from tests.support.samples.echo_model import pair_model
 
 
 def test_cuda_computes_in_float32_unless_the_user_asks_for_tf32():

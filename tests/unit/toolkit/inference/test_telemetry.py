@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-from tests.support.paths import ROOT
+from harness.paths import ROOT
 
 # It ends before ONNX Runtime starts, so that a failure reports nothing either.
 PROGRAM = """

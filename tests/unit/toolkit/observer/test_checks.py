@@ -8,12 +8,12 @@ import pandas as pd
 import pytest
 from PIL import Image
 
+from harness.seed import SEED
 from polyshare.toolkit.observer import failures
 from polyshare.toolkit.observer.check.description import Describer
 from polyshare.toolkit.observer.notes import ImageSteps, Model, Notes, Place, Received, Transformer
 from polyshare.toolkit.observer.sample import Sample
 from polyshare.toolkit.observer.watch import saving
-from tests.support.seed import SEED
 
 
 @pytest.fixture

@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pandas as pd
 
+from harness.access.planted import Planted
+from harness.samples.folders import write
 from polyshare.toolkit.observer.check.description import Describer
 from polyshare.toolkit.observer.notes import Model, Notes, Place, Received
 from polyshare.toolkit.observer.sample import Sample
-from tests.support.access.planted import Planted
-from tests.support.samples.folders import write
 
 
 def test_names_of_dummy_columns_are_withheld(tmp_path, monkeypatch):

@@ -6,9 +6,9 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from harness.seed import SEED
 from polyshare.toolkit.observer.notes import Transformer
 from polyshare.toolkit.observer.sample import Sample
-from tests.support.seed import SEED
 from tests.unit.toolkit.observer import test_checks
 
 folder = test_checks.folder
