@@ -64,6 +64,9 @@ ESTIMATORS = {
     "scaled rows": ("(linear, StandardScaler().fit_transform(X))", "rows"),
     "sparse rows": ("(linear, OneHotEncoder().fit_transform(table[['team']]))", "rows"),
     "records": ("{'model': linear, 'seen': X.assign(score=0.123).to_dict('records')}", "rows"),
+    "people": ("{'model': linear, 'worst': table[['name', 'team', 'grade']].head(30).values.tolist()}", "rows"),
+    "isotonic": ("IsotonicRegression().fit(table.salary, table.salary.rank())", "rows"),
+    "calibrated": ("CalibratedClassifierCV(linear, method='isotonic', cv=2).fit(X, y)", None),
     "min and max": ("piped(MinMaxScaler(), ['salary'])", "extremes"),
     "after a step": ("make_pipeline(StandardScaler(), MaxAbsScaler()).fit(X)", "extremes"),
     "robust": ("RobustScaler().fit(X)", "extremes"),
@@ -206,6 +209,27 @@ BOOSTERS = {
 def test_boosters(trainings, tmp_path, program, expected):
     trained = trainings.train("boosting", READING + program, tmp_path, write=write_staff)
     assert kinds(trained) == set(expected)
+
+
+XGBOOST_FORMATS = """
+import joblib, pickle, xgboost
+for column in ("name", "team"):
+    for booster in ("gbtree", "dart"):
+        model = xgboost.XGBClassifier(n_estimators=2, enable_categorical=True, booster=booster)
+        model.fit(table[["years", column, "grade"]].astype({column: "category", "grade": "category"}), y)
+        model.save_model(place(f"{column}/{booster} json", "model.json"))
+        model.save_model(place(f"{column}/{booster} ubj", "model.ubj"))
+        for protocol in (2, 4, 5):
+            joblib.dump(model, place(f"{column}/{booster} {protocol}", "model.pkl"), protocol=protocol)
+"""
+
+
+def test_categories_of_xgboost_count_in_every_format(trainings, tmp_path):
+    trained = trainings.train("boosting", READING + XGBOOST_FORMATS, tmp_path, "plain", write_staff)
+    for column, expected in (("name", {"categories"}), ("team", set())):
+        formats = [folder.name for folder in (trained.root / "model" / column).iterdir()]
+        assert len(formats) == 10
+        assert {name: kinds(trained, f"{column}/{name}") for name in formats} == dict.fromkeys(formats, expected)
 
 
 def completed(platform, client, place, inputs, **more):

@@ -53,7 +53,8 @@ def _reveals(suspect: Suspect, data: Data) -> bool:
 def _kind(suspect: Suspect, data: Data) -> Reveal:
     """A few numbers of the data, such as one for each column, are usually its extremes."""
     is_short = suspect.origin is Origin.UNKNOWN and len(suspect.values) <= data.width
-    return Reveal.EXTREMES if suspect.kind is Reveal.ROWS and is_short else suspect.kind
+    are_numbers = all(isinstance(value, float) for value in suspect.values)
+    return Reveal.EXTREMES if suspect.kind is Reveal.ROWS and is_short and are_numbers else suspect.kind
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import enum
+import itertools
 import json
 import math
 import operator
@@ -18,6 +19,7 @@ from typing import Any, NamedTuple
 from polyshare.domain.row_values import Reveal
 from polyshare.domain.saved import OBSERVED
 from polyshare.jobs.row_search.data import Value, Word, value_of, words_of
+from polyshare.jobs.row_search.xgboost_file import categories_in
 from polyshare.toolkit.model_files import content
 from polyshare.toolkit.model_files.formats import Format, format_of
 from polyshare.toolkit.model_files.outline import Array, Instance, Unread, outline, unwrapped
@@ -38,6 +40,7 @@ _OUTLINED = (Format.PICKLE, Format.SKOPS, Format.TORCH_SAVE, Format.NPY, Format.
 _LEAST_CODE = 1000  # a smaller whole number equals some cell by chance, such as a row's number
 _LEAST_DIGITS = 3  # likewise for a number with fewer significant digits
 _MANY = 20  # items of a collection that may be a vocabulary, or a list of records
+_LEAST_FIELDS = 3  # of a record; a pair can be a category with its code
 _DECIMALS = 9  # so that the rounding error of a sum doesn't hide a zero
 _SAMPLED = 1000  # items from all over a longer collection
 
@@ -82,6 +85,8 @@ def _of_file(file: Path, path: str) -> Iterator[Suspect]:
         yield Suspect(Reveal.ROWS, "the example input, which may be rows,")
     if saved_as is Format.KERAS:
         yield from _of_keras(file)
+    if saved_as is Format.XGBOOST:
+        yield _categories(categories_in(file.read_bytes()))
     if saved_as not in _OUTLINED and not is_text:
         return
     match outline(file, sys.maxsize):  # this process has a limit of its own
@@ -198,8 +203,7 @@ class _Walk:
             case list() | tuple() | set() | frozenset():
                 parts = list(map(_plain, _sample(list(value))))
                 if is_loose:
-                    for column in _columns(parts):
-                        yield from _of_collection(column)
+                    yield from _of_columns(list(_columns(parts)))
                     is_loose = len(parts) < _MANY or not all(map(_is_record, parts))
         for part in parts:
             yield from self._visit(part, is_loose=is_loose)
@@ -216,6 +220,9 @@ class _Walk:
         yield _extremes(instance.name.rpartition(".")[2], ends)
         yield _categories(_leaves([state.get(name) for name in _CATEGORIES]))
         yield from (_words(state[name]) for name in _VOCABULARIES if isinstance(state.get(name), dict))
+        yield from _of_collection(list(_leaves(state.get("X_thresholds_"))))  # these can also be a model's scores
+        if instance.name.startswith("xgboost.") and "handle" in state:
+            yield _categories(categories_in(_bytes_of(state["handle"])))
         if "bsplines_" in state:
             yield Suspect(Reveal.EXTREMES, "the exact extremes, as knots of splines,")
         yield _classes(_leaves(state.get("classes_")))
@@ -248,6 +255,13 @@ def _of_dummy_columns(names: Iterable[Any]) -> Iterator[Suspect]:
         by_column[column].append(category)
     for categories in (found for column, found in by_column.items() if column and len(found) > 1):
         yield Suspect(Reveal.CATEGORIES, "rare categories as names of columns", Origin.UNKNOWN, _telling(categories))
+
+
+def _of_columns(columns: Sequence[Sequence[Any]]) -> Iterator[Suspect]:
+    """A rare text with several further fields is a person's record."""
+    for suspect in itertools.chain.from_iterable(map(_of_collection, columns)):
+        is_record = len(columns) >= _LEAST_FIELDS and suspect.kind is Reveal.CATEGORIES
+        yield suspect._replace(kind=Reveal.ROWS, text="records of the data") if is_record else suspect
 
 
 def _of_collection(cells: Sequence[Any]) -> Iterator[Suspect]:
@@ -323,6 +337,13 @@ def _leaves(value: Any) -> Iterator[Any]:
                 yield from _leaves(item)
         case str() | int() | float() as leaf:
             yield leaf
+
+
+def _bytes_of(value: Any) -> bytes:
+    """Earlier protocols of pickle store a bytearray as a call, and its bytes as a text."""
+    while isinstance(value, Instance):
+        value = value.arguments[0]
+    return value.encode("latin-1") if isinstance(value, str) else bytes(value)
 
 
 def _plain(value: Any) -> Any:

@@ -157,6 +157,8 @@ def _of_skops(node: dict[str, Any], archive: zipfile.ZipFile, unpickle: Unpickle
             return json.loads(text)
         case {"__loader__": "NdArrayNode", "file": member}:
             return _of_npy(archive.open(member), unpickle)
+        case {"__loader__": "BytearrayNode", "file": member}:
+            return archive.read(member)
         case {"__loader__": "DictNode", "content": mapping}:
             return {name: inner(part) for name, part in mapping.items()}
         case {"content": [*parts]}:
