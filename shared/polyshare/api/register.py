@@ -64,6 +64,8 @@ class RegisterImportedModel(Registration, kw_only=True):
     files: Annotated[list[File], Meta(min_length=1)]
     trained_on: Annotated[list[Ref], Meta(max_length=64)] = []
     """Registered datasets, as stated by the registrant."""
+    visibility_like: Ref | None = None
+    """A model whose privacy is kept, or its chosen visibility if the datasets have the same names."""
 
 
 def _about(description: str, metavar: str | None = None) -> Meta:

@@ -61,6 +61,13 @@ class LocalSource(msgspec.Struct, frozen=True, gc=False):
             raise self._changed
         return data
 
+    def with_content(self, data: bytes) -> LocalSource:
+        """A temporary file that takes this one's place in the asset."""
+        folder = tempfile.TemporaryDirectory(prefix="polyshare-")
+        copy = Path(folder.name, "copy")
+        copy.write_bytes(data)
+        return LocalSource(self.path, str(copy), hash_file(copy), folder=folder)
+
     @property
     def _changed(self) -> Mismatch:
         return Mismatch(f"{self.file} changed during the registration: register it again")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import gzip
+import json
 import shutil
 from pathlib import Path
 
@@ -111,6 +113,50 @@ def test_ignored_files_and_copies_are_left_out_and_listed(server, client, projec
 )
 def test_include_adds_one_file(client, project, pattern, path):
     assert files_of(client, train(client, project, include=[pattern])) == {*KEPT, path}
+
+
+def test_packed_copies_and_those_with_other_line_ends_are_left_out(client, project, tmp_path):
+    (project / "rows.csv.gz").write_bytes(gzip.compress(ROWS.encode()))
+    (project / "windows.csv").write_bytes(ROWS.replace("\n", "\r\n").encode())
+    shutil.make_archive(str(project / "patients"), "zip", tmp_path / "patients")
+    shutil.make_archive(str(project / "code"), "zip", write(tmp_path / "code", {"__init__.py": "", "a.py": "1"}))
+    write(project, {"broken.zip": "PK", "other.csv": ROWS.upper()})
+    assert files_of(client, train(client, project)) == {*KEPT, "code.zip", "broken.zip", "other.csv"}
+
+
+@pytest.mark.parametrize("include", [[], ["train.ipynb"]])
+def test_notebook_loses_its_outputs_unless_it_is_included(client, project, tmp_path, include):
+    cell = {"cell_type": "code", "source": ["table.head()"], "outputs": [{"output_type": "stream", "text": [ROWS]}]}
+    notebook = json.dumps({"cells": [cell], "metadata": {}, "nbformat": 4})
+    model = train(client, write(project, {"train.ipynb": notebook}), include=include)
+    client.fetch(model.id, tmp_path / "fetched", part="source")
+    (registered,) = json.loads((tmp_path / "fetched/train.ipynb").read_text())["cells"]
+    assert registered == (cell if include else cell | {"outputs": []})
+    assert (project / "train.ipynb").read_text() == notebook
+
+
+def test_broken_notebook_is_refused_unless_it_is_included(client, project):
+    write(project, {"train.ipynb": "<<<<<<< HEAD"})
+    with pytest.raises(Invalid, match=r"train\.ipynb is not a valid notebook"):
+        train(client, project)
+    assert "train.ipynb" in files_of(client, train(client, project, include=["train.ipynb"]))
+
+
+def test_registration_says_that_an_included_copy_limits_the_readers(client, project):
+    options = {"include": ["renamed.txt"], "visibility": "public"}
+    assert "unless you add --reveal rows" in train(client, project, **options).visibility_note
+    assert train(client, project, reveal=["rows"], **options).visibility_note is None
+
+
+@pytest.mark.parametrize(("chosen", "expected"), [(None, "private"), ("organisation", "organisation")])
+def test_edited_import_follows_its_data_as_before(client, project, chosen, expected):
+    if chosen:
+        client.set_visibility("acme/patients", "private")
+    client.import_model(project / "train.py", name="m", trained_on=["acme/patients"], visibility=chosen)
+    edited = client.edit("acme/m", metadata={"description": "new"})
+    assert client.status(edited.id).visibility == "organisation"
+    client.set_visibility("acme/patients", "private")
+    assert client.status(edited.id).visibility == expected
 
 
 def test_include_of_an_ordinary_file_is_still_a_mistake(client, project):

@@ -41,12 +41,13 @@ def edit(connection: Connection, ref: str, details: Details, progress: Progress)
         "organisation": document.organisation,
         "name": document.name,
         "metadata": signed(document.kind, document.organisation, document.name, fields, lambda: root, details.sign),
-        "visibility": Visibility(queries.status(connection, document.id).visibility or Visibility.PRIVATE),
         "files": _same_files(connection, document),
     }
     if document.kind == "dataset":
-        return register(connection.endpoint, "register_dataset", "/", api.RegisterDataset(**common), (), progress)
-    request = api.RegisterImportedModel(**common, trained_on=_trained_on(document))
+        visibility = Visibility(queries.status(connection, document.id).visibility or Visibility.PRIVATE)
+        dataset = api.RegisterDataset(**common, visibility=visibility)
+        return register(connection.endpoint, "register_dataset", "/", dataset, (), progress)
+    request = api.RegisterImportedModel(**common, trained_on=_trained_on(document), visibility_like=document.id)
     return register(connection.endpoint, "register_model", "/imported", request, (), progress)
 
 

@@ -12,6 +12,7 @@ from polyshare.api import RegisterModel
 from polyshare.client import queries
 from polyshare.client.connection import Connection
 from polyshare.client.files.download import open_listing
+from polyshare.client.registration import source_forms
 from polyshare.disk import folder
 from polyshare.disk.folder import LocalSource
 from polyshare.disk.progress import Progress
@@ -38,14 +39,29 @@ def select_source(
     files = folder.hash_found(found, progress)
     copies = _copies(connection, request, files)
     unwanted = {path for path in copies if path != request.program and not selection.includes(path)}
+    notebooks = {file.path for file in files if _is_notebook(file)}
     ignored = {path for path in left_out if _is_only_ignored(selection, root, path)}
-    for note in selection.notes(paths, [path for path in left_out if path not in ignored], copies):
+    for note in selection.notes(paths, [path for path in left_out if path not in ignored], copies | notebooks):
         progress.note(note)
     for cause, listed in ((f"by {GITIGNORE}", ignored), ("as copies of an input's files", unwanted)):
         if listed:
             summary = few(_outermost(listed, kept=set(paths) - unwanted), _MOST_LISTED)
             progress.note(f"left out {cause} (--include keeps them): {summary}")
-    return [file for file in files if file.path not in unwanted] + folder.empty_folders(root, selection)
+    kept = [_without_outputs(file, selection, progress) for file in files if file.path not in unwanted]
+    return kept + folder.empty_folders(root, selection)
+
+
+def _without_outputs(file: LocalSource, selection: Selection, progress: Progress) -> LocalSource:
+    if not _is_notebook(file) or selection.includes(file.path):
+        return file
+    cleaned = source_forms.without_outputs(file)
+    if cleaned is not file:
+        progress.note(f"{file.path} is registered without its outputs (--include keeps them)")
+    return cleaned
+
+
+def _is_notebook(file: LocalSource) -> bool:
+    return file.size > 0 and file.path.endswith(".ipynb")
 
 
 def _with_gitignore(selection: Selection, root: Path, program: str) -> Selection:
@@ -81,10 +97,10 @@ def _is_only_ignored(selection: Selection, root: Path, path: str) -> bool:
 
 
 def _copies(connection: Connection, request: RegisterModel, files: Sequence[LocalSource]) -> set[str]:
-    """The paths of the files that are not empty, and have the bytes of an input's file."""
-    digests = {file.path: file.hashed.digest.sha256.hex() for file in files if file.size}
-    shared = set(digests.values()).intersection(_input_digests(connection, request))
-    return {path for path, digest in digests.items() if digest in shared}
+    """The paths of the files that are not empty, and contain an input's file."""
+    digests = {file.path: source_forms.digests_of(file) for file in files}
+    shared = set().union(*digests.values()).intersection(_input_digests(connection, request))
+    return {path for path, own in digests.items() if own & shared}
 
 
 def _input_digests(connection: Connection, request: RegisterModel) -> Iterator[str]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import tempfile
 import warnings
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
@@ -18,7 +17,6 @@ from polyshare.client.connection import Connection
 from polyshare.client.proofs.documents import checked_document
 from polyshare.client.registration.package_dataset import register_packages
 from polyshare.disk.folder import LocalSource
-from polyshare.disk.hashing import hash_file
 from polyshare.disk.progress import Progress, Silent
 from polyshare.domain.assets import Visibility
 from polyshare.domain.channels import PACKAGES
@@ -107,10 +105,7 @@ def without_passwords(sources: list[LocalSource], file: Path | None, progress: P
         if (cleaned := requirements.without_passwords(text)) == text:
             return source
         progress.note(f"{source.path} is registered without the passwords in its URLs")
-        folder = tempfile.TemporaryDirectory(prefix="polyshare-")
-        copy = Path(folder.name, requirements.FILE)
-        copy.write_bytes(cleaned.encode())
-        return LocalSource(source.path, str(copy), hash_file(copy), folder=folder)
+        return source.with_content(cleaned.encode())
 
     return [clean(source) for source in sources]
 

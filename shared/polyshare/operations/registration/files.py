@@ -16,6 +16,7 @@ from polyshare.domain.assets import Caller, Kind
 from polyshare.domain.manifest import Manifest
 from polyshare.errors import Invalid
 from polyshare.operations.registration.declare import Declaration, declare, inline_files, manifest_of, usable_parent
+from polyshare.operations.registration.like import find_readable
 
 
 def register_dataset(
@@ -60,6 +61,7 @@ def register_imported(
         reserved=reserved,
         inline=inline_files(body.files),
         stored=stored,
+        like=find_readable(ports, caller, body.visibility_like) if body.visibility_like else None,
     )
     return declare(ports, caller, declaration, key)
 

@@ -9,6 +9,7 @@ from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.tables import assets, parents
 from polyshare.domain.assets import Access, Visibility
 from polyshare.domain.channels import PACKAGES
+from polyshare.domain.row_values import Reveal, in_source, listed
 from polyshare.domain.saved import RESUMED
 from polyshare.operations.readers import Audience, default_visibility
 
@@ -34,6 +35,9 @@ def with_default_readers(connection: sa.Connection, model: NewAsset, like: Asset
 def visibility_note(model: Asset) -> str | None:
     """The line for a registrant who may expect other readers."""
     name = model.reference
+    if model.source_copies and Reveal.ROWS not in (model.revealed or ()):
+        findings = listed(in_source(model.source_copies))
+        return f"{name} contains {findings}, so it gets no more readers than its data unless you add --reveal rows"
     if model.access == Access.LIKE:
         audience = Audience.of(model.visibility, model.organisation)
         return f"{audience} can read {name}, as was chosen for the model that it repeats"
