@@ -104,7 +104,7 @@ def withhold(connection: sa.Connection, ports: Ports, model: Asset) -> bool:
         command = f"visibility {model.reference} {model.visibility}"
     options = row_values.as_options(row_values.kinds_of(findings))
     reason = (
-        f"Only readers of its data can read {model.reference}, because it contains {row_values.listed(unconfirmed)}."
+        f"{model.reference} has no more readers than its data, because it contains {row_values.listed(unconfirmed)}."
         f" To give it more readers anyway, run polyshare {command} {options}"
     )
     partners = sorted(partner for partner in partners_of(connection, model, now) if Audience(partner) in outsiders)

@@ -85,3 +85,10 @@ def test_upload_form_leaves_out_what_the_command_line_does(http):
     kept = ["a.csv", "x.zarr/.zarray", "sub/polyshare.json"]
     others = [".env", ".git/config", "polyshare.json", "polyshare.files.gz", ".polyshare-partial/a"]
     assert http.call("page", "POST", "/left-out", {"paths": kept + others}).json == {"paths": others}
+
+
+@pytest.mark.parametrize("visibility", ["public", None])
+def test_form_says_that_a_repetition_is_public(http, visibility):
+    model = http.world.model(http.world.dataset({"a": b"1"}, visibility="private").id, visibility=visibility)
+    form = get(http, "/train", ALICE, query={"like": model.id}).body.decode()
+    assert ("it is public, like the earlier model" in form) == bool(visibility)

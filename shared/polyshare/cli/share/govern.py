@@ -152,7 +152,8 @@ def _confirmed(out: Output, change: Callable[..., Grants], reveal: list[Reveal],
         asks = is_terminal and not out.as_json
         if not kinds or not (yes or asks):
             raise
-        if not yes and not click.confirm(f"{refusal.message}. Reveal them now?", err=True):
+        revealed = refusal.message.partition(": to confirm that")[0]
+        if not yes and not click.confirm(f"{revealed}. Reveal them now?", err=True):
             raise Conflict("nothing was changed") from refusal
     return change(reveal=kinds)
 
@@ -190,7 +191,8 @@ def _print(found: Grants) -> None:
         _print_terms(grant)
     if count := len(found.narrowed) + found.narrowed_unlisted:
         names = f": {few(found.narrowed, 10)}" if found.narrowed else ""
-        echo(f"{count:,} of the models that were made from it lost these readers too{names}")
+        others = f", and {found.narrowed_unlisted:,} that you can't read" if names and found.narrowed_unlisted else ""
+        echo(f"{count:,} of the models that were made from it lost these readers too{names}{others}")
     for translation, readers in found.wider_translations.items():
         echo(style(f"its translation {translation} is also readable by {readers}", fg="yellow"))
         following(f"polyshare grants {translation}")

@@ -64,9 +64,9 @@ def confirm(
     forms = asset, _model_of(connection, asset)
     if set(kinds) - set(confirmed) and not any(audience.reads(connection, form.id, now) for form in forms):
         raise Conflict(
-            f"{describe(connection, caller, asset, revealed, now)}. This would reveal them to {audience},"
+            f"{describe(connection, caller, asset, revealed, now)}. This would reveal these values to {audience},"
             f" beyond the readers of its data: to confirm that, add {row_values.as_options(kinds)}"
-            f" (in Python or HTTP, `reveal` with {json.dumps(kinds)})",
+            f" (in Python or HTTP, `reveal` with {json.dumps(kinds)}; on the page, tick the box)",
             reveal=kinds,
         )
     earlier = asset.revealed or []

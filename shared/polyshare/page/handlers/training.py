@@ -15,6 +15,7 @@ from polyshare.domain.values import read_pairs, read_parameter, write_parameter
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
 from polyshare.operations.jobs.cancel import cancel
 from polyshare.operations.reading.fetch_asset import document as document_of
+from polyshare.operations.reading.status import status as status_of
 from polyshare.operations.registration.models import register_model, repeat_training
 from polyshare.page.answers import Page, Redirect, path_of
 from polyshare.page.visitors import check_publisher
@@ -45,6 +46,7 @@ def train(call: Call[None, TrainQuery]) -> Answer:
             "organisation": like.organisation,
             "image": earlier["image"],
             "gpus": str(earlier.get("gpus", 0)),
+            "earlier_visibility": status_of(call.ports, call.caller, like.id).visibility or "",
             "parameters": "\n".join(_lines(earlier["parameters"]).values()),
         }
     return Answer(200, _form(known, like))
@@ -71,7 +73,7 @@ def _form(known: Mapping[str, str], like: api.AssetDocument | None, problem: str
 
     images = [f"uv:{name}" for name in names() if not name.startswith(("gate", "translator", "trainer"))]
     earlier = training_of(like) if like else {"inputs": {"dataset": None}}
-    empty = dict.fromkeys((*_FIELDS, "parameters", "gpus"), "")
+    empty = dict.fromkeys((*_FIELDS, "parameters", "gpus", "earlier_visibility"), "")
     values = {
         "known": {**empty, **known, "image": known.get("image") or "uv:sklearn"},
         "images": images,

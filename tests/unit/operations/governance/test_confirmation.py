@@ -129,7 +129,7 @@ def test_narrower_data_take_unconfirmed_values_from_chosen_readers(world):
 def test_the_page_names_the_values_and_asks(tmp_path):
     http = HttpWorld(tmp_path)
     model = train(http.world, visibility="public")
-    assert "Only readers of its data can read acme/m@1" in tab(http, model, "card")
+    assert "acme/m@1 has no more readers than its data" in tab(http, model, "card")
     assert 'name="reveal" value="rows,extremes"' in tab(http, model, "settings")
     for action, form in {"visibility": {"visibility": "public"}, "share": {"organisation": "other"}}.items():
         refused = send(http, f"/assets/{model}/{action}", **form)
