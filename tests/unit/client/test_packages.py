@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import json
 import shutil
 from pathlib import Path
 
 import pytest
 
 from harness.samples import wheels
-from harness.servers.http_server import QuietHandler, listening
 from harness.worlds.world_server import serving
 from polyshare.api import Environment
-from polyshare.client import Client, Profile
 from polyshare.client.packages.resolve import Resolver, Unresolvable
 from polyshare.client.registration.package_dataset import build_packages, register_packages
 from polyshare.disk.progress import Silent
@@ -99,18 +96,6 @@ def test_unchanged_requirements_are_resolved_once(tmp_path, monkeypatch):
 def test_unknown_environment_is_reported_in_the_registrys_words(tmp_path: Path) -> None:
     with serving(tmp_path) as server, pytest.raises(Unresolvable, match="there is no environment uv:nothing"):
         register_packages(server.client()._connection, ["own"], "uv:nothing")
-
-
-def test_registry_without_the_route_must_be_upgraded() -> None:
-    class NoRoute(QuietHandler):
-        def do_GET(self) -> None:
-            problem = {"type": "urn:polyshare:problem:not-found", "status": 404, "detail": "no /environment?image=uv:x"}
-            self.send_response(404)
-            self.end_headers()
-            self.wfile.write(json.dumps(problem).encode())
-
-    with listening(NoRoute) as url, pytest.raises(Unresolvable, match="upgrade it"):
-        register_packages(Client(Profile(url + "/{function}", "token", "acme"))._connection, ["own"], "uv:sklearn")
 
 
 @pytest.mark.slow

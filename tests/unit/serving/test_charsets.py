@@ -59,8 +59,8 @@ def test_text_of_a_structured_event_is_decoded_once(model, data):
 
 
 def test_binary_texts_of_open_inference(model):
-    def infer(charset, **parameters):
-        towns = [row["town"].encode(charset) for row in ROWS]
+    def infer(saved_as, **parameters):
+        towns = [row["town"].encode(saved_as) for row in ROWS]
         binary = b"".join(len(town).to_bytes(4, "little") + town for town in towns)
         inputs = [{"name": name, "datatype": "BYTES", "shape": [len(ROWS)]} for name in ROWS[0]]
         inputs[0]["parameters"] = {"binary_data_size": len(binary)}

@@ -19,11 +19,10 @@ FILES = {
 }
 
 
-def page(folder, files, query=""):
+def page(folder, files, **query):
     http = HttpWorld(folder)
-    reply = http.call(
-        "page", "GET", f"/assets/{http.world.dataset(files).id}{query}", caller=ALICE, headers={"accept": "text/html"}
-    )
+    path = f"/assets/{http.world.dataset(files).id}"
+    reply = http.call("page", "GET", path, caller=ALICE, query=query, headers={"accept": "text/html"})
     assert reply.status == 200
     return reply.body.decode()
 
@@ -41,7 +40,7 @@ def test_page_asks_for_the_character_set(tmp_path_factory):
     assert "a.csv, line 3 is not UTF-8" in refused
     assert "use cp1252 in western Europe" in refused
     assert '<input name="charset"' in refused
-    assert "<td>Třebíč</td>" in page(tmp_path_factory.mktemp("stated"), files, "?charset=cp1250")
+    assert "<td>Třebíč</td>" in page(tmp_path_factory.mktemp("stated"), files, charset="cp1250")
 
 
 def test_unreadable_table_shows_the_cause(tmp_path):
