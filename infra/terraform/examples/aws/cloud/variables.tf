@@ -46,7 +46,7 @@ variable "namespaces" {
 }
 
 variable "cluster" {
-  description = "Kubernetes version (null: a new cluster gets the default of EKS, and an existing one keeps its version), nodes, and address ranges that can reach the API server over the internet. `disk`: GiB of each node (null: 20). `autoscaler`: let ../workloads install the Cluster Autoscaler, without which `max` has no effect (null: if there are `gpus`). `volumes`: install the EBS driver. `network_policies`: let the VPC CNI enforce them; leave it off if you install Calico or Cilium."
+  description = "Kubernetes version (null: a new cluster gets the default of EKS, and an existing one keeps its version), nodes, and address ranges that can reach the API server over the internet. `disk`: GiB of each node (null: 20). `autoscaler`: let ../workloads install the Cluster Autoscaler, without which `max` has no effect (null: if there are `gpus`). `volumes`: install the EBS driver. `network_policies`: let the VPC CNI enforce them; turn it off only if you install Calico or Cilium."
   type = object({
     version          = optional(string)
     instances        = optional(list(string), ["m7i.xlarge"])
@@ -56,7 +56,7 @@ variable "cluster" {
     autoscaler       = optional(bool)
     public_cidrs     = optional(list(string), [])
     volumes          = optional(bool, true)
-    network_policies = optional(bool, false)
+    network_policies = optional(bool, true)
   })
   default = {}
 

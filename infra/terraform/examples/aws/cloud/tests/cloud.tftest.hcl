@@ -6,7 +6,7 @@ mock_provider "aws" {
 variables {
   name    = "acme-polyshare"
   region  = "eu-central-1"
-  cluster = { public_cidrs = ["203.0.113.7/32"], network_policies = true, disk = 100 }
+  cluster = { public_cidrs = ["203.0.113.7/32"], disk = 100 }
   gpus    = { l4 = { instance = "g6.xlarge" } }
 }
 
