@@ -113,8 +113,18 @@ def test_setting_lets_other_peoples_code_run_and_a_repetition_accuses_nobody(mac
     (machine.home / "ran").unlink()
 
 
-def test_teams_server_runs_no_job(machine):
+def test_doctor_examines_the_running_node(machine):
+    unrestricted = Machine(machine.home)
+    report = unrestricted.polyshare("doctor", expect=None).stdout
+    assert "other users of this machine can rewrite the embedded ledger" in report
+
+
+def test_teams_server_starts_only_if_told_and_runs_no_job(machine):
     machine.polyshare("down")
     address = "--host", "localhost", "--https-port", str(choose_port(17_000))
-    assert REFUSAL in machine.polyshare("up", "--detach", *address, "--certificate", "internal").stderr
+    up = "up", "--detach", *address, "--certificate", "internal"
+    refused = machine.polyshare(*up, expect=None)
+    assert refused.returncode
+    assert "could rewrite the team's ledger" in refused.stderr
+    assert REFUSAL in machine.polyshare(*up, environ={"POLYSHARE_OPEN_LEDGER_PORT": "1"}).stderr
     check_refused(machine, *TRAINING, "--follow")

@@ -7,7 +7,7 @@ sends the rest of the journal again, in order. Block numbers and times then diff
 Only the owner's and the writer's keys can sign: anvil has no accounts of its own. But anvil lets anyone who can connect
 rewrite its state, and always opens a TCP port, even to web pages. So it runs in its own network namespace, and is
 reached by a Unix socket in a private folder. Where the machine refuses namespaces, the port is at a random address of
-127.0.0.0/8: web pages can't guess it, but other users of the machine can find it.
+127.0.0.0/8: web pages can't guess it, but other users of the machine can find it. So a team's node refuses that.
 """
 
 from __future__ import annotations
@@ -22,13 +22,14 @@ from pathlib import Path
 from urllib.parse import quote
 
 from polyshare.disk.private_files import sync
-from polyshare.errors import PolyshareError, Unavailable
+from polyshare.errors import Misconfigured, PolyshareError, Unavailable
 from polyshare.ledger.embedded.anvil import ensure_anvil
 from polyshare.ledger.embedded.journal import Journal
 from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal, octets
 from polyshare.waiting import polls
 
+OPEN_PORT = "POLYSHARE_OPEN_LEDGER_PORT"
 CHAIN_ID = 1337
 GAS_LIMIT = 60_000_000  # of a block
 _KEPT_BLOCKS = 1000  # with receipts, logs and traces: these make a record 2.5 times as large in checkpoints
@@ -84,16 +85,27 @@ class NodeFolder:
 
 
 def start(
-    folder: NodeFolder, *, chain_id: int = CHAIN_ID, spawn: Spawn | None = None, patience: float = 180.0
+    folder: NodeFolder,
+    *,
+    chain_id: int = CHAIN_ID,
+    spawn: Spawn | None = None,
+    patience: float = 180.0,
+    is_shared: bool = False,
 ) -> subprocess.Popen[bytes]:
     """Start anvil and restore its state; returns once it answers at `folder.url`.
 
     `spawn` starts a command with an environment in `folder.path` (default: a child process without output).
-    Raises Misconfigured if anvil can't run on this machine, Unavailable if it can't be downloaded or doesn't start.
+    Raises Misconfigured if anvil can't run on this machine, or if the port of a node that `is_shared` by a team would
+    be open. Raises Unavailable if anvil can't be downloaded or doesn't start.
     """
     folder.home.mkdir(parents=True, exist_ok=True)
     folder.path.chmod(0o700)
     prefix = isolation()
+    if is_shared and not prefix and os.environ.get(OPEN_PORT) != "1":
+        raise Misconfigured(
+            "without namespaces, every user of this machine could rewrite the team's ledger: polyshare doctor shows how"
+            f" to allow them. If you trust all its users and programs, set {OPEN_PORT}=1 instead"
+        )
     for draft in folder.path.glob(".checkpoint-*"):
         draft.unlink(missing_ok=True)
     candidates: list[tuple[int, Path | None]] = [*folder.checkpoints(), (0, None)]

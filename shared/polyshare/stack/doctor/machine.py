@@ -9,6 +9,7 @@ import sqlite3
 import sys
 import time
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 
 import httpx
@@ -145,9 +146,19 @@ def _sandbox(layout: Layout) -> Iterator[Finding]:
         yield Finding("engine for oci: images", True, container.probe("doctor").name)
     except PolyshareError:
         yield Finding("engine for oci: images", True, "none (optional: install podman or docker to use oci: images)")
-    closed = bool(isolation())
+    closed = not _has_open_port(layout) if holder(layout) else bool(isolation())
     found = "in a network namespace" if closed else "other users of this machine can rewrite the embedded ledger"
     yield Finding("isolation of the ledger's node", closed, found, f"Restart the registry after this fix. {advice}")
+
+
+def _has_open_port(layout: Layout) -> bool:
+    """Whether the running node listens in this network namespace. It may have started before namespaces worked."""
+    import psutil
+
+    with suppress(psutil.NoSuchProcess, KeyError):  # another check reports a node that doesn't run
+        node = psutil.Process((read_json(layout.stack) or {})["pids"]["chain"])
+        return any(process.net_connections("tcp") for process in (node, *node.children(recursive=True)))
+    return False
 
 
 def _space(layout: Layout) -> Iterator[Finding]:

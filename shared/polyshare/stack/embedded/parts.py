@@ -127,6 +127,10 @@ class Stack:
     def has_embedded_store(self) -> bool:
         return not any(name in self._chosen for name in _OWN_STORES)
 
+    @property
+    def _is_shared(self) -> bool:
+        return self.address is not None or "oidc_issuer" in self._chosen
+
     def migrate(self) -> None:
         """Migrate an existing registry. Raises Misconfigured if its database is missing, and as `migrate` does."""
         _check_same_store(self.layout, self._chosen.get("store_url", ""))
@@ -272,7 +276,7 @@ class Stack:
             "jwks_file": str(self.layout.jwks),
             "data": str(self.layout.data),
         }
-        if self.address is None and "oidc_issuer" not in self._chosen:
+        if not self._is_shared:
             settings["personal_user"] = PERSONAL_USER
         if self.address is not None:
             url = self.address.url
@@ -294,7 +298,7 @@ class Stack:
         self._node.path.mkdir(mode=0o700, parents=True, exist_ok=True)
 
         def start(spawn: Spawn) -> subprocess.Popen[bytes]:
-            return node.start(self._node, spawn=spawn)
+            return node.start(self._node, spawn=spawn, is_shared=self._is_shared)
 
         return Service("chain", start, ready=self._chain_answers, folder=self._node.path, stopping=self._checkpoint)
 
