@@ -44,6 +44,8 @@ _TOPICS = (Registration, Translation, Evaluation, Queries, Reading, Governance, 
 VARIABLES = {
     "POLYSHARE_URL": "the registry's address. The profile is ignored if it names another registry",
     "POLYSHARE_TOKEN": "a token to use instead of the profile's",
+    "POLYSHARE_ALLOW_HTTP": "with 1, the client sends its token over plain HTTP to another machine; "
+    "`login` saves this choice in the profile",
     "POLYSHARE_CACHE_BYTES": "the size of the [cache](../folders.md#the-cache) of models, and of "
     "[requirements and inputs](../long-trainings.md#the-cache); default: 10 GiB, and 100 GiB for inputs",
     "POLYSHARE_SERVE_TOKEN": "the token that callers of [`polyshare serve`](../serving.md#over-http) must send",
@@ -54,6 +56,8 @@ VARIABLES = {
     "POLYSHARE_CONFIG": "the profile's file; default: `polyshare/profile.json` in `$XDG_CONFIG_HOME` or `~/.config`",
     "POLYSHARE_DATA": "the default of `--data`; else `~/.local/share/polyshare`",
     "POLYSHARE_TRUST_ALL_CODE": "with 1, other people's code runs even on a machine without namespaces",
+    "POLYSHARE_OPEN_LEDGER_PORT": "with 1, a team's server starts without namespaces, "
+    "although the machine's other users can then rewrite its ledger",
     "POLYSHARE_ENVIRONMENTS": "the folder of installed job environments; default: `environments` in the data folder",
     "POLYSHARE_STORE_PORT": "the port of the embedded store, for a dev container or a tunnel; "
     "the next free one if it is in use; default: random",

@@ -20,8 +20,9 @@ from polyshare.client.profile import Profile
 from polyshare.domain import decoding
 from polyshare.errors import PolyshareError, TooManyRequests, Unavailable
 from polyshare.settings import function_url
-from polyshare.transport.connections import LOCAL, Connections, body_of
+from polyshare.transport.connections import Connections, body_of
 from polyshare.transport.retry import Backoff, Outage, Temporary, retry
+from polyshare.transport.tls import LOCAL
 
 _T = TypeVar("_T")
 _BRIEF = 2.0  # seconds to wait for an unreachable server
@@ -92,7 +93,7 @@ class Endpoint:
         parameters = {name: value for name, value in (query or {}).items() if value is not None}
         if parameters:
             url += "?" + urllib.parse.urlencode(parameters)
-        headers, data = self._headers(key), None
+        headers, data = self._headers(url, key), None
         if method == "POST":
             headers["content-type"] = "application/json"
             data = msgspec.json.encode({} if body is None else body)
@@ -105,9 +106,10 @@ class Endpoint:
         send = partial(self._send, method, url, headers, data)
         return retry(send, _BACKOFF, continues=continues, sleep=self.connections.pause)
 
-    def _headers(self, key: str | None) -> dict[str, str]:
+    def _headers(self, url: str, key: str | None) -> dict[str, str]:
         headers = {"accept": "application/json", "accept-encoding": "identity", "user-agent": "polyshare"}
         if token := self._session.token():
+            self.profile.check_encrypted(url)
             headers["authorization"] = f"Bearer {token}"
         if key:
             headers["idempotency-key"] = key

@@ -12,15 +12,18 @@ from dataclasses import dataclass, field
 from itertools import count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+from urllib.parse import urlsplit
 
 from polyshare.advice import shell
 from polyshare.disk.private_files import is_shared, write_private
 from polyshare.errors import Misconfigured
+from polyshare.transport.tls import LOCAL
 
 if TYPE_CHECKING:
     from polyshare.ports import TrustRoot
 
 
+ALLOW_HTTP = "POLYSHARE_ALLOW_HTTP"
 _TOKEN = re.compile(r"[!-~]*")
 
 
@@ -39,6 +42,7 @@ class Profile:
     renewal: Mapping[str, Any] = field(default_factory=dict, repr=False)  # issuer, client, refresh, expires
     path: Path | None = None  # where the token is kept when it is renewed
     trust_file: Path | None = None  # the source of `ledger`, if that is not the profile's file
+    allow_http: bool = field(default_factory=lambda: os.environ.get(ALLOW_HTTP) == "1")  # see `check_encrypted`
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "url", template(self.url))
@@ -70,7 +74,17 @@ class Profile:
             ledger=saved.get("ledger") or {},
             renewal={} if environ.get("POLYSHARE_TOKEN") else saved.get("renewal") or {},
             path=path,
+            allow_http=environ.get(ALLOW_HTTP) == "1" or saved.get("allow_http") is True,
         )
+
+    def check_encrypted(self, url: str) -> None:
+        """Raises Misconfigured if a token for this URL would cross the network as plain text, without `allow_http`."""
+        parts = urlsplit(url)
+        if parts.scheme == "http" and not self.allow_http and not LOCAL.fullmatch(parts.hostname or ""):
+            raise Misconfigured(
+                f"others could read your token on its way to http://{parts.netloc}: use an https:// address,"
+                f" or set {ALLOW_HTTP}=1 if you trust the network"
+            )
 
     @property
     def user(self) -> str:

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from polyshare.client.copies import required
-from polyshare.client.profile import Profile
+from polyshare.client.profile import ALLOW_HTTP, Profile
 from polyshare.domain.assets import Reference
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.ledger.record import trust_root_document
@@ -41,6 +41,8 @@ def objects(
     name = _name(ref)
     files = {"trust.json": json.dumps(trust_root_document(required(profile.trust_root())), indent=2)}
     values = {"POLYSHARE_URL": profile.url, "XDG_STATE_HOME": _STATE, "TMPDIR": _STATE}
+    if profile.allow_http:
+        values[ALLOW_HTTP] = "1"
     if authority := profile.authority or _authorities_of_environment():
         files["authority.pem"] = authority
         values["SSL_CERT_FILE"] = f"{_TRUST}/authority.pem"
@@ -48,10 +50,11 @@ def objects(
     for variable, key in (("POLYSHARE_TOKEN", "registry"), ("POLYSHARE_SERVE_TOKEN", "callers")):
         secret = {"name": name, "key": key, "optional": True}
         variables.append({"name": variable, "valueFrom": {"secretKeyRef": secret}})
+    listening = ["--host", "", "--port", str(_PORT), "--without-token"]  # only the cluster reaches the Service
     container = {
         "image": image,
         "command": ["/usr/bin/python3", "-m", "polyshare.cli"],
-        "args": ["serve", ref, "--host", "", "--port", str(_PORT), "--trust", f"{_TRUST}/trust.json", *options],
+        "args": ["serve", ref, *listening, "--trust", f"{_TRUST}/trust.json", *options],
         "ports": [{"containerPort": _PORT}],
         "env": variables,
         "resources": {"requests": _REQUESTS},

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import socket
 import ssl
 import threading
@@ -17,9 +16,8 @@ import httpx
 
 from polyshare.errors import Invalid, PolyshareError
 from polyshare.transport.httpcore_internals import read_large_blocks
-from polyshare.transport.tls import trusting
+from polyshare.transport.tls import LOCAL, trusting
 
-LOCAL = re.compile(r"(.+\.)?localhost|127(\.\d+){3}|::1")
 _CONNECT_SECONDS = 10.0
 _LARGEST_REPLY = 256 * 1024 * 1024  # bytes: an asset document of 100,000 files is some 30 MB
 

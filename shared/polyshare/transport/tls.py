@@ -1,9 +1,12 @@
-"""The certificate authorities that a client trusts."""
+"""The certificate authorities that a client trusts, and the hosts that need none."""
 
 from __future__ import annotations
 
 import os
+import re
 import ssl
+
+LOCAL = re.compile(r"(.+\.)?localhost|127(\.\d+){3}|::1")  # the names of this machine
 
 
 def trusting(authority: str = "") -> ssl.SSLContext:

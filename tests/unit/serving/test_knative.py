@@ -29,6 +29,7 @@ def test_service_has_the_options_and_the_trust_root_but_no_token(late, capsys):
     found = serve.make_context("serve", arguments).params
     assert (found["model"], found["max_age"], found["fall_back"], found["options"]) == (REF, 600, True, ("a=b",))
     assert found["port"] == container["ports"][0]["containerPort"]
+    assert found["without_token"], "its Secret is optional, and only the cluster reaches it"
     assert 0 < service["spec"]["template"]["spec"]["containerConcurrency"] <= MOST_REQUESTS
     assert set(container["resources"]["requests"]) == {"cpu", "memory"}
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sys
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -102,29 +103,36 @@ def _remote(
         pinned = {**kept, **record.trust_root_document(record.trust_root(read_json(trust_root) or {}))}
     if rpc is not None:
         pinned = {**pinned, "rpc": rpc}
+    registry = Profile(url, authority=authority)
+    if known.get("allow_http") is True:
+        registry = replace(registry, allow_http=True)
+    registry.check_encrypted(url)
     try:
-        access = {"token": token} if token is not None else _sign_in(url, authority)
+        access = {"token": token} if token is not None else _sign_in(registry)
     except click.Abort:
         if sys.stdin.isatty():
             raise
         raise Invalid("signing in needs a terminal: without one, pass your token with --token") from None
-    with Client(Profile(url, access["token"], authority=authority)) as client:
+    with Client(replace(registry, token=access["token"])) as client:
         client.list(limit=1)  # so that a wrong address or token doesn't replace a good profile
-    return {"url": url, **access, "organisation": organisation, "authority": authority, "ledger": pinned}
+    profile = {"url": url, **access, "organisation": organisation, "authority": authority, "ledger": pinned}
+    return profile | {"allow_http": True} if registry.allow_http else profile
 
 
-def _sign_in(url: str, authority: str) -> dict[str, Any]:
+def _sign_in(registry: Profile) -> dict[str, Any]:
     """Sign in with a browser, here or on another device, if the registry has an issuer for people."""
 
     def show(page: str, code: str) -> None:
         echo(f"open {page}", err=True)
         echo(f"and confirm the code {style(code, bold=True)}", err=True)
 
-    with Client(Profile(url, authority=authority)) as client:
+    with Client(registry) as client:
         issuer = client.issuer()
     if issuer is None:
         return {"token": click.prompt("token", hide_input=True, err=True)}
-    asked = f"Sign in at {printable(issuer.url)}, and let the registry {url.partition('/{')[0]} act as you there?"
+    registry.check_encrypted(issuer.url)
+    address = registry.url.partition("/{")[0]
+    asked = f"Sign in at {printable(issuer.url)}, and let the registry {address} act as you there?"
     click.confirm(asked, default=True, abort=True, err=True)
     return device_flow.sign_in(issuer.url, issuer.client, issuer.scope, show)
 

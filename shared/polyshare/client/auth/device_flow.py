@@ -56,6 +56,7 @@ class ProfileToken:
 
     def __init__(self, profile: Profile) -> None:
         self._token, self._renewal, self._path, self._url = profile.token, profile.renewal, profile.path, profile.url
+        self._check_encrypted = profile.check_encrypted
         self._lock = threading.Lock()
 
     def token(self) -> str:
@@ -83,6 +84,7 @@ class ProfileToken:
             if not self._is_ending():
                 return
             issuer, client, refresh = (str(self._renewal[name]) for name in ("issuer", "client", "refresh"))
+            self._check_encrypted(issuer)
             try:
                 answer = oidc.grant(issuer, grant_type="refresh_token", refresh_token=refresh, client_id=client)
             except oidc.GrantRefused as error:

@@ -35,6 +35,7 @@ _LOCAL_REGISTRY = (
 @click.argument("model")
 @click.option("--host", default="127.0.0.1", show_default=True, help='The address to listen on; "" means all.')
 @click.option("--port", type=click.IntRange(0, 65535), default=8000, show_default=True, help="0 chooses a free port.")
+@click.option("--without-token", is_flag=True, help="Serve other machines even if POLYSHARE_SERVE_TOKEN is not set.")
 @max_age_option
 @with_follow
 @click.option(
@@ -59,6 +60,7 @@ def serve(
     model: str,
     host: str,
     port: int,
+    without_token: bool,
     max_age: int | None,
     follow: Follow,
     folder: Path | None,
@@ -77,7 +79,7 @@ def serve(
     The server verifies each version, switches when the alias moves, and stops using a version that is revoked.
     MODEL can also be a folder from `polyshare fetch --onnx`, which needs no registry.
 
-    If POLYSHARE_SERVE_TOKEN is set, callers must send it as a bearer token.
+    If POLYSHARE_SERVE_TOKEN is set, callers must send it as a bearer token. Another --host than loopback needs it.
     """
     if not apply:
         refuse_given(("namespace",), "needs --apply")
@@ -97,12 +99,13 @@ def serve(
     configure_logs(out)
     settings = {name: str(value) for name, value in pairs(options, "--option").items()}
     hardware = RuntimeOptions(provider, settings, allow_cpu, threads)
-    with server.reserve(host, port) as listener:
+    token = os.environ.get("POLYSHARE_SERVE_TOKEN", "").strip()
+    with server.reserve(host, port, only_loopback=not (token or without_token)) as listener:
         if is_folder(model):
             current = _of_folder(Path(model), follow, hardware)
         else:
             current = _follow(model, max_age, follow, hardware, folder)
-        server.run(listener, current, os.environ.get("POLYSHARE_SERVE_TOKEN", "").strip())
+        server.run(listener, current, token)
 
 
 def _of_folder(folder: Path, follow: Follow, hardware: RuntimeOptions) -> Callable[[], Model]:
@@ -143,7 +146,7 @@ def _knative_objects(
     ref: str, image: str, follow: Follow, labels: dict[str, str], tolerations: tuple[str, ...], *, apply: bool
 ) -> list[dict[str, Any]]:
     from polyshare.serving import knative
-    from polyshare.transport.connections import LOCAL
+    from polyshare.transport.tls import LOCAL
 
     profile = follow.profile()
     if LOCAL.fullmatch(urlsplit(profile.url).hostname or ""):

@@ -11,7 +11,7 @@ from collections.abc import Callable
 
 import uvicorn
 
-from polyshare.errors import Conflict
+from polyshare.errors import Conflict, Misconfigured
 from polyshare.serving.model import Model
 from polyshare.serving.server.app import Application
 from polyshare.telemetry.opentelemetry import Telemetry
@@ -21,8 +21,8 @@ _SHUTDOWN_SECONDS = 25  # by default, Kubernetes kills a container after 30
 _log = logging.getLogger("polyshare")
 
 
-def reserve(host: str, port: int) -> socket.socket:
-    """Bind an address, which refuses connections until `run`. The host "" means all. Raises Conflict."""
+def reserve(host: str, port: int, *, only_loopback: bool) -> socket.socket:
+    """Bind an address, which refuses connections until `run`. The host "" means all. Raises Conflict, Misconfigured."""
     has_ipv6 = ":" in host or (not host and socket.has_dualstack_ipv6())
     listener = socket.socket(socket.AF_INET6 if has_ipv6 else socket.AF_INET)
     if os.name == "posix":  # on Windows, this option lets two servers share a port
@@ -34,6 +34,12 @@ def reserve(host: str, port: int) -> socket.socket:
     except OSError as error:
         listener.close()
         raise Conflict(f"can't listen on {host}:{port}: {error.strerror}. Choose another --host or --port") from error
+    if only_loopback and not ipaddress.ip_address(listener.getsockname()[0]).is_loopback:
+        listener.close()
+        raise Misconfigured(
+            "anyone who reaches this address could use the model: set POLYSHARE_SERVE_TOKEN to require a token,"
+            " or pass --without-token if a proxy or the network guards it"
+        )
     return listener
 
 
@@ -58,8 +64,6 @@ def run(listener: socket.socket, current: Callable[[], Model], token: str) -> No
     listener.listen()
     host, port = listener.getsockname()[:2]
     _log.info("listening on http://%s:%d", f"[{host}]" if ":" in host else host, port)
-    if not token and not ipaddress.ip_address(host).is_loopback:
-        _log.warning("anyone who reaches this address can use the model: set POLYSHARE_SERVE_TOKEN to require a token")
     try:
         server.run([listener])
     finally:
