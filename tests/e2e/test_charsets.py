@@ -31,6 +31,7 @@ def printed(done):
 
 def labels(stack, folder, model, content, *options):
     file = write(folder, {"new.csv": content}) / "new.csv"
+    (folder / "answers.csv").unlink(missing_ok=True)
     stack.polyshare("run", model, "--input", str(file), "--output", str(folder / "answers.csv"), *options)
     return [line.split(",")[1] for line in (folder / "answers.csv").read_text("utf-8").splitlines()[1:]]
 
@@ -47,10 +48,10 @@ def test_each_command_needs_the_character_set(stack, dataset, tmp_path):
     assert labels(stack, tmp_path, "local/czech", NEW.encode("cp1250"), *CHARSET) == ["Třebíč", "Plzeň"]
     assert ADVICE in printed(stack.polyshare("run", "local/czech", "--input", str(tmp_path / "new.csv"), expect=1))
 
-    assert ADVICE in printed(stack.polyshare("evaluate", "local/czech", "--dataset", dataset, expect=1))
+    assert ADVICE in printed(stack.polyshare("evaluate", "local/czech", "--dataset", dataset, "--wait", expect=1))
     required = ("local/czech@production", "--dataset", dataset, "--where", "accuracy>0.9")
     stack.polyshare("alias", "require", *required, *CHARSET)
-    stack.polyshare("evaluate", "local/czech", "--dataset", dataset, *CHARSET)
+    stack.polyshare("evaluate", "local/czech", "--dataset", dataset, "--wait", *CHARSET)
     stack.polyshare("alias", "set", "local/czech@1", "production")
 
 
@@ -71,5 +72,5 @@ def test_own_program_states_it_to_pandas_and_an_example_needs_it_again(stack, da
         body = api.Translate(model="local/own-czech", example=example, charset="cp1250")
         translation = client._endpoint.call("POST", "translate", "/", api.Registered, body).id
         *_, last = client.follow(translation)
-        assert last.state == "ready"
+        assert last.state == "translated"
         assert client.certificate(translation).answers.examples == 2

@@ -620,7 +620,7 @@ def test_run_fails_if_the_network_stays_open(kube: Kube, tmp_path: Path) -> None
     assert "could not be started: its network is still open" in watch(kube, tmp_path).finished.reason
 
 
-def test_the_reason_of_a_failure_has_the_last_lines_and_a_hint_about_root(
+def test_the_reason_of_a_failure_leads_to_the_log_and_has_a_hint_about_root(
     kube: Kube, platform: Platform, tmp_path: Path
 ) -> None:
     job = job_of(platform)
@@ -629,7 +629,9 @@ def test_the_reason_of_a_failure_has_the_last_lines_and_a_hint_about_root(
     run(kube, ended(1), b"...\nPermissionError: Permission denied: '/etc/x'\n")
     workflow.step().publish(watch(kube, tmp_path))
     reason = platform.completions[job.id]["reason"]
-    assert "exit code 1: ... / PermissionError: Permission denied: '/etc/x'" in reason
+    log = platform.contents(job, platform.completions[job.id]["report"])["run.log"]
+    assert log.endswith(b"... / PermissionError: Permission denied: '/etc/x'\n")
+    assert "exit code 1 (its log says why)" in reason
     assert "Runs are never root" in reason
 
 
@@ -705,7 +707,8 @@ def test_the_log_survives_its_rotation_and_a_lost_step(kube, platform, tmp_path)
         kube.rotated["w-1-run-x", "run"] = 1
     workflow.step().publish(PodOutcome.from_json(json.loads((tmp_path / "outcome.json").read_text())))
     log = platform.contents(job, platform.completions[job.id]["report"])["run.log"]
-    assert log.partition(b"\n")[2] == output
+    *lines, cause = log.splitlines()[1:]
+    assert (lines, cause) == (output.splitlines(), b"b / last")
 
 
 def test_a_lost_run_passes_on_its_working_folder(kube, platform, tmp_path):

@@ -60,6 +60,7 @@ def test_stranger_finds_no_private_value(stack, tmp_path, image):
     dataset = stack.json("dataset", "add", str(tmp_path / "data"), "--visibility", "private")["id"]
     name = f"planted-{image}"
     options = ["--image", f"uv:{image}", "--source", str(tmp_path / "code"), "--visibility", "public", "--name", name]
+    options += ["--reveal", "categories"] * (image == "boosting")  # CatBoost's file has the hashes of the owners
     stack.polyshare("model", "add", "--dataset", dataset, *options, "--follow", timeout=800)
     model = stack.json("status", f"local/{name}")["id"]
     answers = downloads(stack, model)

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from pathlib import Path
 
 from polyshare.domain.training_log import LOG_BYTES, PIECE_BYTES
-from polyshare.jobs.remote import Remote
+from polyshare.jobs.remote import Fenced, Remote
 
 
 class GrowingLog:
@@ -16,7 +17,8 @@ class GrowingLog:
         self._remote, self.path = remote, path
         self._sent, self.mark = 0, ""
         path.parent.mkdir(parents=True, exist_ok=True)
-        with path.open("ab") as file:
+        # A repeated step can find its attempt ended. Its next request handles that.
+        with path.open("ab") as file, suppress(Fenced):
             while (stored := remote.exchange_log(file.tell())).data:
                 file.write(stored.data)
             self._sent, self.mark = stored.size, stored.mark

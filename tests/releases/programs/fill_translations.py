@@ -4,8 +4,8 @@ import pickle
 import sys
 from pathlib import Path
 
-from harness.world import ALICE, World
 from polyshare.operations.status import status
+from tests.support.world import ALICE, World
 
 from polyshare.ports import Bucket
 
