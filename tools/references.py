@@ -62,7 +62,7 @@ VARIABLES = {
     "POLYSHARE_STORE_PORT": "the port of the embedded store, for a dev container or a tunnel; "
     "the next free one if it is in use; default: random",
     "POLYSHARE_BACKED_UP_FORMAT": "the format of a registry that you have backed up yourself; "
-    "its upgrade then saves no copy",
+    "its upgrade then saves no copy, and a cluster's upgrade needs it",
     "POLYSHARE_DEBUG": "if set, commands show the traceback of an unexpected error",
     "XDG_CACHE_HOME": "the client keeps its cache of models below it; default: `~/.cache`",
     "XDG_STATE_HOME": "the client keeps unfinished uploads, ledger checkpoints and served models below it; "

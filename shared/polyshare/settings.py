@@ -20,6 +20,9 @@ from polyshare.domain.sizes import read_bytes
 from polyshare.domain.store_url import StoreUrl
 from polyshare.errors import Misconfigured
 
+# It names a format, so that a setting that was forgotten doesn't count for the next upgrade.
+BACKED_UP = "POLYSHARE_BACKED_UP_FORMAT"
+
 
 @dataclass(frozen=True, slots=True)
 class Settings:

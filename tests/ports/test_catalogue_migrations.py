@@ -82,6 +82,22 @@ def test_database_of_a_release_migrates_to_the_same_schema(number: int, empty_da
     assert before == after or number < FORMAT, "a migration needs a new format, so that `up` saves the database first"
 
 
+@pytest.mark.slow
+def test_upgrade_command_needs_a_backup_of_an_earlier_release(tmp_path, monkeypatch, capsys):
+    arguments = ["upgrade", "--database", f"sqlite:///{tmp_path}/catalogue.sqlite"]
+    command = [sys.executable, "-m", "polyshare.catalogue", *arguments]
+    subprocess.run(command, env=releases.environ(releases.RELEASES[8]), timeout=120, check=True)
+    for forgotten in ("", "yes", "6"):
+        monkeypatch.setenv("POLYSHARE_BACKED_UP_FORMAT", forgotten)
+        assert main(arguments) == 1
+        assert "nothing was migrated" in capsys.readouterr().err
+    monkeypatch.setenv("POLYSHARE_BACKED_UP_FORMAT", "8")
+    assert main(arguments) == 0
+    assert capsys.readouterr().out == f"revision 0702 -> {tables.REVISION}\n"
+    monkeypatch.delenv("POLYSHARE_BACKED_UP_FORMAT")
+    assert main(arguments) == 0
+
+
 def test_migration_finds_the_set_visibilities_in_the_audit_log(empty_database):
     url = empty_database()
     create(url)

@@ -12,10 +12,11 @@ import os
 import sys
 from dataclasses import replace
 
-from polyshare.catalogue.migrate import upgrade
+from polyshare.catalogue.migrate import check, upgrade
 from polyshare.catalogue.network_policy import wait_for_network_policy
-from polyshare.errors import PolyshareError
-from polyshare.settings import Settings
+from polyshare.catalogue.tables import REVISION
+from polyshare.errors import Conflict, PolyshareError
+from polyshare.settings import BACKED_UP, Settings
 
 
 def main(arguments: list[str]) -> int:
@@ -45,8 +46,21 @@ def main(arguments: list[str]) -> int:
 
 
 def _upgrade(database: str) -> str:
+    _require_backup(check(database))
     before, after = upgrade(database)
     return f"revision {after}" if before == after else f"revision {before or 'none'} -> {after}"
+
+
+def _require_backup(revision: str | None) -> None:
+    """A revision begins with the format that introduced it. Raises Conflict if there is no way back."""
+    if revision is None or revision == REVISION:
+        return
+    stated = os.environ.get(BACKED_UP, "")
+    if not stated.isdecimal() or int(stated) < int(revision[:2]):
+        raise Conflict(
+            f"nothing was migrated, as the upgrade could not be undone: back up the registry, and then set {BACKED_UP}"
+            " (in Terraform, the setting backed_up_format) to its format, which docs/upgrade.md lists"
+        )
 
 
 def _rebuild(database: str) -> str:

@@ -22,13 +22,12 @@ from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Conflict, Unavailable
 from polyshare.ledger.embedded.node import NodeFolder
 from polyshare.operations.monitoring import BACKUP_MARKER
+from polyshare.settings import BACKED_UP
 from polyshare.stack.database_dump import dump_postgresql
 from polyshare.stack.formats import FORMAT, format_of, write_format
 from polyshare.stack.layout import Layout
 from polyshare.store.reserve import Reserve, Space
 
-# It names a format, so that a setting that was forgotten doesn't count for the next upgrade.
-BACKED_UP = "POLYSHARE_BACKED_UP_FORMAT"
 _RECENT_SECONDS = 86_400.0
 
 

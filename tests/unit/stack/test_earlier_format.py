@@ -7,7 +7,8 @@ import pytest
 from harness.samples.folders import write
 from polyshare.errors import Conflict
 from polyshare.operations.monitoring import BACKUP_MARKER
-from polyshare.stack.earlier_format import BACKED_UP, leave_earlier_format
+from polyshare.settings import BACKED_UP
+from polyshare.stack.earlier_format import leave_earlier_format
 from polyshare.stack.formats import FORMAT, format_of, write_format
 from polyshare.stack.layout import Layout
 

@@ -5,7 +5,7 @@ locals {
   url = local.is_own ? "postgresql://polyshare@postgres.${var.namespace}.svc/polyshare" : var.url
 
   # Jobs are immutable, so each image has its own.
-  migration = "migrate-${substr(sha256(join(" ", concat([var.images.migrate, local.url], [for field in var.placement : jsonencode(field)]))), 0, 8)}"
+  migration = "migrate-${substr(sha256(join(" ", concat([var.images.migrate, local.url], var.backed_up_format[*], [for field in var.placement : jsonencode(field)]))), 0, 8)}"
 
   container_security = {
     allowPrivilegeEscalation = false
@@ -148,10 +148,13 @@ locals {
             enableServiceLinks           = false
             securityContext              = { seccompProfile = { type = "RuntimeDefault" } }
             containers = [{
-              name            = "migrate"
-              image           = var.images.migrate
-              args            = ["polyshare.catalogue", "upgrade"]
-              env             = [{ name = "POLYSHARE_DATABASE", value = "${local.url}${strcontains(local.url, "?") ? "&" : "?"}password_file=/secrets/password" }]
+              name  = "migrate"
+              image = var.images.migrate
+              args  = ["polyshare.catalogue", "upgrade"]
+              env = concat(
+                [{ name = "POLYSHARE_DATABASE", value = "${local.url}${strcontains(local.url, "?") ? "&" : "?"}password_file=/secrets/password" }],
+                [for format in var.backed_up_format[*] : { name = "POLYSHARE_BACKED_UP_FORMAT", value = format }],
+              )
               securityContext = merge(local.container_security, { runAsNonRoot = true })
               resources       = { requests = { cpu = "50m", memory = "128Mi" }, limits = { memory = "512Mi" } }
               volumeMounts    = [{ name = "secret", mountPath = "/secrets", readOnly = true }]

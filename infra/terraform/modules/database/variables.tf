@@ -74,6 +74,12 @@ variable "destination" {
   default     = null
 }
 
+variable "backed_up_format" {
+  description = "The format of the registry that you have backed up. Without it, the database of an earlier release is not migrated."
+  type        = string
+  default     = null
+}
+
 variable "placement" {
   description = "Fields that are added to the specification of each pod: nodeSelector and tolerations."
   type        = any

@@ -163,6 +163,8 @@ module "database" {
   chown_volume = var.chown_volumes
   placement    = local.placement
 
+  backed_up_format = lookup(var.settings, "backed_up_format", null)
+
   depends_on = [kubectl_manifest.closed]
 }
 

@@ -71,7 +71,7 @@ def database(servers: Servers) -> Iterator[Finding]:
         finally:
             engine.dispose()
     well = found is not None and found >= REVISION
-    advice = "run the image functions with the arguments polyshare.catalogue upgrade"
+    advice = "back it up as in docs/upgrade.md, and run the image functions with polyshare.catalogue upgrade"
     yield Finding("database", well, f"revision {found}, this release needs {REVISION}", advice)
 
 

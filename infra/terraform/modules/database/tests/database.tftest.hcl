@@ -81,3 +81,20 @@ run "a_server_without_an_image_is_refused" {
 
   expect_failures = [kubectl_manifest.this]
 }
+
+run "a_stated_backup_starts_another_migration" {
+  command = plan
+
+  variables {
+    backed_up_format = "8"
+  }
+
+  assert {
+    condition     = output.manifests["migration"].spec.template.spec.containers[0].env[1].value == "8"
+    error_message = "The migration doesn't learn of the backup."
+  }
+  assert {
+    condition     = output.migration != run.a_server_is_run_where_none_is_named.migration
+    error_message = "A Job can't change, so it needs another name."
+  }
+}
