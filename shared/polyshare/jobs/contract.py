@@ -15,6 +15,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
+import webencodings
+
 from polyshare.domain.channels import CODE, PACKAGES
 from polyshare.domain.manifest import check_path
 from polyshare.domain.program import DEFAULT_PROGRAM
@@ -183,6 +185,7 @@ def _observer(environment: Prepared, layout: JobFolders, revision: int) -> str:
     elif revision >= 5 and any(release in _BEFORE_REVISION_5 for release in releases):
         for package in _OBSERVER:
             layout.supply(package)
+        layout.supply_dependency(webencodings)  # those environments lack it
     else:
         return f"{PROGRAMS}/polyshare"
     return f"{_LAUNCHER}/library/polyshare"

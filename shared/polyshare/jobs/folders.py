@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 from pathlib import Path
+from types import ModuleType
 
 from polyshare.domain.channels import CODE, PACKAGES
 from polyshare.errors import Invalid
@@ -101,6 +102,11 @@ class JobFolders:
     def supply(self, package: str) -> None:
         """Copy a package of this release's library to the launcher."""
         self.supply_files({path: data.decode() for path, data in definitions.library_files(package).items()})
+
+    def supply_dependency(self, module: ModuleType) -> None:
+        """Copy an installed package of pure Python, without subpackages, to the launcher."""
+        folder = Path(module.__path__[0])
+        self.supply_files({f"{folder.name}/{file.name}": file.read_text("utf-8") for file in folder.glob("*.py")})
 
     def supply_files(self, texts: sources.Files) -> None:
         """Write files of a library, such as `polyshare/toolkit/data/table.py`, to the launcher."""

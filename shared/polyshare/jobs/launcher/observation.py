@@ -57,7 +57,9 @@ class Observation:
         if (installed / library.name).exists():
             notices.warn("the training was not observed, because its requirements install polyshare")
             return None
-        (installed / library.name).symlink_to(library)
+        for supplied in (library, library.with_name("webencodings")):
+            if supplied.is_dir() and not (installed / supplied.name).exists():
+                (installed / supplied.name).symlink_to(supplied)
         records = installed.with_name(".polyshare-observed")
         records.mkdir(mode=0o700)
         startup = installed / install.STARTUP
