@@ -30,6 +30,10 @@ class Door:
     needs: object = lambda caller, facts: True
 
 
+def reads_inputs(caller, facts):
+    return caller.subject == facts.owner or not facts.trained_on_private_data
+
+
 def publishes(caller, facts):
     return max(caller.organisations.values(), default=0) >= Role.PUBLISHER
 
@@ -58,7 +62,7 @@ DOORS = {
     "evaluate GET /{ref}/leaderboard": Door("scores", (DATASET,)),
     "fetch_asset GET /{ref}": Door("warned"),
     "fetch_asset GET /{ref}/work": Door("warned", (), shows="digest"),  # test_work_files.py opens it
-    "fetch_asset GET /{ref}/log": Door("warned", shows="resumed"),
+    "fetch_asset GET /{ref}/log": Door("warned", shows="resumed", needs=reads_inputs),
     "fetch_asset POST /{ref}/urls": Door("warned", body={"paths": ["<path>"]}),
     "fetch_asset GET /{ref}/files/{path:path}": Door("use"),
     "fetch_asset GET /{ref}/archive.tar": Door("use", query={"wait": "0"}),

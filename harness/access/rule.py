@@ -12,6 +12,7 @@ class Facts:
     evaluated_by: set = field(default_factory=set)
     revoked: bool = False
     erased: bool = False
+    trained_on_private_data: bool = False
 
     def reads(self, caller):
         is_member = self.organisation in caller.organisations

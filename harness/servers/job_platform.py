@@ -91,6 +91,11 @@ class Platform:
         messages = self.contents(job, completion.get("work", [])).get(MESSAGES, b"")
         return explained(completion["reason"], messages.decode())
 
+    def reason_and_log(self, job: Job) -> str:
+        """All that a reader of the data learns about a job's end."""
+        completion = self.completions[job.id]
+        return f"{completion['reason']}\n{self.contents(job, completion['report'])['run.log'].decode(errors='replace')}"
+
     def contents(self, job: Job, listed: list[dict[str, Any]]) -> dict[str, bytes]:
         files = {}
         for item in listed:

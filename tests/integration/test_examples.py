@@ -79,7 +79,7 @@ def test_a_plain_pytorch_script_is_served(machine: Machine) -> None:
 def test_the_forecaster_takes_readings_and_beats_the_previous_value(machine: Machine) -> None:
     shown, answer = follow_tutorial(machine, "sensor-to-server.md")
     assert re.search(r"preprocessing: raw.*checked on 50 examples", shown, re.DOTALL)
-    assert "a column's minimum" in shown
+    assert "exact extremes" in str(machine.json("show", "local/next-hour"))
     readings, forecasts = (pd.read_csv(machine.home / name) for name in ("summer.csv", "forecasts.csv"))
     assert (answer["row"], answer["house"], answer["at"]) == (11, "north", "2025-06-01 05:00:00")
     (listed,) = machine.json("evaluations", "local/next-hour")["evaluations"]

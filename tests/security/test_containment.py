@@ -96,7 +96,7 @@ def test_hostile_training_fails_with_its_reason(
     runner.submit(hostile)
     completion = platform.wait(hostile, 90)
     assert completion["outcome"] == "failed"
-    assert reason in completion["reason"]
+    assert reason in platform.reason_and_log(hostile)
 
 
 @pytest.mark.exhaustive

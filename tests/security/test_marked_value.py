@@ -1,7 +1,10 @@
 """A marked value of a private dataset reaches nobody else, whatever a program does with it, and goes with the data."""
 
+import os
 import random
 import re
+from contextlib import suppress
+from pathlib import Path
 from urllib.parse import quote
 
 import httpx
@@ -159,8 +162,12 @@ def test_a_model_that_keeps_the_marks_needs_a_confirmation(registry, dataset):
 
 def test_after_the_erasure_the_store_has_only_the_chosen_mark(tmp_path):
     def stored():
-        files = [path for path in machine.layout.data.rglob("*") if path.is_file()]
-        return {mark.decode() for path in files for data in unzipped(path.read_bytes()) for mark in MARK.findall(data)}
+        marks = set()
+        for folder, _, names in os.walk(machine.layout.data):
+            for path in filter(Path.is_file, (Path(folder, name) for name in names)):
+                with suppress(FileNotFoundError):  # the running registry has removed it
+                    marks.update(mark.decode() for data in unzipped(path.read_bytes()) for mark in MARK.findall(data))
+        return marks
 
     with Machine(tmp_path).running() as machine:
         registry = Registry(machine)

@@ -158,7 +158,9 @@ def arrange(world, kind, history):
         "kind": "datasets" if kind == DATASET else "models",
         "type": {IMPORTED: "model_unverified"}.get(kind, kind),
     }
-    return values, Facts("alice", "acme", **{"visibility": visibility, **after})
+    return values, Facts(
+        "alice", "acme", trained_on_private_data=kind == "model", **{"visibility": visibility, **after}
+    )
 
 
 def cases():

@@ -50,9 +50,10 @@ assert not {fails}
         model, saved = {}, saved | {f"saved/model/{path}": data for path, data in model.items()}
     assert (platform.result(job), platform.saved(job)) == (model, saved)
     completion = platform.completions[job.id]
-    said = completion["reason"] or completion["metadata"]["warnings"]
-    assert "links left out: 'outside'" in said
-    assert "'pipe' can't be published" in said
+    public = completion["reason"] or completion["metadata"]["warnings"]
+    assert "links left out: 'outside'" in public + platform.reason_and_log(job)
+    assert "'pipe' can't be published" in platform.reason_and_log(job)
+    assert "pipe" not in public
 
 
 def test_a_program_behind_a_shell_script_saves_its_work_at_the_time_limit(platform, client, place):

@@ -150,7 +150,7 @@ def test_failed_training_reports_the_reason(
     perform(job, client, place)
     completion = platform.completions[job.id]
     assert completion["outcome"] == "failed"
-    assert reason in completion["reason"]
+    assert reason in platform.reason_and_log(job)
     assert [item["path"] for item in completion["report"]] == ["run.log"]
 
 
