@@ -3,6 +3,7 @@
 import gzip
 import json
 import pickle
+import unicodedata
 import zipfile
 
 import pytest
@@ -62,6 +63,20 @@ def test_names_are_found_in_any_character_set(search, saved, stated, surname):
     table = "name,town\n" + "".join(f"{name},Třebíč\n" for name in names)
     (finding,) = search({"names.json": json.dumps(names).encode()}, {"train/a.csv": table.encode(saved)}, stated)
     assert finding.endswith("in names.json")
+
+
+@pytest.mark.parametrize(
+    "table",
+    [
+        "Salaries of March\n\nname,pay\nDvořák,1\n",
+        "Salaries, March\nname;pay\nDvořák;1,5\n",
+        "name\tnote\nDvořák\tlate, again\n",
+        unicodedata.normalize("NFD", "name,pay\nDvořák,1\n"),
+    ],
+    ids=["title", "decimal comma", "tabs", "accents of macOS"],
+)
+def test_rare_category_is_found_in_a_table_as_people_save_it(search, table):
+    assert search({"signature.json": encoding("Dvořák")}, {"train/a.csv": table.encode()})
 
 
 def test_files_of_a_base_model_are_no_rows(search):

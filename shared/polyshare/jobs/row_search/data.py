@@ -10,6 +10,7 @@ import itertools
 import mimetypes
 import os
 import re
+import unicodedata
 import zipfile
 from array import array
 from collections import Counter
@@ -27,6 +28,7 @@ from polyshare.toolkit.reports import encoding_of
 
 _BRIEF_READ, _LONG_READ = 4_000_000, 64_000_000  # characters
 _BATCH = 1000  # rows
+_TELLING_LINES = 100
 _LARGEST_TABLE = 128 * 1024**2  # bytes, of a format that is read whole
 _DELIMITED = re.compile(r"(\.(csv|tsv|tab|psv|txt|data?|train|test|md)|^[^.]*)(\.(gz|bz2|xz))?$", re.IGNORECASE)
 _TABLE = re.compile(r"\.(csv|tsv|parquet|jsonl|xlsx)(\.\w+)?$", re.IGNORECASE)
@@ -113,11 +115,15 @@ def value_of(cell: str | float) -> str | float:
     try:
         return array("f", [float(cell)])[0]
     except (ValueError, OverflowError):
-        return str(cell).strip().casefold()
+        return _folded(str(cell).strip())
 
 
 def words_of(texts: Iterable[str]) -> set[str]:
-    return set(_WORD.findall(" ".join(texts).casefold()))
+    return set(_WORD.findall(_folded(" ".join(texts))))
+
+
+def _folded(text: str) -> str:
+    return unicodedata.normalize("NFKC", text).casefold()
 
 
 def _data_files(folder: str, *, is_of_model: bool) -> Iterator[_File]:
@@ -154,9 +160,14 @@ def _rows_of(file: _File, charset: str | None) -> Iterator[Sequence[str]]:
         _, encoding = webencodings.decode(unpacked.read(len(codecs.BOM_UTF8)), encoding_of(charset), "replace")
         unpacked.seek(0)
         lines = io.TextIOWrapper(unpacked, encoding.codec_info.name, "replace", newline="")
-        first = lines.readline().removeprefix("\N{BYTE ORDER MARK}")
-        separator = max(",;\t|", key=first.count)
-        yield from csv.reader(itertools.chain([first], lines), delimiter=separator if separator in first else " ")
+        beginning = [line.removeprefix("\N{BYTE ORDER MARK}") for line in itertools.islice(lines, _TELLING_LINES)]
+        yield from csv.reader(itertools.chain(beginning, lines), delimiter=_separator(beginning))
+
+
+def _separator(lines: Sequence[str]) -> str:
+    """The one that most lines have, since a title can come first. A comma can be a decimal mark, so it loses a tie."""
+    counts = {separator: sum(separator in line for line in lines) for separator in "\t;|,"}
+    return max(counts, key=counts.__getitem__) if any(counts.values()) else " "
 
 
 def _whole(file: IO[bytes]) -> bytes:
