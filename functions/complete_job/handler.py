@@ -4,6 +4,7 @@ from typing import TypeVar
 
 from polyshare import api
 from polyshare.operations.jobs import requests as jobs
+from polyshare.operations.jobs.attempts import begin_or_fail
 from polyshare.operations.jobs.results import complete as accept
 from polyshare.operations.jobs.results import keep_checkpoints
 from polyshare.web.function import ApiFunction
@@ -15,7 +16,7 @@ _Body = TypeVar("_Body")
 
 def start(call: Call[api.StartJob]) -> Answer:
     """Mark the job as running and return its document."""
-    return Answer(200, jobs.begin(call.ports, call.path["job"], call.token, call.body.attempt))
+    return Answer(200, begin_or_fail(call.ports, call.path["job"], call.token, call.body.attempt))
 
 
 def inputs(call: Call[api.AskInputUrls]) -> Answer:

@@ -14,7 +14,7 @@ from polyshare.errors import Invalid
 
 
 class Listed(Shown, kw_only=True):
-    _shown = "organisation name version kind state revoked visibility created translation_of id"
+    _shown = "organisation name version kind state revoked sources_revoked visibility created translation_of id"
 
     id: Id
     kind: str
@@ -27,6 +27,8 @@ class Listed(Shown, kw_only=True):
     address: Address | None
     revoked: bool
     erased: bool
+    sources_revoked: bool = False
+    """Whether it was made from a revoked asset."""
     translation_of: str | None = None
     """org/name@version of a translation's model, if the caller can read it."""
     fields: dict[str, Any] = {}

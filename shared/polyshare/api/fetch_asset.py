@@ -13,6 +13,7 @@ from polyshare.api.govern import Attestation, SealedMove
 from polyshare.api.prove import Chain, LedgerProof
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.origin import Origin
+from polyshare.domain.recall import FETCH_ANYWAY, why_unusable
 from polyshare.errors import Conflict
 
 
@@ -20,6 +21,8 @@ class AskDownloadUrls(Request):
     paths: Annotated[list[str], Meta(min_length=1, max_length=500)]
     part: str = "main"
     """main, source, report or work."""
+    allow_revoked: bool = False
+    """Accept an asset that is revoked, or made from a revoked asset."""
 
 
 class DownloadUrl(Struct):
@@ -154,10 +157,10 @@ class AssetDocument(Shown, kw_only=True):
         """The document for a folder or a proof. The names in a training's report can quote its data."""
         return replace(self, report=[]) if self.kind == "model" else self
 
-    def refuse_revoked(self, reference: str, advice: str = "") -> None:
-        """Raises errors.Conflict if the asset is revoked."""
-        if self.revoked is not None:
-            raise Conflict(f"{reference} was revoked: {self.revoked.reason}" + (advice and f"; {advice}"))
+    def refuse_revoked(self, reference: str, way_out: str = FETCH_ANYWAY) -> None:
+        """Raises errors.Conflict if the asset or a source in its lineage is revoked."""
+        if self.revoked is not None or any(relative.revoked for relative in self.lineage):
+            raise Conflict(why_unusable(reference, self.revoked.reason if self.revoked else None, way_out))
 
     def to_row(self) -> dict[str, Any]:
         row = super().to_row()

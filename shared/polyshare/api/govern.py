@@ -89,6 +89,8 @@ class SetAlias(Request, omit_defaults=True):
     signed: SignedMove | None = None
     fewer_readers: bool = False
     """Move the alias even if some of its present readers can't read this version."""
+    allow_revoked: bool = False
+    """Accept revoked sources. The version itself must not be revoked."""
 
 
 class SealedMove(Struct, kw_only=True):

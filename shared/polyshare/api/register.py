@@ -66,6 +66,8 @@ class RegisterImportedModel(Registration, kw_only=True):
     """Registered datasets, as stated by the registrant."""
     visibility_like: Ref | None = None
     """A model whose privacy is kept, or its chosen visibility if the datasets have the same names."""
+    allow_revoked: bool = False
+    """Accept revoked datasets in `trained_on`."""
 
 
 def _about(description: str, metavar: str | None = None) -> Meta:
@@ -108,7 +110,7 @@ class TrainingOptions(Registration, kw_only=True):
     cpus: Annotated[_Cores | None, _about("The number of cores. It can change the model's bytes.")] = None
     gpus: Annotated[_Gpus | None, _about("The number of whole GPUs.")] = None
     gpu_type: Annotated[_Word | None, _about("One of the registry's types of GPU. Default: the first.", "NAME")] = None
-    allow_revoked: Annotated[bool, _about("Accept revoked inputs.")] = False
+    allow_revoked: Annotated[bool, _about("Accept inputs that are revoked, or made from a revoked asset.")] = False
     translate: Annotated[
         bool | None, _about("Translate the trained model to ONNX. Default: yes, or as in a resumed training.")
     ] = None

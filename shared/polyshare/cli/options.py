@@ -29,6 +29,10 @@ reading_parameters = click.option(
     help="How to read the dataset, such as target=COLUMN for its labels; repeatable.",
 )
 
+ALLOW_REVOKED = click.option(
+    "--allow-revoked", is_flag=True, help="Accept assets that are revoked, or made from a revoked asset."
+)
+
 REVEAL = click.option(
     "--reveal",
     multiple=True,

@@ -30,7 +30,7 @@ class Client(Registration, Evaluation, Governance, Credentials, Subscriptions):
         seconds: The job's time limit. The default limits depend on the inputs and the machine.
         memory: The job's memory limit, in bytes.
         disk: The job's disk limit, in bytes.
-        allow_revoked: Accept revoked inputs.
+        allow_revoked: Accept inputs that are revoked, or made from a revoked asset.
         max_age: Raise Undecided unless the proof is at most this many seconds old. An older one may hide a revocation.
         ref: An asset: `org/name`, `org/name@3`, `org/name@alias`, a UUID or a contract address.
             Some methods also accept its document.

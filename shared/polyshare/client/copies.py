@@ -173,7 +173,9 @@ class CopiedRegistry:
         if self.onnx:
             document = self.translation(document)
         folder = folder_of(document.id)
-        reading.fetch_asset(self.connection, document, folder, (), part="main", force=True, progress=self.progress)
+        reading.fetch_asset(  # the policy decides below, with a newer proof
+            self.connection, document, folder, (), part="main", force=True, progress=self.progress, allow_revoked=True
+        )
         root, source = self.trust_root(), proof_source(self.connection)
         report = verify(folder, root, source=source, progress=self.progress, allow_revoked=self.policy.allow_revoked)
         return _copy(folder, report, self.policy)

@@ -61,7 +61,7 @@ def reader_messages(connection: Connection, asset: str) -> str:
     """The lines that only the readers of a job's data get; empty for other callers, and if there are none."""
     path = f"{segment(asset)}/files/{MESSAGES}"
     try:
-        reply = connection.endpoint.reply("GET", "fetch_asset", path, query={"part": "work"})
+        reply = connection.endpoint.reply("GET", "fetch_asset", path, query={"part": "work", "allow_revoked": "true"})
     except (Conflict, Erased, Forbidden, NotFound):  # the job has no such file, or the caller can't read it
         return ""
     return reply.body.decode(errors="replace")

@@ -18,9 +18,10 @@ from polyshare.client.proofs.documents import check, checked_document
 from polyshare.client.proofs.ledger import trusted
 from polyshare.disk.folder import hash_sources
 from polyshare.disk.progress import Progress
-from polyshare.domain.assets import Kind
+from polyshare.domain.assets import Kind, reference_of
 from polyshare.domain.changes import Changes
 from polyshare.domain.listing import FileList, ListedFile
+from polyshare.domain.recall import FETCH_ANYWAY, why_unusable
 from polyshare.domain.selection import Selection
 from polyshare.errors import Conflict, Invalid, Mismatch
 from polyshare.ledger.record import Record
@@ -35,10 +36,25 @@ def fetch_asset(
     part: str,
     force: bool,
     progress: Progress,
+    allow_revoked: bool,
     max_age: float | None = None,
 ) -> Fetched:
-    """Download an asset's files into a folder."""
+    """Download an asset's files into a folder. Raises Conflict if it is recalled before they are in place."""
     document, report = check(connection, ref, proven=False, max_age=max_age)  # `verify` says what is open
+    name = reference_of(document)
+    if not allow_revoked:
+        document.refuse_revoked(name)
+        if report.revoked_sources:  # the lineage ends at a source that the user can't read
+            raise Conflict(why_unusable(name, None, FETCH_ANYWAY))
+
+    def check_still_usable() -> None:
+        current = queries.status(connection, document.id)
+        if current.revoked or current.sources_revoked:
+            raise Conflict(
+                f"{name} or a source was revoked during the download, so no file in {folder} was changed: "
+                f"see polyshare status {name}, or {FETCH_ANYWAY}"
+            )
+
     fetched = fetch(
         connection.endpoint,
         document,
@@ -50,6 +66,7 @@ def fetch_asset(
         cache=connection.cache,
         trust_root=trusted(connection).trust_root(),
         renew_proof=max_age is not None,
+        last_check=None if allow_revoked else check_still_usable,
     )
     return replace(fetched, revoked_sources=report.revoked_sources, document=document)
 
@@ -90,14 +107,18 @@ def diff(connection: Connection, old: str, new: str | PathLike[str], progress: P
     return Changes.between(before, {source.path: source.hashed.digest.sha256.hex() for source in sources})
 
 
-def open_file(connection: Connection, ref: str | api.AssetDocument, path: str | ListedFile) -> File:
+def open_file(
+    connection: Connection, ref: str | api.AssetDocument, path: str | ListedFile, *, allow_revoked: bool
+) -> File:
     """Open a file of an asset. Raises Invalid if there is none at this path."""
     if isinstance(ref, api.AssetDocument) and not isinstance(path, str):
         document = ref  # `list_files` has checked it
     else:
         document = checked_document(connection, ref)
+    if not allow_revoked:
+        document.refuse_revoked(reference_of(document))
     listing = open_listing(connection.endpoint, document) if isinstance(path, str) else [path]
     found = next((file for file in listing if path in (file, file.path)), None)
     if found is None:
         raise Invalid(f"{document.id} has no file {path!r}: polyshare show {document.id} --files lists them")
-    return File(RawFile(connection.endpoint, document.id, found), 1 << 20)
+    return File(RawFile(connection.endpoint, document.id, found, allow_revoked=allow_revoked), 1 << 20)

@@ -17,10 +17,12 @@ from polyshare.catalogue.statements import in_list, one_of
 from polyshare.catalogue.tables import aliases, assets, field_values, grants, parents
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, Role, State, check_name
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
+from polyshare.domain.recall import FETCH_ANYWAY
 from polyshare.domain.saved import RESUMED
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
 from polyshare.operations.evaluation_rule import GOVERNABLE_WITH_EVALUATIONS, READABLE_EVALUATION
 from polyshare.operations.rule import READABLE, caller_values, is_valid, models, models_of, reads_inputs, standing
+from polyshare.operations.usable import check_usable
 
 _Named: TypeAlias = tuple[tuple[sa.Select[Any], ...], dict[str, Any]]  # queries and their parameters
 
@@ -97,19 +99,19 @@ def find_content(
 ) -> Asset:
     """As `find`, for every door to an asset's files or metadata. Raises as `check_content` too."""
     asset = find(connection, caller, reference, now)
-    check_content(asset, reference, allow_revoked=allow_revoked)
+    check_content(connection, asset, reference, allow_revoked=allow_revoked)
     return asset
 
 
-def check_content(asset: Asset, reference: str, *, allow_revoked: bool) -> None:
-    """Raises Erased, and Conflict if an asset that `find` returned is revoked or not registered.
+def check_content(connection: sa.Connection, asset: Asset, reference: str, *, allow_revoked: bool) -> None:
+    """Raises Erased, and Conflict if an asset that `find` returned is not usable or not registered.
 
-    Only a door that shows the revocation, or a user who accepts it, may set `allow_revoked`.
+    Only a door to the asset's record, or a user who accepts a revocation, may set `allow_revoked`.
     """
     if asset.erased is not None:
         raise Erased(f"{reference} was erased: its record {asset.address} stays on the ledger, its bytes are gone")
-    if asset.revoked is not None and not allow_revoked:
-        raise Conflict(f"{reference} is revoked ({asset.revocation_reason}): use another version")
+    if not allow_revoked:
+        check_usable(connection, asset, reference, FETCH_ANYWAY)
     if asset.state in UNACKNOWLEDGED or asset.record is None:
         raise Conflict(f"{reference} is {asset.state}: it can be used when it is registered")
 

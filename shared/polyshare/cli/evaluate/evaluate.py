@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from polyshare.cli.evaluate.scores import print_evaluation
-from polyshare.cli.options import reading_parameters
+from polyshare.cli.options import ALLOW_REVOKED, reading_parameters
 from polyshare.cli.output import Output, with_json
 from polyshare.cli.units import duration, size
 
@@ -20,7 +20,7 @@ from polyshare.cli.units import duration, size
 @click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
 @click.option("--memory", metavar="2G", help="Memory limit, such as 512M, 2GB or 2Gi.")
 @click.option("--organisation", metavar="ORG", help="The organisation that you act for.  [default: your own]")
-@click.option("--allow-revoked", is_flag=True, help="Accept a revoked model or dataset.")
+@ALLOW_REVOKED
 @click.option("--wait", is_flag=True, help="Wait for the scores. A model is translated first, if necessary.")
 @with_json
 def evaluate(

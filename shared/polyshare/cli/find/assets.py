@@ -89,6 +89,8 @@ def _row(asset: Listed, columns: Sequence[str]) -> list[str]:
         state = "revoked"
     elif asset.erased:
         state = "erased"
+    elif asset.sources_revoked:
+        state = "source revoked"
     elif asset.cancelled:
         state = "cancelled"
     else:

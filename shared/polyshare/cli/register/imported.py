@@ -8,7 +8,7 @@ from typing import Any
 import click
 
 from polyshare.cli.find.follow import follow_asset
-from polyshare.cli.options import pairs
+from polyshare.cli.options import ALLOW_REVOKED, pairs
 from polyshare.cli.output import (
     Output,
     with_json,
@@ -47,6 +47,7 @@ from polyshare.domain.assets import reference_of
 @UNSET
 @VISIBILITY
 @SIGN
+@ALLOW_REVOKED
 @selecting
 @with_json
 def import_model(
@@ -62,7 +63,9 @@ def import_model(
         if example is not None:
             if not out.as_json:
                 print_registered(registered)
-            translation = client.translate(registered.id, example=example, progress=out.progress)
+            translation = client.translate(
+                registered.id, example=example, allow_revoked=options["allow_revoked"], progress=out.progress
+            )
             return follow_asset(out, client, translation.id, is_announced=True)
     out.answer(registered, lambda: print_registered(registered, f"polyshare show {reference_of(registered)}"))
     return None

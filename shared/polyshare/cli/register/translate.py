@@ -9,6 +9,7 @@ import click
 from polyshare.api import Status
 from polyshare.cli.document import failure_of
 from polyshare.cli.find.follow import follow_asset
+from polyshare.cli.options import ALLOW_REVOKED
 from polyshare.cli.output import Output, fields, following, with_json
 from polyshare.cli.units import duration, size
 from polyshare.domain.assets import reference_of
@@ -49,7 +50,7 @@ from polyshare.errors import Invalid
 @click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
 @click.option("--memory", metavar="2G", help="Memory limit, such as 512M, 2GB or 2Gi.")
 @click.option("--disk", metavar="4G", help="Size limit of the translation's files.")
-@click.option("--allow-revoked", is_flag=True, help="Accept a revoked model.")
+@ALLOW_REVOKED
 @click.option("--wait", is_flag=True, help="Wait until the translation is finished.")
 @with_json
 def translate(

@@ -33,11 +33,12 @@ def alias() -> None:
     help="Sign the move with this Ed25519 SSH key.",
 )
 @click.option("--fewer-readers", is_flag=True, help="Move it even if some of its readers can't read this version.")
+@click.option("--allow-revoked", is_flag=True, help="Accept revoked sources. The version itself must not be revoked.")
 @with_json
-def set_(out: Output, ref: str, name: str, sign: Path | None, fewer_readers: bool) -> None:
+def set_(out: Output, ref: str, name: str, sign: Path | None, fewer_readers: bool, allow_revoked: bool) -> None:
     """Point an alias at a version. Warns if its followers can't use the version, or must send other inputs."""
     with out.client() as client:
-        found = client.set_alias(ref, name, sign=sign, fewer_readers=fewer_readers)
+        found = client.set_alias(ref, name, sign=sign, fewer_readers=fewer_readers, allow_revoked=allow_revoked)
     out.answer(found, lambda: _print(found))
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -38,6 +39,9 @@ if TYPE_CHECKING:
 )
 @click.option("--force", is_flag=True, help="Overwrite local files that differ from the asset's, and list them.")
 @click.option("--onnx", is_flag=True, help="Fetch a model's ONNX translation instead of its own files.")
+@click.option(
+    "--allow-revoked", is_flag=True, help="Accept a revoked asset or source. With --watch, accept only revoked sources."
+)
 @max_age_option
 @with_json
 def fetch(
@@ -48,6 +52,7 @@ def fetch(
     part: str,
     force: bool,
     onnx: bool,
+    allow_revoked: bool,
     max_age: int | None,
 ) -> None:
     """Download and verify an asset's files, or only some: files, folders, or patterns such as "*.csv".
@@ -64,11 +69,15 @@ def fetch(
         if part != "main":
             name += f"-{part}"
         folder = output or Path(name)
-        fetched = client.fetch(
-            wanted, folder, paths=paths, part=part, force=force, progress=out.progress, max_age=max_age
-        )
+        download = partial(client.fetch, force=force, progress=out.progress, allow_revoked=allow_revoked)
+        fetched = download(wanted, folder, paths=paths, part=part, max_age=max_age)
         if part == "report" and document.kind == "model" and document.state == "failed" and not paths:
-            _add_working_folder(out, client, document, folder / "work", force=force)
+            with suppress(Forbidden, NotFound):  # only the readers of the data get the working folder
+                if client.work_files(document.id):  # a plain script keeps its checkpoints there
+                    download(document, folder / "work", part="work")
+                    out.progress.note(
+                        f"{folder / 'work'}/ has the training's working folder, which can contain its data"
+                    )
     document = fetched.document or document
     answer = {
         "folder": str(fetched.folder),
@@ -97,14 +106,6 @@ def fetch(
             following(f"polyshare verify {shell.quote(folder)}")
 
     out.answer(answer, print_text)
-
-
-def _add_working_folder(out: Output, client: Client, model: AssetDocument, folder: Path, *, force: bool) -> None:
-    """A plain script keeps its checkpoints there. Only the readers of the data get them."""
-    with suppress(Forbidden, NotFound):
-        if client.work_files(model.id):
-            client.fetch(model, folder, part="work", force=force, progress=out.progress)
-            out.progress.note(f"{folder}/ has the training's working folder, which can contain its data")
 
 
 def _translation(client: Client, ref: str, max_age: int | None) -> AssetDocument:

@@ -17,11 +17,12 @@ import click
 from polyshare.api import AssetDocument
 from polyshare.cli.attestations import COLOURS, AttestOptions, print_attestation, with_attest
 from polyshare.cli.document import print_data_report
-from polyshare.cli.options import pairs
+from polyshare.cli.options import ALLOW_REVOKED, pairs
 from polyshare.cli.output import Output, echo, fields, style, table, with_json
 from polyshare.cli.units import duration, size
 from polyshare.cli.use.trust_root import pinned
 from polyshare.domain.assets import COMPLETE
+from polyshare.domain.recall import USE_ANYWAY
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.stack.layout import Layout
@@ -109,7 +110,7 @@ def _on_hardware(command: Callable[..., int | None]) -> Callable[..., int | None
 )
 @click.option("--keep", multiple=True, metavar="COLUMNS", help="Copy these columns of the input, such as id,name.")
 @click.option("--nodes", is_flag=True, help="Show where the nodes ran, and the device.")
-@click.option("--allow-revoked", is_flag=True, help="Accept a revoked model from the registry.")
+@ALLOW_REVOKED
 @with_json
 @_on_hardware
 def run(
@@ -176,10 +177,18 @@ def run(
 
 @click.command()
 @click.argument("model")
+@ALLOW_REVOKED
 @with_json
 @with_attest
 @_on_hardware
-def conform(out: Output, model: str, attest: AttestOptions, target: Target, limits: Callable[[Path], Limits]) -> int:
+def conform(
+    out: Output,
+    model: str,
+    allow_revoked: bool,
+    attest: AttestOptions,
+    target: Target,
+    limits: Callable[[Path], Limits],
+) -> int:
     """Test a translation on this machine's hardware.
 
     MODEL is a translation, or a model with a translation. The certificate's inputs run on the CPU and on the provider;
@@ -194,11 +203,13 @@ def conform(out: Output, model: str, attest: AttestOptions, target: Target, limi
         document = client.translation(model) or client.document(model)
         if document.kind != "translation":  # only the platform's certificates count
             raise Invalid(why_untranslated(document, model))
+        if not allow_revoked:
+            document.refuse_revoked(model, USE_ANYWAY)
         translation, dataset = Path(folder, "translation"), Path(folder, "dataset")
-        client.fetch(document, translation, progress=out.progress)
+        client.fetch(document, translation, progress=out.progress, allow_revoked=allow_revoked)
         source = _dataset_of(document)
         if source is not None:
-            client.fetch(source, dataset, progress=out.progress)
+            client.fetch(source, dataset, progress=out.progress, allow_revoked=allow_revoked)
         data = next((one for one in (dataset / "test", dataset / "train", dataset) if one.is_dir()), None)
         with out.steps() as report:
             cache = Layout.find().environments
@@ -249,7 +260,7 @@ def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) 
         yield Path(model)
         return
     if Path(model, DOCUMENT).is_file():
-        yield _fetched_translation(out, Path(model))
+        yield _fetched_translation(out, Path(model), allow_revoked)
         return
     if model.endswith(".onnx"):
         raise Invalid(f"{model} does not exist")
@@ -257,20 +268,20 @@ def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) 
     temporary = tempfile.TemporaryDirectory(prefix="polyshare-fetch-", ignore_cleanup_errors=True)
     with temporary as folder, out.client(cache=True) as client:
         document = _runnable(client, model, no_sandbox)
-        fetched = client.fetch(document, Path(folder), progress=out.progress)
+        if not allow_revoked:
+            document.refuse_revoked(model, USE_ANYWAY)
+        fetched = client.fetch(document, Path(folder), progress=out.progress, allow_revoked=allow_revoked)
         if no_sandbox:
             _require_verified_translation(client.verify(folder), model, _ONLY_TRANSLATIONS.format(no_sandbox))
-        if not allow_revoked:
-            (fetched.document or document).refuse_revoked(model, "use another version, or --allow-revoked")
         _warn_of_sources(out, model, fetched.revoked_sources)
         yield Path(folder) / _onnx_files(document)[0]
 
 
-def _fetched_translation(out: Output, folder: Path) -> Path:
+def _fetched_translation(out: Output, folder: Path, allow_revoked: bool) -> Path:
     """The ONNX file in a folder from `fetch --onnx`, which is verified without a network."""
     from polyshare.client.copies import Policy, required, verified
 
-    copy = verified(folder, required(pinned()), Policy(allow_revoked=True))
+    copy = verified(folder, required(pinned()), Policy(allow_revoked=allow_revoked))
     _warn_of_sources(out, copy.version, copy.revoked_sources)
     return copy.onnx()
 

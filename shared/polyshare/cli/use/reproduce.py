@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 from polyshare.cli.attestations import COLOURS, AttestOptions, print_attestation, with_attest
+from polyshare.cli.options import ALLOW_REVOKED
 from polyshare.cli.output import Output, echo, mark, style, with_json
 from polyshare.domain.migrated import RELEASE
 from polyshare.errors import Unavailable
@@ -26,9 +27,10 @@ _WORDS = {
     is_flag=True,
     help="Install the job's environment from the registry, even if no known release has it.",
 )
+@ALLOW_REVOKED
 @with_json
 @with_attest
-def reproduce(out: Output, ref: str, trust_environment: bool, attest: AttestOptions) -> int:
+def reproduce(out: Output, ref: str, trust_environment: bool, allow_revoked: bool, attest: AttestOptions) -> int:
     """Repeat a training or an evaluation on this machine, and compare the files with the registered ones.
 
     The inputs are verified, and the job runs in the same environment without network. Exit code 0: the same
@@ -43,7 +45,14 @@ def reproduce(out: Output, ref: str, trust_environment: bool, attest: AttestOpti
     with out.client() as client:
         document = client.checked_document(ref, proven=False)
         try:
-            found = repeat(client, document, Layout.find().environments, say, trust_environment=trust_environment)
+            found = repeat(
+                client,
+                document,
+                Layout.find().environments,
+                say,
+                trust_environment=trust_environment,
+                allow_revoked=allow_revoked,
+            )
         except Unavailable as error:
             if not migration(document):
                 raise

@@ -51,7 +51,7 @@ def open_listing(
     file = tempfile.TemporaryFile(prefix="polyshare-", buffering=0)  # noqa: SIM115 - the list reads it
     if not (cache and cache.copy(listed.digest.sha256.hex(), file)):
         file.truncate(0)
-        (signed,) = ask_urls(endpoint, document.id, [LIST], part)
+        (signed,) = ask_urls(endpoint, document.id, [LIST], part, allow_revoked=True)  # it belongs to the record
         parts = expected_parts(listed.digest, [bytes.fromhex(one) for one in signed.parts])
         for number, sha256 in enumerate(parts, 1):
             get_part(endpoint.connections, signed.url, signed.headers, file, listed.size, number, sha256, LIST)
@@ -66,9 +66,11 @@ def open_listing(
     return listing
 
 
-def ask_urls(endpoint: Endpoint, asset: str, paths: list[str], part: str = "main") -> list[DownloadUrl]:
+def ask_urls(
+    endpoint: Endpoint, asset: str, paths: list[str], part: str = "main", *, allow_revoked: bool
+) -> list[DownloadUrl]:
     """Signed URLs of files or packs."""
-    body = AskDownloadUrls(paths=paths, part=part)
+    body = AskDownloadUrls(paths=paths, part=part, allow_revoked=allow_revoked)
     answer = endpoint.call("POST", "fetch_asset", segment(asset) + "/urls", DownloadUrls, body, patience=_PATIENCE)
     if len(answer.urls) != len(paths):
         raise Unavailable(f"fetch_asset answered {len(answer.urls)} URLs for {len(paths)} files")
@@ -79,14 +81,14 @@ Pack = tuple[str, list[ListedFile]]  # its path, and some or all of its files
 
 
 class StoredPart:
-    """The stored objects of one part of an asset."""
+    """The stored objects of one part of an asset, even of a revoked one: `fetch` checks that before and afterwards."""
 
     def __init__(self, endpoint: Endpoint, asset: str, part: str = "main") -> None:
         self.endpoint, self.asset, self.part = endpoint, asset, part
         self._unpacking = threading.Semaphore(3)  # more threads would only wait for each other
 
     def ask(self, paths: list[str]) -> list[DownloadUrl]:
-        return ask_urls(self.endpoint, self.asset, paths, self.part)
+        return ask_urls(self.endpoint, self.asset, paths, self.part, allow_revoked=True)
 
     def signed(self, files: Iterable[ListedFile]) -> Iterator[list[tuple[ListedFile, DownloadUrl]]]:
         """The files with their URLs, in batches that can be transferred before the URLs expire."""

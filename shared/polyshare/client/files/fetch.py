@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from fnmatch import fnmatchcase
@@ -60,11 +60,13 @@ def fetch(
     cache: Cache | None = None,
     trust_root: TrustRoot | None = None,
     renew_proof: bool = False,
+    last_check: Callable[[], None] | None = None,
 ) -> Fetched:
     """Download an asset's files, or those at `paths`, and save its document beside them.
 
     Raises Conflict before any change if it would overwrite what the registry can't bring back, unless `force`. With
-    `renew_proof`, it saves the document even if only the time of its proof is new.
+    `renew_proof`, it saves the document even if only the time of its proof is new. `last_check` runs after the download,
+    and before any file moves into place.
     """
     if document.erased:
         raise Erased(f"the files of {document.id} were erased; for its record, run polyshare show {document.id}")
@@ -76,7 +78,7 @@ def fetch(
     if fetched := job.without_writing(chosen):
         return fetched
     with locked(folder, progress) as partial:
-        return job.update(chosen, partial)
+        return job.update(chosen, partial, last_check)
 
 
 @dataclass(slots=True)
@@ -114,7 +116,7 @@ class _Fetch:
             self.progress.note(f"the files are up to date, but {DOCUMENT} is not: {self.folder} is read-only")
         return Fetched(self.folder, len(wanted), sum(file.size for file in wanted), len(wanted))
 
-    def update(self, chosen: set[str] | None, partial: Path) -> Fetched:
+    def update(self, chosen: set[str] | None, partial: Path, last_check: Callable[[], None] | None) -> Fetched:
         earlier = working_copy.earlier_files(self.folder, self.document, partial) if self.part == "main" else []
         old = [file for _, file in earlier]
         if chosen is not None:  # a folder never mixes versions
@@ -130,7 +132,9 @@ class _Fetch:
         planned = self._plan(self.found, wanted, supply.confirmed())
         self._stage(planned, partial)
 
-        # The download can take hours, in which the user works on and owners erase versions.
+        # The download can take hours, in which the user works on and owners revoke or erase versions.
+        if last_check:
+            last_check()
         expendable, replaced = supply.confirmed(), self._check_documents(saved, supply)
         changing = {*planned.removed, *(file.path for file in planned.written)}
         touched = [*planned.written, *(file for file in old if file.path in changing)]

@@ -32,7 +32,8 @@ class File(io.BufferedReader):
 class RawFile(io.RawIOBase):
     """A file for reading. Its parts are kept in a temporary file until it is closed."""
 
-    def __init__(self, endpoint: Endpoint, asset: str, file: ListedFile) -> None:
+    def __init__(self, endpoint: Endpoint, asset: str, file: ListedFile, *, allow_revoked: bool) -> None:
+        self._allow_revoked = allow_revoked
         self._endpoint, self._asset, self._position = endpoint, asset, 0
         self._entry, self._offset = file.entry, file.offset
         self._object = file.path if file.pack is None else pack_path(file.pack)
@@ -108,4 +109,4 @@ class RawFile(io.RawIOBase):
             raise Mismatch(f"{self._entry.path} does not have its registered SHA-256: tell its owner")
 
     def _sign(self) -> DownloadUrl:
-        return ask_urls(self._endpoint, self._asset, [self._object])[0]
+        return ask_urls(self._endpoint, self._asset, [self._object], allow_revoked=self._allow_revoked)[0]

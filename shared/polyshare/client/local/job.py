@@ -10,6 +10,7 @@ import threading
 from collections.abc import Callable, Collection, Iterator
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
@@ -37,11 +38,11 @@ if TYPE_CHECKING:
 
 
 @contextmanager
-def local_job(client: Client) -> Iterator[LocalJob]:
+def local_job(client: Client, *, allow_revoked: bool) -> Iterator[LocalJob]:
     """A job without inputs. Its folders are removed afterwards."""
     folder = Path(tempfile.mkdtemp(prefix="polyshare-"))
     try:
-        yield LocalJob(client, folder)
+        yield LocalJob(client, folder, allow_revoked=allow_revoked)
     finally:
         scratch.remove(folder)
 
@@ -49,8 +50,9 @@ def local_job(client: Client) -> Iterator[LocalJob]:
 class LocalJob:
     """Add its inputs, run it, and read its outputs in `layout`."""
 
-    def __init__(self, client: Client, folder: Path) -> None:
+    def __init__(self, client: Client, folder: Path, *, allow_revoked: bool) -> None:
         self._client = client
+        self._fetch = partial(client.fetch, allow_revoked=allow_revoked)
         self._downloads = folder / "downloads"
         self.layout = contract.JobFolders(folder / "job")
         self.log = self.layout.work / "run.log"
@@ -79,7 +81,7 @@ class LocalJob:
     def download(self, ref: str | AssetDocument, name: str) -> Path:
         """A folder with only the verified files of an asset."""
         folder = self._downloads / name
-        self._client.fetch(ref, folder)
+        self._fetch(ref, folder)
         for own in (DOCUMENT, LIST):
             (folder / own).unlink(missing_ok=True)
         return folder
@@ -105,7 +107,7 @@ class LocalJob:
         """Download the training code of a model, if it has any."""
         if model.source:
             self._note_code(is_own=is_own_source(PERSONAL_USER, _origin_of(model)))
-            self._client.fetch(model, self.layout.code, part="source")
+            self._fetch(model, self.layout.code, part="source")
 
     def add_checkpoints(self, ref: str, *, with_work: bool = False) -> bool:
         """Download the state of a model's training. Returns whether its run record, and so the ledger, vouches for it.
@@ -128,7 +130,7 @@ class LocalJob:
         if recorded not in ("", root):
             raise Mismatch(f"the checkpoints of {ref} differ from those in its run record")
         for part in {file.part for file in wanted}:
-            self._client.fetch(model, self._downloads / "earlier" / part, part=part)
+            self._fetch(model, self._downloads / "earlier" / part, part=part)
         for file in wanted:
             os.renames(
                 self._downloads / "earlier" / file.part / file.path, self._downloads / file.channel / file.target

@@ -26,6 +26,7 @@ from polyshare.domain.limits import size_limit, time_limit
 from polyshare.domain.log_tail import LogFollower, with_cause
 from polyshare.domain.metadata import DATA_REPORT
 from polyshare.domain.reader_messages import explained
+from polyshare.domain.recall import USE_ANYWAY
 from polyshare.domain.saved import SAVED
 from polyshare.domain.selection import few
 from polyshare.errors import Conflict, Invalid, PolyshareError
@@ -64,7 +65,7 @@ def run_trial(client: Client, plan: TrainingPlan, folder: Path | None, progress:
     if folder is not None and os.path.lexists(folder) and not _is_empty_folder(folder):
         raise Conflict(f"{folder} is not an empty folder: choose a new one for the trial's files")
     prepared = _prepare(request.image, progress)
-    with local_job(client) as job:
+    with local_job(client, allow_revoked=request.allow_revoked) as job:
         _add_code(job, plan)
         if plan.requirements is not None:
             _add_packages(job, request, plan.requirements, progress, required=plan.training.requirements is not None)
@@ -175,7 +176,7 @@ def _add_inputs(client: Client, job: LocalJob, request: RegisterModel) -> dict[s
         if role == "dataset" and document.kind != "dataset":
             raise Invalid(f"{ref} is not a dataset")
         if not request.allow_revoked:
-            document.refuse_revoked(ref, "use another, or set allow_revoked")
+            document.refuse_revoked(ref, USE_ANYWAY)
         job.add_input(role, document, inputs.keys())
         ids[role] = document.id
     if request.resume is not None:

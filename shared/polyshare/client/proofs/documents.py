@@ -122,6 +122,8 @@ def _verify(connection: Connection, document: AssetDocument, max_age: float | No
     report = with_freshness(report, max_age)
     _require_fresh(document, report)
     document.revoked = report.revoked or document.revoked  # the ledger's word, if the registry hides it
+    for relative in document.lineage:
+        relative.revoked |= relative.address in report.revoked_contracts
     return report
 
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 import secrets
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from polyshare import api
 from polyshare.client.auth.signing import sign
 from polyshare.client.connection import Connection
@@ -15,8 +17,9 @@ from polyshare.errors import Conflict, Invalid
 from polyshare.ledger.moves import statement
 
 
-def set_signed_alias(connection: Connection, ref: str, alias: str, key: Path, *, fewer_readers: bool) -> api.Aliases:
+def set_signed_alias(connection: Connection, ref: str, request: api.SetAlias, key: Path) -> api.Aliases:
     """The version is verified first, so that the registry can't have another one signed."""
+    alias = request.alias
     check_alias(alias)
     document = checked_document(connection, ref)
     if document.name is None:
@@ -27,7 +30,7 @@ def set_signed_alias(connection: Connection, ref: str, alias: str, key: Path, *,
         salt = secrets.token_hex(32)
         signature = sign(key, statement(reference, document.address.lower(), previous, salt))
         move = api.SignedMove(previous=previous, salt=salt, signature=signature)
-        body = api.SetAlias(alias=alias, signed=move, fewer_readers=fewer_readers)
+        body = replace(request, signed=move)
         return connection.endpoint.call("POST", "govern", f"{path}/alias", api.Aliases, body)
 
     history = connection.endpoint.call("GET", "govern", f"{path}/aliases", api.Aliases)

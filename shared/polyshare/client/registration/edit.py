@@ -61,7 +61,7 @@ def _editable(connection: Connection, ref: str) -> api.AssetDocument:
         )
     if document.name is None:
         raise Invalid(f"{ref} has no name, so it has no next version: fetch it, and register the folder with --name")
-    document.refuse_revoked(ref, "its files can't become a new version by an edit")
+    document.refuse_revoked(ref)
     newest = queries.document(connection, f"{document.organisation}/{document.name}")
     if newest.id != document.id:
         raise Conflict(f"an edit of {ref} would undo later versions: edit {reference_of(newest)}")

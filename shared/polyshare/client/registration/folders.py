@@ -64,6 +64,7 @@ def import_model(
     *,
     follow_links: bool,
     trained_on: Sequence[str],
+    allow_revoked: bool,
 ) -> api.Registered:
     """See `Client.import_model`."""
     from polyshare.translation.model_search import framework_of
@@ -86,6 +87,7 @@ def import_model(
         visibility=details.visibility,
         files=declared_files(sources),
         trained_on=list(trained_on),
+        allow_revoked=allow_revoked,
     )
     registered = submit(connection, "register_model", "/imported", request, sources, progress, edited, details.unset)
     edited.advance(registered, sources, partial(checked_document, connection, proven=False), progress)

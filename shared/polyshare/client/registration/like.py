@@ -19,7 +19,7 @@ def request_of(endpoint: Endpoint, document: AssetDocument) -> dict[str, Any]:
     """
     training = training_of(document)
     large = [file.path for file in document.source if file.parts_root]
-    urls = ask_urls(endpoint, document.id, large, "source") if large else []
+    urls = ask_urls(endpoint, document.id, large, "source", allow_revoked=True) if large else []
     parts = {path: one.parts for path, one in zip(large, urls, strict=True)}
     return {
         **training,

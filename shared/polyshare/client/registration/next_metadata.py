@@ -94,7 +94,7 @@ def card_of(connection: Connection, document: AssetDocument, known_files: Sequen
     listed = next((file for file in files if file.path in CARD_NAMES), None)
     if listed is None:
         return Card("")
-    with open_file(connection, document, listed) as file:
+    with open_file(connection, document, listed, allow_revoked=True) as file:
         return Card.read(file.read(MAX_CARD_BYTES))
 
 

@@ -69,7 +69,7 @@ def of_pickle(
         if (image := native.translator.environment) not in versions.TRANSLATORS:
             return None
         has = queries.environment(connection, image)
-        with open_file(connection, model, native.file) as opened:
+        with open_file(connection, model, native.file, allow_revoked=True) as opened:
             saved = versions.saved_with(opened)
         installed = {name.removesuffix("-cpu"): one for name, one in has.packages.items()}
         other = map(" ".join, versions.differing(saved, installed).items())
@@ -89,7 +89,7 @@ def _find(
     wanted = [path for path in files if excerpts.is_within(path, file) or path in excerpts.DESCRIPTIONS]
 
     def read(path: str, offset: int, length: int) -> bytes:
-        with open_file(connection, model, files[path]) as opened:
+        with open_file(connection, model, files[path], allow_revoked=True) as opened:
             opened.seek(offset)
             return opened.read(length)
 

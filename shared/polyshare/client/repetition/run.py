@@ -49,6 +49,7 @@ class Recorded:
     build: Mapping[str, Any]
     cache: Path  # of environments
     say: Callable[[str], None]
+    allow_revoked: bool = False
 
     @property
     def limits(self) -> Limits:
@@ -78,7 +79,7 @@ class Recorded:
     @contextmanager
     def repeated(self) -> Iterator[Repeated]:
         """Run the job. Its files are removed afterwards. Raises Conflict if it fails."""
-        with local_job(self.client) as job:
+        with local_job(self.client, allow_revoked=self.allow_revoked) as job:
             start = self._fetch(job)
             started = time.time()
             self._run(job)

@@ -69,7 +69,13 @@ class Governance(Reading):
         return self._endpoint.call("GET", "govern", segment(ref) + "/aliases", api.Aliases)
 
     def set_alias(
-        self, ref: str, alias: str, *, sign: str | PathLike[str] | None = None, fewer_readers: bool = False
+        self,
+        ref: str,
+        alias: str,
+        *,
+        sign: str | PathLike[str] | None = None,
+        fewer_readers: bool = False,
+        allow_revoked: bool = False,
     ) -> api.Aliases:
         """Point `org/name@alias` at a version. Raises Invalid if it has no name.
 
@@ -80,12 +86,14 @@ class Governance(Reading):
             alias: A name such as `production`.
             sign: The file of an Ed25519 SSH key. Its signature shows that the registry did not make the move itself.
             fewer_readers: Move the alias even if some of its readers can't read this version. Default: raise Conflict.
+            allow_revoked: Accept revoked sources, but no revoked version.
         """
+        request = api.SetAlias(alias=alias, fewer_readers=fewer_readers, allow_revoked=allow_revoked)
         if sign is not None:
             from polyshare.client.proofs.signed_moves import set_signed_alias
 
-            return set_signed_alias(self._connection, ref, alias, Path(sign), fewer_readers=fewer_readers)
-        return self._govern(ref, "alias", api.Aliases, api.SetAlias(alias=alias, fewer_readers=fewer_readers))
+            return set_signed_alias(self._connection, ref, request, Path(sign))
+        return self._govern(ref, "alias", api.Aliases, request)
 
     def remove_alias(self, ref: str) -> api.Aliases:
         """Remove an alias. Raises Invalid unless `ref` has the form `org/name@alias`."""

@@ -44,6 +44,7 @@ class Reading(Queries):
         force: bool = False,
         progress: Progress | None = None,
         max_age: float | None = None,
+        allow_revoked: bool = False,
     ) -> Fetched:
         """Download and verify an asset's files, and save its document as polyshare.json. The same call resumes it.
 
@@ -51,8 +52,7 @@ class Reading(Queries):
         overwritten or removed only if the registry can supply its bytes again. Processes that fetch into one folder
         take turns.
 
-        It also fetches a revoked asset: check `document.revoked` and `revoked_sources` of the result.
-
+        Raises Conflict if the asset or a source is revoked, even if that happens during the download.
         Raises Conflict if the asset has no files yet, or the folder has another asset, or files at its paths that the
         registry can't bring back.
         Raises Invalid if one of `paths` matches nothing, and Unavailable if the disk is too full.
@@ -63,12 +63,21 @@ class Reading(Queries):
             part: `main`, `source` (the training code), `report` (the job's logs, and what a training saved) or
                 `work` (the rest of a training's working folder; raises Forbidden unless you can read all its inputs).
             force: Overwrite your files at the paths of the asset. `replaced` of the result names them.
+            allow_revoked: Accept a recalled asset. The result has `document.revoked` and `revoked_sources`.
         """
         from polyshare.client import reading
 
         progress = progress or default_progress()
         return reading.fetch_asset(
-            self._connection, ref, Path(folder), paths, part=part, force=force, progress=progress, max_age=max_age
+            self._connection,
+            ref,
+            Path(folder),
+            paths,
+            part=part,
+            force=force,
+            progress=progress,
+            max_age=max_age,
+            allow_revoked=allow_revoked,
         )
 
     def files(self, ref: str | api.AssetDocument) -> FileList:
@@ -90,17 +99,18 @@ class Reading(Queries):
 
         return reading.diff(self._connection, old, new, progress or default_progress())
 
-    def open(self, ref: str | api.AssetDocument, path: str | ListedFile) -> File:
+    def open(self, ref: str | api.AssetDocument, path: str | ListedFile, *, allow_revoked: bool = False) -> File:
         """Open a file of an asset as a seekable binary file. Parts are downloaded and verified as you read them.
 
-        Raises Invalid if the asset has no such file.
+        Raises Invalid if the asset has no such file, and Conflict if it or a source is revoked.
 
         Args:
             path: The file's path in the asset, or an item of `files(ref)`, which saves reading the list again.
+            allow_revoked: Accept a recalled asset.
         """
         from polyshare.client import reading
 
-        return reading.open_file(self._connection, ref, path)
+        return reading.open_file(self._connection, ref, path, allow_revoked=allow_revoked)
 
     def log(self, ref: str) -> str:
         """A job's log, with all attempts of a training. A running translation has only the newest 16 KiB.
@@ -114,7 +124,7 @@ class Reading(Queries):
         if document is None or not logs:
             return "".join(LogReader(self.log_piece, status.id).news(is_final=True)) or status.log_tail
         with tempfile.TemporaryDirectory(prefix="polyshare-log-") as folder:
-            self.fetch(document, folder, paths=logs, part="report")
+            self.fetch(document, folder, paths=logs, part="report", allow_revoked=True)
             return "\n".join(Path(folder, path).read_text("utf-8", "replace") for path in logs)
 
     def reader_messages(self, ref: str) -> str:
@@ -203,7 +213,7 @@ class Reading(Queries):
         document = self.translation(ref) or self.checked_document(ref)
         if document.kind != "translation":  # a model can contain any file
             raise Conflict(why_untranslated(document, ref))
-        with self.open(document, "certificate.json") as file:
+        with self.open(document, "certificate.json", allow_revoked=True) as file:
             return decode(file.read())
 
     def checked_document(

@@ -65,6 +65,7 @@ class Registration(Translation, Reading):
         path: str | PathLike[str],
         *,
         trained_on: tuple[str, ...] = (),
+        allow_revoked: bool = False,
         all_formats: bool = False,
         unpack: bool = False,
         example: str | PathLike[str] | None = None,
@@ -102,10 +103,17 @@ class Registration(Translation, Reading):
             elif origin.path.name == "model.tar.gz":
                 progress.note("model.tar.gz is registered as one file: to translate or load the model, add --unpack")
             imported = folders.import_model(
-                self._connection, origin, details, selection, progress, follow_links=follow_links, trained_on=trained_on
+                self._connection,
+                origin,
+                details,
+                selection,
+                progress,
+                follow_links=follow_links,
+                trained_on=trained_on,
+                allow_revoked=allow_revoked,
             )
         if example is not None:
-            self.translate(imported.id, example=example, progress=progress)
+            self.translate(imported.id, example=example, allow_revoked=allow_revoked, progress=progress)
         return imported
 
     @keywords_of(Training)

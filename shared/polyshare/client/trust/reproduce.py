@@ -16,6 +16,7 @@ from polyshare.client.local import translation
 from polyshare.client.repetition import causes, environments, files
 from polyshare.client.repetition.run import RECORDED_START, Recorded, Repeated
 from polyshare.client.repetition.same_model import Comparison
+from polyshare.domain.assets import reference_of
 from polyshare.domain.job import PLAIN_PROCESS
 from polyshare.domain.job_request import (
     CONTRACT_REVISION,
@@ -24,6 +25,7 @@ from polyshare.domain.job_request import (
     TrainingRequest,
     trained_by,
 )
+from polyshare.domain.recall import USE_ANYWAY
 from polyshare.domain.saved import OBSERVED
 from polyshare.errors import Erased, Invalid, NotFound
 from polyshare.hardware import conform
@@ -79,18 +81,21 @@ def reproduce(
     say: Callable[[str], None],
     *,
     trust_environment: bool = False,
+    allow_revoked: bool = False,
 ) -> Repetition:
     """Repeat a job. `cache` is the folder of environments; `say` shows the progress.
 
     An environment that no known release has is installed only with `trust_environment`.
-    Raises Invalid if `ref` is neither a trained model nor an evaluation, Conflict if the job fails here.
+    Raises Invalid if `ref` is neither a trained model nor an evaluation, Conflict if it is recalled or fails here.
     """
     document = client.checked_document(ref)
     request = job_request_of(document)
     if request is None or request["schema"] == TRANSLATION_SCHEMA or document.result is None or not files_of(document):
         raise Invalid(f"{document.id} is not a trained model or a finished evaluation")
+    if not allow_revoked:
+        document.refuse_revoked(reference_of(document), USE_ANYWAY)
     build = document.result.run["predicate"]["buildDefinition"]["internalParameters"]
-    recorded = Recorded(client, document, request, build, cache, say)
+    recorded = Recorded(client, document, request, build, cache, say, allow_revoked)
     recorded.check_gpus()
     environments.provide(client._connection, document, request["environment"], cache, trusted=trust_environment)
     with recorded.repeated() as repeated:

@@ -173,7 +173,7 @@ def _croissant(client: Client, document: AssetDocument) -> Mapping[str, Any]:
     fields = {field_name(name): value for name, value in _fields(document).items()}
     listed = list(client.files(document))
     if card := next((file for file in listed if file.path in CARD_NAMES), None):  # older assets lack its fields
-        with client.open(document, card) as opened:
+        with client.open(document, card, allow_revoked=True) as opened:
             fields |= Card.read(opened.read(MAX_CARD_BYTES)).metadata(fields)
     name = f"{document.organisation}/{document.name or document.id}"
     url = f"{function_url(client.profile.url, 'hf').rstrip('/')}/datasets/{name}"

@@ -55,7 +55,8 @@ class FileSystem(AbstractFileSystem):  # type: ignore[misc]
         """The asset's files, checked against the ledger. Versions, aliases and revocations are looked up each time."""
         status = self._client.status(reference)
         known = self._assets.get(reference)
-        if known is None or known.document.id != status.id or status.revoked or status.erased or not known.files:
+        is_withdrawn = status.revoked or status.sources_revoked or status.erased
+        if known is None or known.document.id != status.id or is_withdrawn or not known.files:
             document = self._client.checked_document(reference)
             document.refuse_revoked(reference)
             known = self._assets[reference] = _Files(document, self._client.files(document))

@@ -16,7 +16,7 @@ from polyshare.domain.channels import TRANSLATION
 from polyshare.errors import Conflict, Forbidden
 from polyshare.operations.audit import note
 from polyshare.operations.evaluations import pins
-from polyshare.operations.evaluations.evidence import Candidate, is_usable, shortfall
+from polyshare.operations.evaluations.evidence import Candidate, is_live, shortfall
 from polyshare.operations.evaluations.requirements import guarded_aliases, requirements_for
 from polyshare.operations.rule import PARTNER, READABLE, caller_values, models_of, translates
 
@@ -42,7 +42,7 @@ def admit(connection: sa.Connection, ports: Ports, caller: Caller, model: Asset,
     replacements = _replacements(connection, model, now) if _may_replace(connection, caller, model, now) else []
     if _pin_first_that_passes(connection, ports, caller, model, replacements, [alias]):
         return
-    if replacements and not is_usable(served):
+    if replacements and not is_live(served):
         problem = _first_shortfall(connection, caller, Candidate(model, replacements[0]), [alias], now) or problem
     raise Conflict(problem)
 
@@ -60,7 +60,7 @@ def replace_after_evaluation(connection: sa.Connection, ports: Ports, evaluation
     translation = find_asset(connection, sa.select(assets).where(assets.c.id.in_(scored)))
     assert translation is not None
     model = lock_asset(connection, models_of(connection, [translation])[translation.id].id)
-    if model is None or not is_usable(model) or not guarded_aliases(connection, model):
+    if model is None or not is_live(model) or not guarded_aliases(connection, model):
         return
     now = ports.clock.now()
     replacements = _replacements(connection, model, now)
@@ -85,7 +85,7 @@ def met_by(connection: sa.Connection, caller: Caller, requirement: Requirement, 
     served = pins.served_translation(connection, model, now)
     if (
         served is None
-        or not is_usable(model)
+        or not is_live(model)
         or shortfall(connection, caller, requirement, Candidate(model, served), now)
     ):
         return None
@@ -94,13 +94,13 @@ def met_by(connection: sa.Connection, caller: Caller, requirement: Requirement, 
 
 def warnings_of(connection: sa.Connection, caller: Caller, model: Asset, alias: str, now: float) -> list[str]:
     """The problems of the translation that an alias serves, and the reason why a newer one has not replaced it."""
-    if model.kind.noun != "model" or not is_usable(model):
+    if model.kind.noun != "model" or not is_live(model):
         return []
     name, found = alias_reference(model, alias), []
     served = pins.served_translation(connection, model, now)
     is_guarded = bool(guarded_aliases(connection, model))
     replacements = _replacements(connection, model, now) if is_guarded else []
-    if served is None or not is_usable(served):
+    if served is None or not is_live(served):
         reason = _why_unusable(connection, model, served, now, has_replacement=bool(replacements))
         found.append(f"followers of {name} can't use {model.reference}: {reason}")
     elif problem := _first_shortfall(connection, caller, Candidate(model, served), [alias], now):
@@ -139,10 +139,10 @@ def _may_replace(connection: sa.Connection, caller: Caller, model: Asset, now: f
 def _replacements(connection: sa.Connection, model: Asset, now: float) -> list[Asset]:
     """The translations that could replace the served one, newest first. A reduced one never replaces an exact one."""
     finished = find_assets(connection, _FINISHED, {"model": model.id, **caller_values(pins.registrant_of(model), now)})
-    usable = [translation for translation in finished if is_usable(translation) and PARTNER not in translation.fields]
+    usable = [translation for translation in finished if is_live(translation) and PARTNER not in translation.fields]
     exact = [translation for translation in usable if "reduced_to" not in translation.fields]
     served = pins.served_translation(connection, model, now)
-    if served is None or not is_usable(served):
+    if served is None or not is_live(served):
         return exact or usable
     return [translation for translation in exact or usable if translation.created > served.created]
 

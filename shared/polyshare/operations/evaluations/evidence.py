@@ -21,6 +21,7 @@ from polyshare.operations.evaluations import pins
 from polyshare.operations.evaluations.missing_metric import why_missing
 from polyshare.operations.evaluations.requirements import guarding_names
 from polyshare.operations.evaluations.views import result_of, view_of
+from polyshare.operations.usable import RECALLED
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,17 +72,17 @@ def rival_of(connection: sa.Connection, model: Asset, alias: str, now: float) ->
     held = sa.select(assets).join(aliases, move.asset == assets.c.id)
     held = held.where(move.organisation == model.organisation, move.name == model.name)
     held = held.where(move.alias.in_(guarding_names(alias)), ~move.removed)
-    usable = held.where(assets.c.revoked.is_(None), assets.c.erased.is_(None))
+    usable = held.where(~RECALLED, assets.c.erased.is_(None))
     for holder in find_assets(connection, usable.order_by(move.at.desc())):
         pin = pins.last_pin(connection, holder)
         if pin is None:
             return Candidate(holder, pins.served_translation(connection, holder, now))
-        if pin.translation is not None and is_usable(translation := get_asset(connection, pin.translation)):
+        if pin.translation is not None and is_live(translation := get_asset(connection, pin.translation)):
             return Candidate(holder, translation)
     return None
 
 
-def is_usable(asset: Asset | None) -> bool:
+def is_live(asset: Asset | None) -> bool:
     return asset is not None and asset.revoked is None and asset.erased is None
 
 
@@ -93,7 +94,7 @@ def _check(
     rival: Candidate | None,
     now: float,
 ) -> None:
-    if not is_usable(get_asset(connection, requirement.dataset_id)):
+    if not is_live(get_asset(connection, requirement.dataset_id)):
         raise Conflict("that dataset was revoked or erased, so an admin must change the requirement")
     challenger = _scored(connection, caller, requirement, candidate, now)
     for bound in _bounds(requirement):
@@ -118,7 +119,7 @@ def _scored(
 ) -> _Scored:
     """Raises Conflict if the candidate lacks a score that is required."""
     model, translation, name = candidate.model, candidate.translation, _name_of(connection, candidate, now)
-    if translation is not None and not is_usable(translation):
+    if translation is not None and not is_live(translation):
         raise Conflict(
             f"the translation of {model.reference} was revoked or erased. Run polyshare translate {model.reference} "
             "--wait, and evaluate the new translation"

@@ -27,6 +27,7 @@ from polyshare.operations.governance.moves import lock_aliases, seal
 from polyshare.operations.journal.changes import AliasMoved
 from polyshare.operations.readers import audiences_of
 from polyshare.operations.rule import READABLE, caller_values
+from polyshare.operations.usable import check_usable
 from polyshare.operations.webhooks.queue import announce
 
 _MOST_MOVES = 1000
@@ -48,6 +49,8 @@ def set_alias(ports: Ports, caller: Caller, reference: str, body: SetAlias) -> A
         if asset.revoked is not None or asset.state not in COMPLETE:
             state = "revoked" if asset.revoked is not None else asset.state
             raise Conflict(f"{reference} is {state}: choose a usable version for the alias")
+        if not body.allow_revoked:
+            check_usable(connection, asset, reference)
         if not body.fewer_readers:
             _check_readers(connection, asset, body.alias, now)
         previous = _move(connection, ports, caller, asset, body.alias, removed=False, signed=body.signed)

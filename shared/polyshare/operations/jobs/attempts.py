@@ -8,6 +8,7 @@ from hashlib import sha256
 
 import sqlalchemy as sa
 
+from polyshare.api import JobDocument
 from polyshare.catalogue.asset_transitions import move_asset
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.files import WORK
@@ -25,10 +26,11 @@ from polyshare.errors import Erased, Forbidden, Unavailable
 from polyshare.jobs.sizing import fit, useful_cores
 from polyshare.operations.evaluation_rule import partner_of_evaluation
 from polyshare.operations.jobs import checkpoints
-from polyshare.operations.jobs.requests import readable_inputs, uploads_of
+from polyshare.operations.jobs.requests import begin, check_not_recalled, readable_inputs, uploads_of
 from polyshare.operations.jobs.results import fail
 from polyshare.operations.jobs.trust import trust_in
 from polyshare.operations.registration import job_limits
+from polyshare.operations.usable import Unusable
 from polyshare.settings import function_url
 from polyshare.telemetry.tracing import continue_trace
 
@@ -111,6 +113,15 @@ def start(ports: Ports, job: str, *, lost: int | None = None, has_only_waited: b
         fields = {"asset": row.asset, "job": job, "attempt": row.attempt + 1, "action": row.action}
         _log.info("job submitted to the runner", extra={"fields": fields})
     return True
+
+
+def begin_or_fail(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
+    """As `begin`. If an input was revoked while the job was in the runner's queue, the job fails with that reason."""
+    try:
+        return begin(ports, job, token, attempt)
+    except Unusable as error:
+        fail(ports, job, error.message)
+        raise
 
 
 def _take_back(ports: Ports, row: JobRow, at: float) -> None:
@@ -210,9 +221,10 @@ def _needs_cuda_13(connection: sa.Connection, asset: Asset) -> bool:
 
 
 def _lost_input(connection: sa.Connection, row: JobRow, asset: Asset, now: float) -> str | None:
-    """The reason why an input can't be read any more, if there is one."""
+    """The reason why an input can't be used any more, if there is one."""
     try:
         readable_inputs(connection, row, asset, now)
-    except (Erased, Forbidden) as error:
+        check_not_recalled(connection, asset)
+    except (Erased, Forbidden, Unusable) as error:
         return error.message
     return None

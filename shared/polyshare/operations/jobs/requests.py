@@ -58,6 +58,7 @@ from polyshare.operations.registration import job_limits
 from polyshare.operations.rule import READABLE, caller_values, standing
 from polyshare.operations.uploads.blobs import key_of, part_digests
 from polyshare.operations.uploads.parts import Wanted, sign_parts
+from polyshare.operations.usable import check_usable
 from polyshare.ports import Bucket
 
 _TRANSLATION_OPTIONS = (
@@ -87,6 +88,8 @@ def begin(ports: Ports, job: str, token: str, attempt: int) -> JobDocument:
         row = authorised(connection, ports, job, token, attempt)
         asset = get_asset(connection, row.asset)
         is_first = not has_reached(connection, asset.id, "started", since="queued")  # several steps can begin it
+        if is_first:
+            check_not_recalled(connection, asset)
         _advance(connection, ports, row, asset, "started")
         inputs = [] if row.action is Action.INGEST else readable_inputs(connection, row, asset, ports.clock.now())
         for parent, _ in inputs:
@@ -226,6 +229,13 @@ def authenticate(connection: sa.Connection, ports: Ports, job: str, token: str) 
     if row.deadline is not None and row.deadline < ports.clock.now():
         raise Unauthenticated("the job's token has expired")
     return row
+
+
+def check_not_recalled(connection: sa.Connection, asset: Asset) -> None:
+    """Raises Unusable if a job's asset or a source was revoked while it waited, unless its request accepts that."""
+    request = asset.job_request
+    if request is not None and not request.get("allow_revoked"):
+        check_usable(connection, asset, asset.reference)
 
 
 def readable_inputs(connection: sa.Connection, row: JobRow, asset: Asset, now: float) -> list[tuple[Asset, str]]:

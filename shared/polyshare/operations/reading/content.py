@@ -26,7 +26,7 @@ _PIECE = 8 * 1024 * 1024  # bytes sent at once
 def open_content(ports: Ports, caller: Caller, asset: str, *kinds: Kind) -> tuple[Asset, list[tuple[Entry, str]]]:
     """An asset's files with their blob keys. Writes the read to the audit log.
 
-    Raises NotFound, Erased, and Conflict if it is revoked or has no files yet.
+    Raises NotFound, Erased, and Conflict if it is not usable or has no files yet.
     """
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
@@ -42,9 +42,11 @@ def open_content(ports: Ports, caller: Caller, asset: str, *kinds: Kind) -> tupl
     return row, [(Entry(one.path, Digest.parse(one.digest, one.size, one.parts_root)), one.key) for one in blobs]
 
 
-def open_file(ports: Ports, caller: Caller, asset: str, path: str, part: str) -> tuple[str, ListedFile]:
+def open_file(
+    ports: Ports, caller: Caller, asset: str, path: str, part: str, *, allow_revoked: bool
+) -> tuple[str, ListedFile]:
     """Like `open_content`, for one file: the key of its blob, and its place there."""
-    row, stored, file = locate(ports, caller, asset, path, part, allow_revoked=False)
+    row, stored, file = locate(ports, caller, asset, path, part, allow_revoked=allow_revoked)
     if is_audited(row, part):
         with ports.catalogue.transaction() as connection:
             note_reader(connection, caller, row, ports.clock.now(), files=1, part=part)

@@ -152,7 +152,7 @@ def sign(ports: Ports, caller: Caller, reference: str, body: AskDownloadUrls) ->
     """A signed GET URL for each path. Writes the read to the audit log if the part `is_audited`."""
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
-        asset = find_part(connection, caller, reference, body.part, now, allow_revoked=True)
+        asset = find_part(connection, caller, reference, body.part, now, allow_revoked=body.allow_revoked)
         stored = files_to_find(connection, asset.id, PARTS[body.part], body.paths)
     found = stored.find(ports, body.paths)
     absent = [path for path in body.paths if path not in found]

@@ -21,7 +21,7 @@ from polyshare.operations.access import find
 from polyshare.operations.evaluations.pins import chosen_translation
 from polyshare.operations.reading.fetch_asset import revocation_of
 from polyshare.operations.reading.prove import parse_address
-from polyshare.operations.reading.status import has_revoked_source
+from polyshare.operations.usable import has_revoked_source
 
 
 def hint(ports: Ports, caller: Caller, reference: str, contract: str) -> Hint:
@@ -36,7 +36,7 @@ def hint(ports: Ports, caller: Caller, reference: str, contract: str) -> Hint:
             found.target = _digest(_target_facts(connection, caller, target, reference, now))
         if copied := _readable(connection, caller, contract, now):
             found.revoked = revocation_of(copied)
-            found.sources_revoked = has_revoked_source(connection, copied.id)
+            found.sources_revoked = has_revoked_source(connection, copied)
     private = found.target, found.revoked is not None, found.sources_revoked
     found.cursor = _digest(found.revoked_contracts) + "-" + (_digest(private) if any(private) else "")
     return found

@@ -23,6 +23,7 @@ from polyshare.errors import Invalid
 from polyshare.operations.reading.listing_query import Search, select_page
 from polyshare.operations.reading.overview import View
 from polyshare.operations.rule import READABLE, caller_values, standing
+from polyshare.operations.usable import with_revoked_source
 from polyshare.toolkit.reports import StoredReport
 
 MAX_PAGE = 100
@@ -88,10 +89,11 @@ def listing(
         page = standing(connection, caller, rows[:size])
         models = _translated_models(connection, caller, page, now)
         cancelled = _cancelled(connection, page)
+        recalled = with_revoked_source(connection, [row.id for row in page if row.kind != Kind.DATASET])
         whole = get_assets(connection, [row.id for row in page]) if field_names else []
         fields = search.shown(connection, whole, field_names) if whole else {}
         notice = _INCOMPARABLE if by and _mixes_test_sets(connection, whole, by) else None
-    listed = [_listed(row, models.get(row.id), fields.get(row.id, {}), cancelled) for row in page]
+    listed = [_listed(row, models.get(row.id), fields.get(row.id, {}), cancelled, recalled) for row in page]
 
     if len(rows) <= size:
         return Listing(listed, None, notice=notice)
@@ -188,7 +190,11 @@ def _cancelled(connection: sa.Connection, page: Sequence[BriefAsset]) -> set[str
 
 
 def _listed(
-    row: BriefAsset, translation_of: str | None, fields: dict[str, search.FieldValue], cancelled: set[str]
+    row: BriefAsset,
+    translation_of: str | None,
+    fields: dict[str, search.FieldValue],
+    cancelled: set[str],
+    recalled: set[str],
 ) -> Listed:
     return Listed(
         id=row.id,
@@ -202,6 +208,7 @@ def _listed(
         address=row.address,
         revoked=row.revoked is not None,
         erased=row.erased is not None,
+        sources_revoked=row.id in recalled,
         cancelled=row.id in cancelled,
         translation_of=translation_of,
         fields={name: found.value for name, found in fields.items()},

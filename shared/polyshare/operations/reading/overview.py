@@ -16,15 +16,15 @@ from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, State
 from polyshare.errors import Invalid
 from polyshare.operations.rule import NOT_ERASED, READABLE, its_model, meets, models
+from polyshare.operations.usable import RECALLED
 
 Condition = sa.ColumnElement[bool]
 _METRIC = "metric_"
-_REVOKED = assets.c.revoked.is_not(None) | its_model(models.c.revoked.is_not(None))
 STATES: dict[str, Condition] = {
-    "usable": one_of(assets.c.state, COMPLETE) & ~_REVOKED & NOT_ERASED,
+    "usable": one_of(assets.c.state, COMPLETE) & ~RECALLED & NOT_ERASED,
     "unfinished": ~one_of(assets.c.state, (*COMPLETE, State.FAILED)),
     "failed": assets.c.state == State.FAILED,
-    "revoked": _REVOKED,
+    "revoked": RECALLED,
 }
 ORDERS: dict[str, list[Any]] = {
     "name": [assets.c.organisation, assets.c.name.nulls_last()],

@@ -15,7 +15,7 @@ from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.jobs import STARTED, JobState
 from polyshare.catalogue.stages import CONFIRMED, ERASURE_COMPLETE, WITHHELD, has_stage, last_stage, stages_of
 from polyshare.catalogue.statements import one_of
-from polyshare.catalogue.tables import assets, files, jobs, parents, writes
+from polyshare.catalogue.tables import assets, files, jobs, writes
 from polyshare.catalogue.writes import WriteState
 from polyshare.context import Ports
 from polyshare.domain.assets import INBOX_OWNER, Action, Caller, Kind, Role, State
@@ -25,6 +25,7 @@ from polyshare.errors import Forbidden
 from polyshare.operations.access import find, is_report_reader
 from polyshare.operations.evaluations.pins import chosen_translation
 from polyshare.operations.rule import READABLE, caller_values, translates
+from polyshare.operations.usable import WITH_REVOKED_SOURCE
 
 _NEWEST = 4000  # characters of a log in which the newest metrics are looked for
 _MOST_JOBS = 1000
@@ -58,9 +59,6 @@ def _places(*kinds: sa.ColumnElement[Any]) -> sa.Subquery:
 
 _PLACES_ON_ONE_MACHINE = _places(_IS_INGEST)
 _PLACES_ON_A_CLUSTER = _places(_IS_INGEST, jobs.c.action == Action.TRAIN, _GPUS > 0, _GPU_TYPE)  # see jobs.argo.queues
-_ABOVE = sa.select(parents.c.parent).where(parents.c.asset == _MINE).cte(recursive=True)
-_ABOVE = _ABOVE.union(sa.select(parents.c.parent).where(parents.c.asset == _ABOVE.c.parent))
-_REVOKED_SOURCE = sa.select(assets.c.id).where(assets.c.id.in_(_ABOVE.select()), assets.c.revoked.is_not(None)).limit(1)
 _FAILURE = sa.select(assets.c.reason).where(assets.c.id == sa.bindparam("translation"), assets.c.state == State.FAILED)
 _NEWEST_UPLOAD = (
     sa.select(assets.c.state, assets.c.reason)
@@ -74,7 +72,7 @@ _FACTS = (
         jobs.c.state.label("job_state"),
         jobs.c.attempt,
         jobs.c.log_tail,
-        _REVOKED_SOURCE.correlate(None).scalar_subquery().label("revoked_source"),
+        WITH_REVOKED_SOURCE.exists().label("has_revoked_source"),
         _FAILURE.correlate(None).scalar_subquery().label("translation_failure"),
         sa.exists().where(writes.c.asset == _MINE, writes.c.state == WriteState.REJECTED).label("is_rejected"),
         sa.exists().where(files.c.asset == _MINE, files.c.part == "report").label("has_report"),
@@ -89,10 +87,11 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
     """Raises NotFound."""
     with ports.catalogue.reading() as connection:
         asset = find(connection, caller, reference, ports.clock.now())
-        mine = {"asset": asset.id}
         rows = stages_of(connection, asset.id)
         chosen = chosen_translation(connection, caller, asset, ports.clock.now())
-        facts = connection.execute(_FACTS, {**mine, "translation": chosen.translation}).one()
+        facts = connection.execute(
+            _FACTS, {"asset": asset.id, "made": [asset.id], "translation": chosen.translation}
+        ).one()
         erasure_complete = asset.erased is not None and _is_erasure_complete(connection, asset)
         inbox_failure = _inbox_failure(connection, caller, asset)
         log = facts.log_tail if facts.job is not None and asset.erased is None else ""
@@ -127,7 +126,7 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         revoked=asset.revoked is not None,
         erased=asset.erased is not None,
         erasure_complete=erasure_complete,
-        sources_revoked=facts.revoked_source is not None,
+        sources_revoked=facts.has_revoked_source,
         visibility=None if asset.kind == Kind.EVALUATION else asset.visibility,
         stages=[Stage(row.stage, row.at, row.detail) for row in rows],
         log_tail=log,
@@ -189,10 +188,6 @@ def _reason_to_wait(connection: sa.Connection, job: sa.Row[Any]) -> str | None:
     if job.shown:
         return reason_to_wait(job.log)
     return "for its turn" if is_queued else "for a node or its image"
-
-
-def has_revoked_source(connection: sa.Connection, asset: str) -> bool:
-    return connection.scalar(_REVOKED_SOURCE, {"asset": asset}) is not None
 
 
 @lru_cache(_KEPT_LOGS)

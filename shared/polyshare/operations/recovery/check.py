@@ -211,7 +211,7 @@ def _refuted_claims(ports: Ports, asset: Asset, read: Callable[[bytes], AssetSta
     try:
         with ports.catalogue.reading() as connection:
             (current,) = standing(connection, registrant, [get_asset(connection, asset.id)])
-            check_content(current, asset.id, allow_revoked=True)
+            check_content(connection, current, asset.id, allow_revoked=True)
             document = document_of(connection, ports, registrant, current)
         steps = Steps(document, [], trust_root(ports.settings.trust_root))
     except Erased:  # with its model

@@ -38,6 +38,7 @@ from polyshare.operations.registration.visibility import with_default_readers
 from polyshare.operations.storage.room import check_declared, check_disk
 from polyshare.operations.tallies import counting_refusal
 from polyshare.operations.uploads.reuse import reusable
+from polyshare.operations.usable import check_usable
 
 _MOST_FIELDS = 240  # of a request; the registry adds up to 10, and seals at most 256
 
@@ -232,9 +233,9 @@ def usable_parent(
         raise Invalid(f"{reference} is an evaluation, which can't be the source of another asset")
     if kind is not None and parent.kind != kind:
         raise Invalid(f"{reference} is {parent.kind.with_article}, not a {kind.noun}")
-    check_content(parent, reference, allow_revoked=True)
-    if parent.revoked is not None and not allow_revoked:
-        raise Conflict(f"{reference} is revoked ({parent.revocation_reason}): use another, or set allow_revoked")
+    check_content(connection, parent, reference, allow_revoked=True)
+    if not allow_revoked:
+        check_usable(connection, parent, reference)
     if parent.state == State.FAILED and not allow_failed:
         raise Conflict(f"{reference} failed, so it can't be used. For the cause, run polyshare status {reference}")
     return parent

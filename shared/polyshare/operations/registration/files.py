@@ -48,9 +48,10 @@ def register_imported(
 ) -> Registered | Uploading:
     """Register a model trained elsewhere. The platform vouches for its files, not for its training."""
     manifest = _not_empty(manifest_of(body.files))
+    now = ports.clock.now()
     with ports.catalogue.reading() as connection:
         linked = [
-            usable_parent(connection, caller, ref, Kind.DATASET, ports.clock.now(), True) for ref in body.trained_on
+            usable_parent(connection, caller, ref, Kind.DATASET, now, body.allow_revoked) for ref in body.trained_on
         ]
     declaration = Declaration(
         Kind.IMPORTED_MODEL,

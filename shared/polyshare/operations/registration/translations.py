@@ -47,6 +47,7 @@ from polyshare.operations.registration.packages import check_packages
 from polyshare.operations.registration.register import progress
 from polyshare.operations.rule import PARTNER, READABLE, caller_values, is_offered
 from polyshare.operations.uploads.stored_files import stored_paths
+from polyshare.operations.usable import with_revoked_source
 from polyshare.telemetry.tracing import continue_trace
 from polyshare.translation.options import REDUCED, ConversionOptions
 from polyshare.translation.translators import GATE, Translator, named
@@ -97,12 +98,13 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
 
     with ports.catalogue.reading() as connection:
         earlier = _translations_of(connection, caller, model, now)
+        recalled = set() if body.allow_revoked else with_revoked_source(connection, [other.id for other in earlier])
         is_publisher = (caller.role(model.organisation) or 0) >= Role.PUBLISHER
         partner = None if is_publisher else partner_of(connection, caller, model, now, Role.PUBLISHER)
     if body.dtype not in REDUCED and (is_publisher or partner is not None):
         _update_pin(ports, model.id)
     for other in earlier:
-        if _is_usable(other, caller) and _includes(read_request(other.request), request):
+        if _is_usable(other, caller) and other.id not in recalled and _includes(read_request(other.request), request):
             return progress(ports, other.id), False
     is_replacement = False
     if partner is None:
@@ -149,9 +151,10 @@ def translate_trained(ports: Ports, asset: str) -> None:
         job = job_of(connection, model.id)
         assert job is not None
     caller = requester(job, model)
+    body = Translate(model=model.id, allow_revoked=training.get("allow_revoked", False))
     try:
         with continue_trace(job.traceparent):  # one event may contain models of several traces
-            answer, _ = translate(ports, caller, Translate(model=model.id, allow_revoked=True))
+            answer, _ = translate(ports, caller, body)
         stage, detail = TRANSLATION_REGISTERED, answer.id
     except (Invalid, Conflict, Erased, Forbidden) as error:
         stage, detail = NOT_TRANSLATED, error.message

@@ -9,7 +9,7 @@ from msgspec.json import encode
 from polyshare import api
 from polyshare.errors import NotFound, Unavailable
 from polyshare.operations.reading.fetch_asset import document as document_of
-from polyshare.operations.reading.fetch_asset import note_read, read_file
+from polyshare.operations.reading.fetch_asset import locate, note_read, read_file
 from polyshare.page import formats, runtime
 from polyshare.page.answers import Page, ShownFile
 from polyshare.page.views import sections, trial
@@ -37,7 +37,8 @@ def file(call: Call[None, MediaQuery]) -> Answer:
     """An image or a sound of an asset."""
     path = call.query.path
     kind = sections.media_type(path)
-    data = read_file(call.ports, call.caller, call.path["ref"], path, limit=sections.LARGEST_SHOWN)
+    _, stored, found = locate(call.ports, call.caller, call.path["ref"], path, "main", allow_revoked=False)
+    data = stored.read(call.ports, found, sections.LARGEST_SHOWN)
     note_read(call.ports, call.caller, call.path["ref"])
     return Answer(200, ShownFile(data, kind, seconds=3600))
 

@@ -43,7 +43,7 @@ def watch(
         refuse_given(("paths", "part", "force"), "does not work with --watch")
         configure_logs(out)
         _keep_link(ref, output, command, follow, max_age, onnx=onnx)
-    refuse_given(("command", "interval", "fall_back", "allow_revoked", "trust"), "needs --watch")
+    refuse_given(("command", "interval", "fall_back", "trust"), "needs --watch")
     return plain()
 
 

@@ -29,6 +29,7 @@ class FileQuery(Query, frozen=True):
             enum=["main", "source", "report", "work"],
         ),
     ] = "main"
+    allow_revoked: Annotated[bool, documented("accept an asset that is revoked, or made from a revoked asset")] = False
 
 
 class ArchiveQuery(Query, frozen=True):
@@ -37,8 +38,8 @@ class ArchiveQuery(Query, frozen=True):
 
 def file(call: Call[None, FileQuery]) -> Answer:
     """One file, or a range of it. The ETag is its SHA-256."""
-    path, part = call.path["path"], call.query.part
-    key, found = open_file(call.ports, call.caller, call.path["ref"], path, part)
+    ref, path = call.path["ref"], call.path["path"]
+    key, found = open_file(call.ports, call.caller, ref, path, call.query.part, allow_revoked=call.query.allow_revoked)
     headers = {**attachment(path.rpartition("/")[2]), "etag": f'"{found.sha256}"'}
     return ranged(call, found.size, lambda start, size: read(call.ports, key, size, found.offset + start), headers)
 

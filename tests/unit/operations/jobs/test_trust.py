@@ -41,7 +41,7 @@ class Registry:
     def runs(self, model):
         """Whether the model's training runs without namespaces, in the registry and as a repetition."""
         with self.server.client(ME) as client:
-            job = LocalJob(client, self.folder / model)
+            job = LocalJob(client, self.folder / model, allow_revoked=False)
             job.note_code_of(client.document(model))
         assert job._is_trusted == bool(self.trust(model))
         return job._is_trusted

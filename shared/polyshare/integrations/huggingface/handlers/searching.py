@@ -43,7 +43,8 @@ def _usable(
         options: dict[str, Any] = {"q": word, "cursor": cursor, "limit": MAX_PAGE, "show": [*TAG_FIELDS]}
         page = listing(call.ports, call.caller, kind=kind.label, organisation=author, **options)
         for one in page.assets:
-            if one.name and one.state in COMPLETE and not one.revoked and not one.erased:
+            is_withdrawn = one.revoked or one.sources_revoked or one.erased
+            if one.name and one.state in COMPLETE and not is_withdrawn:
                 names.add((one.organisation, one.name))
                 yield one
         if not page.cursor or (limit and len(names) >= limit):

@@ -133,7 +133,7 @@ def find(ports: Ports, caller: Caller, kind: str, name: str, revision: str = "ma
 def find_version(ports: Ports, caller: Caller, kind: str, name: str, revision: str) -> Asset:
     """`revision` is main, a version such as 3, a tag, or a commit. Raises NotFound, RevisionNotFound.
 
-    These clients have no way to warn of a revoked asset, so they don't get it.
+    These clients have no option to accept a recalled asset, so they don't get it.
     """
     accepted, (organisation, _, short) = kinds(kind), name.partition("/")
     revision = revision.removeprefix("refs/heads/")
@@ -158,7 +158,8 @@ def find_version(ports: Ports, caller: Caller, kind: str, name: str, revision: s
     if is_reserved(found):
         return found
     try:
-        check_content(found, f"{name}@{found.version}" if found.version else name, allow_revoked=False)
+        with ports.catalogue.reading() as connection:
+            check_content(connection, found, f"{name}@{found.version}" if found.version else name, allow_revoked=False)
     except (Conflict, Erased) as error:
         raise RevisionNotFound(error.message) from error
     if found.state not in COMPLETE:

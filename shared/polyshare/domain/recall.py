@@ -1,0 +1,15 @@
+"""The words in which the registry and the client refuse a recalled asset."""
+
+from __future__ import annotations
+
+USE_ANYWAY = "add --allow-revoked (allow_revoked in Python and HTTP)"
+FETCH_ANYWAY = "get it for an audit with polyshare fetch --allow-revoked"
+
+
+def why_unusable(reference: str, reason: str | None, way_out: str) -> str:
+    """`reason` is that of the asset's own revocation, or None if only a source is revoked."""
+    if reason is None:
+        problem = f"was made from a revoked source, which polyshare lineage {reference} shows"
+    else:
+        problem = f"is revoked ({reason or 'the reason is not available'})"
+    return f"{reference} {problem}: use another version, or {way_out}"

@@ -1,0 +1,50 @@
+"""The rule of recalls: an asset is usable unless it is revoked, or was made from a revoked asset.
+
+Every door that delivers, runs, promotes or builds on an asset calls `check_usable`. Records, statuses, proofs and
+histories stay readable. tests/security/test_recalled.py and test_rule.py list all doors.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+import sqlalchemy as sa
+
+from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.statements import in_list
+from polyshare.catalogue.tables import assets, parents
+from polyshare.domain.assets import Kind
+from polyshare.domain.recall import USE_ANYWAY, why_unusable
+from polyshare.errors import Conflict
+
+_sources = assets.alias("sources")
+_ABOVE = sa.select(parents.c.asset, parents.c.parent).where(in_list(parents.c.asset, "made")).cte(recursive=True)
+_ABOVE = _ABOVE.union(sa.select(_ABOVE.c.asset, parents.c.parent).where(parents.c.asset == _ABOVE.c.parent))
+_REVOCATION = sa.select(_sources.c.revoked).where(_sources.c.id == _ABOVE.c.parent).scalar_subquery()
+WITH_REVOKED_SOURCE = sa.select(_ABOVE.c.asset).where(_REVOCATION.is_not(None))
+_RECALLED = sa.select(_sources.c.id).where(_sources.c.revoked.is_not(None)).cte("recalled", recursive=True)
+_RECALLED = _RECALLED.union(sa.select(parents.c.asset).where(parents.c.parent == _RECALLED.c.id))
+RECALLED = assets.c.id.in_(_RECALLED.select())  # the rule as an SQL condition, for filters; it reads all assets
+
+
+class Unusable(Conflict):
+    """An asset is revoked, or was made from a revoked asset."""
+
+
+def check_usable(connection: sa.Connection, asset: Asset, reference: str, way_out: str = USE_ANYWAY) -> None:
+    """Raises Unusable. The message names no source, because the caller may not be able to read it."""
+    if not is_usable(connection, asset):
+        raise Unusable(why_unusable(reference, asset.revocation_reason, way_out))
+
+
+def is_usable(connection: sa.Connection, asset: Asset) -> bool:
+    return asset.revoked is None and not has_revoked_source(connection, asset)
+
+
+def has_revoked_source(connection: sa.Connection, asset: Asset) -> bool:
+    return asset.kind != Kind.DATASET and bool(with_revoked_source(connection, [asset.id]))  # a dataset has no sources
+
+
+def with_revoked_source(connection: sa.Connection, ids: Collection[str]) -> set[str]:
+    """The ids of those assets that were made from a revoked one, in any number of steps."""
+    return set(connection.scalars(WITH_REVOKED_SOURCE, {"made": ids})) if ids else set()
