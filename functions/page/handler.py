@@ -36,6 +36,7 @@ function = PageFunction(
         Route("GET", "/assets/{ref}/file", files.file, {200: ShownFile}, auth="anyone", query=files.MediaQuery),
         Route("GET", "/assets/{ref}/files/{path:path}", files.download, _BYTES, auth="anyone", query=FileQuery),
         Route("GET", "/assets/{ref}/archive.tar", files.archive, _BYTES, auth="anyone", query=ArchiveQuery),
+        Route("GET", "/assets/{ref}/polyshare.json", files.proof, _BYTES, auth="anyone"),
         Route("GET", "/assets/{ref}/try", files.try_model, _PAGE, auth="anyone"),
         Route("GET", "/assets/{ref}/onnx", files.onnx, {200: ShownFile}, auth="anyone"),
         Route("GET", "/assets/{ref}/impact", settings.impact, _PAGE),

@@ -124,3 +124,16 @@ class Lineage(Struct):
     children: list[Relative] = []
     truncated: bool = False
     """There are more ancestors or children than an answer can have."""
+    aliases: dict[Address, list[str]] = {}
+    """The aliases that point to the readable ones among these assets."""
+    sources_revoked: list[Address] = []
+    """The readable ones that were made from a revoked asset."""
+
+    def marks(self, relative: Relative) -> list[str]:
+        """The labels of an asset's recall and aliases, such as `source revoked` and `@production`."""
+        aliases = [f"@{alias}" for alias in self.aliases.get(relative.address, ())]
+        if relative.revoked:
+            return ["revoked", *aliases]
+        if relative.address in self.sources_revoked:
+            return ["source revoked", *aliases]
+        return aliases

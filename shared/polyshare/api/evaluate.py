@@ -11,7 +11,7 @@ from polyshare.api.govern import Column, EvaluationGrant, ReadingParameters
 from polyshare.domain.notebook_tables import table
 from polyshare.domain.scores import find_class, split_metric
 
-EvaluationPart = Literal["evaluation", "model", "dataset"]
+EvaluationPart = Literal["evaluation", "model", "source", "dataset"]
 
 
 class Evaluate(Request, kw_only=True, omit_defaults=True):
@@ -97,6 +97,7 @@ class Evaluation(Shown, kw_only=True):
     """float16 or int8, if the translation is a smaller one."""
     dataset: str
     revoked: list[EvaluationPart] = []
+    """`source` is an asset that the model or its translation was made from."""
     erased: list[EvaluationPart] = []
     rounded: bool = False
     """The caller can't read the dataset, and gets only rounded scores, or an error from a fixed list."""
@@ -159,7 +160,7 @@ class Ranked(Struct):
     """A place in a ranking."""
 
     rank: int | None
-    """Equal scores share a rank. A revoked model has none."""
+    """Equal scores share a rank. A model that is revoked, or has a revoked source, has none."""
     evaluation: Evaluation
     """Its `scores` also has the ranking's metric, even if that is the metric of one class."""
     overlaps: list[int] = []

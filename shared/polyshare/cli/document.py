@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from polyshare.api import AssetDocument, Relative, Status
+from polyshare.api import AssetDocument, Lineage, Relative, Status
 from polyshare.cli.output import echo, fields, heading, label, style, when
 from polyshare.domain.assets import COMPLETE, shown_state
 from polyshare.domain.inheritance import stated
@@ -95,18 +95,18 @@ def print_data_report(lines: Sequence[Line]) -> None:
         fields([(line.topic, style(line.text, fg="yellow") if line.is_warning else line.text) for line in lines])
 
 
-def print_lineage(relatives: Sequence[Relative], address: str) -> None:
+def print_lineage(family: Lineage) -> None:
     """Print an asset and its ancestors as a tree."""
-    known = {relative.address: relative for relative in relatives}
+    known = {relative.address: relative for relative in family.assets}
     seen: set[str] = set()
-    ahead = [(address, "", "", "")]
+    ahead = [(family.address, "", "", "")]
     while ahead:
         at, role, first, rest = ahead.pop()
         relative = known.get(at)
         again = at in seen and relative is not None and relative.parents
         seen.add(at)
         named = "" if role in ("", "dataset", "model") else f"{role}: "  # those two are the kind, which follows
-        text = describe(relative) if relative is not None else at
+        text = describe(relative, family) if relative is not None else at
         if again:
             text += "  (see above)"
         echo(first + named + text)
@@ -117,11 +117,16 @@ def print_lineage(relatives: Sequence[Relative], address: str) -> None:
             ahead += reversed(branches)
 
 
-def describe(relative: Relative) -> str:
+def describe(relative: Relative, family: Lineage) -> str:
     """One line about an ancestor or descendant."""
-    revoked = style("  REVOKED", fg="red", bold=True) if relative.revoked else ""
+    marks = "".join(f"  {show_mark(mark)}" for mark in family.marks(relative))
     if relative.withheld:
-        return f"{relative.kind.replace('_', ' ')} {relative.address}  (you can't read it){revoked}"
+        return f"{relative.kind.replace('_', ' ')} {relative.address}  (you can't read it){marks}"
     name = label(relative.organisation, relative.name, relative.version, relative.id or relative.address)
     state = f"  {relative.state}" if relative.state == "failed" else ""
-    return f"{relative.kind.replace('_', ' ')} {style(name, bold=True)}  {relative.address}{state}{revoked}"
+    return f"{relative.kind.replace('_', ' ')} {style(name, bold=True)}  {relative.address}{state}{marks}"
+
+
+def show_mark(mark: str) -> str:
+    """One of `Lineage.marks`."""
+    return mark if mark.startswith("@") else style(mark.upper(), fg="red", bold=True)

@@ -10,6 +10,7 @@ from polyshare.cli.output import echo, fields, following, heading, style, table,
 from polyshare.domain.scores import show_score
 
 HIDDEN_MODEL = "(a model that you can't read)"
+_REVOKED = {"evaluation": "REVOKED", "source": "its model was made from a REVOKED asset"}
 _PREVIOUS = "PREVIOUS VALUE"
 _WIDEST_BAR = 40  # characters
 _MOST_CLASSES = 12  # a larger confusion matrix doesn't fit a terminal
@@ -17,7 +18,7 @@ _MOST_CLASSES = 12  # a larger confusion matrix doesn't fit a terminal
 
 def print_evaluation(found: Evaluation) -> None:
     for part in found.revoked:
-        echo(style(f"its {part} is REVOKED" if part != "evaluation" else "REVOKED", fg="red", bold=True))
+        echo(style(_REVOKED.get(part, f"its {part} is REVOKED"), fg="red", bold=True))
     rows = None if found.rows is None else f"{found.rows:,}"
     fields(
         [

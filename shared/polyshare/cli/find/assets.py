@@ -147,11 +147,11 @@ def lineage(out: Output, ref: str) -> None:
         found = client.lineage(ref)
 
     def print_text() -> None:
-        print_lineage(found.assets, found.address)
+        print_lineage(found)
         if found.children:
             heading("made from it")
             for child in found.children:
-                echo(f"  {describe(child)}")
+                echo(f"  {describe(child, found)}")
         if found.truncated:
             cut("there are more ancestors or children; polyshare lineage of an ancestor continues there")
 

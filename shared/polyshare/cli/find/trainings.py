@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from polyshare.api.logs import LogReader, resumed_trainings
+from polyshare.cli.document import show_mark
 from polyshare.cli.output import Output, cut, echo, label, show_value, table, with_json
 from polyshare.domain.assets import State, reference_of
 from polyshare.domain.log_tail import LogFollower
@@ -81,16 +82,22 @@ def _print_metrics(out: Output, client: Client, model: str) -> None:
 @click.argument("refs", nargs=-1, required=True, metavar="REF...")
 @with_json
 def compare(out: Output, refs: tuple[str, ...]) -> None:
-    """Show the parameters, scores, inputs and sizes in which models differ."""
+    """Show the parameters, scores, inputs and sizes in which models differ, and their recalls and aliases."""
     with out.client() as client:
         documents = [client.document(ref) for ref in refs]
+        families = [client.lineage(document.id) for document in documents]
+    marks = [family.marks(family.assets[0]) for family in families]
     columns = [facts(document) for document in documents]
     names = [label(one.organisation, one.name, one.version, one.id) for one in documents]
 
     def print_text() -> None:
-        table(["", *names], [[fact, *map(show_value, values)] for fact, values in side_by_side(columns)])
+        rows = [[fact, *map(show_value, values)] for fact, values in side_by_side(columns)]
+        if any(marks):
+            rows.insert(0, ["standing", *(" ".join(map(show_mark, own)) or "–" for own in marks)])
+        table(["", *names], rows)
 
-    out.answer(dict(zip(names, columns, strict=True)), print_text)
+    marked = [column | {"standing": own} for column, own in zip(columns, marks, strict=True)]
+    out.answer(dict(zip(names, marked, strict=True)), print_text)
 
 
 def _news(client: Client, ref: str) -> Iterator[str]:

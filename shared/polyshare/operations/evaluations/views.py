@@ -43,6 +43,7 @@ from polyshare.operations.evaluation_rule import (
 )
 from polyshare.operations.evaluations.grants import find_evaluable, grant_for_partner
 from polyshare.operations.rule import caller_values, models_of, standing, translates
+from polyshare.operations.usable import with_revoked_source
 
 MOST_LISTED = 1000
 PARTNER_ERRORS = {  # by the problem that the job reports
@@ -78,6 +79,7 @@ class _Inputs:
     model: Asset
     dataset: Asset
     readable: set[str]
+    has_revoked_source: bool  # of the translation
 
 
 def evaluations(ports: Ports, caller: Caller, reference: str) -> Evaluations:
@@ -179,6 +181,9 @@ def _identity(asset: Asset, inputs: _Inputs) -> Evaluation:
     """The fields that don't depend on the dataset's content."""
     reads_translation = inputs.translation.id in inputs.readable
     parts: dict[EvaluationPart, Asset] = {"evaluation": asset, "model": inputs.translation, "dataset": inputs.dataset}
+    revoked = [name for name, part in parts.items() if part.revoked is not None]
+    if inputs.has_revoked_source and "model" not in revoked:
+        revoked.append("source")
     return Evaluation(
         id=asset.id,
         state=asset.state,
@@ -190,7 +195,7 @@ def _identity(asset: Asset, inputs: _Inputs) -> Evaluation:
         translation=inputs.translation.id if reads_translation else None,
         reduced_to=inputs.translation.fields.get("reduced_to") if reads_translation else None,
         dataset=inputs.dataset.reference,
-        revoked=[name for name, part in parts.items() if part.revoked is not None],
+        revoked=revoked,
         erased=[name for name, part in parts.items() if part.erased is not None],
     )
 
@@ -204,8 +209,9 @@ def _inputs(connection: sa.Connection, caller: Caller, ids: list[str], now: floa
     models = dict(zip(models, standing(connection, caller, list(models.values())), strict=True))
     involved = {*models, *(model.id for model in models.values())}
     shown = readable_among(connection, caller, involved, now)
+    recalled = with_revoked_source(connection, models)
     found = {}
     for one in ids:
         translation = by_role[one, TRANSLATION]
-        found[one] = _Inputs(translation, models[translation.id], by_role[one, TEST], shown)
+        found[one] = _Inputs(translation, models[translation.id], by_role[one, TEST], shown, translation.id in recalled)
     return found

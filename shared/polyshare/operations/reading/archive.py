@@ -21,6 +21,15 @@ from polyshare.operations.reading.status import status
 
 def proven_archive(ports: Ports, caller: Caller, reference: str) -> tuple[AssetDocument, int, Iterator[bytes]]:
     """The document, and the archive's size and pieces. Raises as `open_content`, and Unavailable until it is ready."""
+    asset, _ = _finished(ports, caller, reference)
+    found, text = proven_document(ports, caller, asset)
+    _, blobs = content.open_content(ports, caller, asset, *Kind)
+    own = [(LIST, entry.size, content.read(ports, key, entry.size)) for entry, key in blobs if entry.path == LIST]
+    return found, *content.archive(ports, blobs, [*own, ("polyshare.json", len(text), iter([text]))])
+
+
+def proven_document(ports: Ports, caller: Caller, reference: str) -> tuple[AssetDocument, bytes]:
+    """The document with a current proof, even of a revoked asset, and its form as polyshare.json."""
     from polyshare.verify.versions import outcome_nodes  # late: the function's other routes need no verifier
 
     def result_of(version: str) -> RelativeResult | None:
@@ -29,18 +38,14 @@ def proven_archive(ports: Ports, caller: Caller, reference: str) -> tuple[AssetD
         except NotFound:
             return None
 
-    asset, _ = _finished(ports, caller, reference)
-    found = document(ports, caller, asset)
+    found = document(ports, caller, reference)
     address = bytes.fromhex(found.address[2:])
     try:
         found.proof = ports.ledger().prove(address, 0, 0)
     except NotFound as error:  # the node lags behind
         raise Unavailable(error.message) from error
     found.proof.nodes += list(outcome_nodes(found.proof, address, result_of))
-    text = msgspec.json.format(msgspec.json.encode(found.to_pass_on()), indent=2) + b"\n"
-    _, blobs = content.open_content(ports, caller, asset, *Kind)
-    own = [(LIST, entry.size, content.read(ports, key, entry.size)) for entry, key in blobs if entry.path == LIST]
-    return found, *content.archive(ports, blobs, [*own, ("polyshare.json", len(text), iter([text]))])
+    return found, msgspec.json.format(msgspec.json.encode(found.to_pass_on()), indent=2) + b"\n"
 
 
 def translation_of(ports: Ports, caller: Caller, reference: str) -> str:

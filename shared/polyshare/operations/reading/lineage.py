@@ -14,6 +14,7 @@ import sqlalchemy as sa
 
 from polyshare.api import DisclosedField, Lineage, Relative, RelativeResult
 from polyshare.catalogue.assets import Asset, find_assets, read_asset
+from polyshare.catalogue.moves import current_aliases
 from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
@@ -23,6 +24,7 @@ from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.operations.access import find
 from polyshare.operations.rule import ACKNOWLEDGED, READABLE, caller_values, standing
+from polyshare.operations.usable import with_revoked_source
 
 _MAX_DEPTH = 64
 _MAX_RELATIVES = 1000
@@ -52,9 +54,14 @@ def lineage(ports: Ports, caller: Caller, reference: str) -> Lineage:
         asset = find(connection, caller, reference, now)
         shown = ancestry(connection, caller, asset, now)
         below, has_more = children(connection, caller, asset.id, now)
-    return Lineage(
-        address=asset.address or "", assets=shown, children=below, truncated=has_more or lacks_ancestors(shown)
-    )
+        readable = {relative.id: relative for relative in (*shown, *below) if relative.id}
+        recalled = with_revoked_source(connection, readable)
+        moves = current_aliases(connection, [known for known, relative in readable.items() if relative.name])
+    found = Lineage(asset.address or "", shown, below, truncated=has_more or lacks_ancestors(shown))
+    found.sources_revoked = sorted(readable[made].address for made in recalled)
+    for move in sorted(moves, key=lambda move: move.alias):
+        found.aliases.setdefault(readable[move.asset].address, []).append(move.alias)
+    return found
 
 
 def lacks_ancestors(family: Sequence[Relative]) -> bool:

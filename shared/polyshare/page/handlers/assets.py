@@ -24,7 +24,7 @@ from polyshare.operations.reading.content import each_file
 from polyshare.operations.reading.evaluation import evaluation as evaluation_of
 from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import note_read, read_file, work_files
-from polyshare.operations.reading.lineage import children, lacks_ancestors
+from polyshare.operations.reading.lineage import children, lacks_ancestors, lineage
 from polyshare.operations.reading.listing import listing
 from polyshare.operations.reading.log import log_piece
 from polyshare.operations.reading.overview import summaries
@@ -86,6 +86,8 @@ def asset(call: Call[None, AssetQuery]) -> Answer:
             values |= _scores(call, status)
         if tab == "leaderboard":
             values |= _leaderboard(call, status)
+        if tab == "lineage":
+            values["family"] = lineage(ports, caller, status.id)
         if tab == "files":
             values |= _files(call, document)
     return Answer(200, Page("asset.html", values))

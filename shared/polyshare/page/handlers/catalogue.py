@@ -15,6 +15,7 @@ from polyshare.domain.assets import Kind
 from polyshare.errors import Invalid, NotFound
 from polyshare.operations.access import find_at_address
 from polyshare.operations.reading.fetch_asset import document as document_of
+from polyshare.operations.reading.lineage import lineage
 from polyshare.operations.reading.listing import KINDS, listing
 from polyshare.operations.reading.overview import ORDERS, STATES, Summary, View, summaries
 from polyshare.operations.registration.reserve import looks_like_an_id
@@ -90,7 +91,9 @@ def compare(call: Call[None, CompareQuery]) -> Answer:
     rows = side_by_side(columns)
     part = "source" if any(one.kind == "model" for one in documents) else "main"
     differences = [difference(call.ports, call.caller, documents[0].id, one.id, part) for one in documents[1:]]
-    shown = {"documents": documents, "rows": rows, "part": part, "differences": differences}
+    families = [lineage(call.ports, call.caller, document.id) for document in documents]
+    marks = [family.marks(family.assets[0]) for family in families]
+    shown = {"documents": documents, "marks": marks, "rows": rows, "part": part, "differences": differences}
     return Answer(200, Page("compare.html", shown))
 
 

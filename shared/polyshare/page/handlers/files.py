@@ -8,6 +8,7 @@ from msgspec.json import encode
 
 from polyshare import api
 from polyshare.errors import NotFound, Unavailable
+from polyshare.operations.reading.archive import proven_document
 from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import locate, note_read, read_file
 from polyshare.page import formats, runtime
@@ -16,7 +17,7 @@ from polyshare.page.views import sections, trial
 from polyshare.web.files import downloads
 from polyshare.web.files.downloads import ArchiveQuery, FileQuery
 from polyshare.web.query import Query
-from polyshare.web.route import Answer, Call
+from polyshare.web.route import Answer, Call, Content
 
 
 class MediaQuery(Query, frozen=True):
@@ -31,6 +32,13 @@ def download(call: Call[None, FileQuery]) -> Answer:
 async def archive(call: Call[None, ArchiveQuery]) -> Answer:
     """The files and polyshare.json, which verifies them, as fetch_asset sends them."""
     return _private(await downloads.proven(call, lambda: call.path["ref"], _archive_name))
+
+
+def proof(call: Call) -> Answer:
+    """polyshare.json with a current proof, for a copy that the visitor has. It shows the verifier a revocation."""
+    _, text = proven_document(call.ports, call.caller, call.path["ref"])
+    headers = downloads.attachment("polyshare.json")
+    return _private(Answer(200, Content(iter([text]), len(text), "application/json", headers)))
 
 
 def file(call: Call[None, MediaQuery]) -> Answer:
