@@ -45,6 +45,11 @@ class File(Request, omit_defaults=True):
     """The content of a small file, which then needs no upload (base64 in JSON)."""
 
 
+_BasedOn = Annotated[
+    Id | None, Meta(description="The version that you edited. A newer usable one with other files is a conflict.")
+]
+
+
 class Registration(Request, omit_defaults=True):
     """Fields of all registrations."""
 
@@ -58,10 +63,12 @@ class Registration(Request, omit_defaults=True):
 
 class RegisterDataset(Registration, kw_only=True):
     files: Annotated[list[File], Meta(min_length=1)]
+    based_on: _BasedOn = None
 
 
 class RegisterImportedModel(Registration, kw_only=True):
     files: Annotated[list[File], Meta(min_length=1)]
+    based_on: _BasedOn = None
     trained_on: Annotated[list[Ref], Meta(max_length=64)] = []
     """Registered datasets, as stated by the registrant."""
     visibility_like: Ref | None = None

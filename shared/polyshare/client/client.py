@@ -26,6 +26,7 @@ class Client(Registration, Evaluation, Governance, Credentials, Subscriptions):
         include: Patterns of hidden or excluded files to register anyway.
         exclude: Patterns of files and folders to leave out. Hidden files are left out too, unless they are data.
         follow_links: Also register the content of symbolic links that leave the folder.
+        allow_stale: Register a fetched folder even if that drops the changes of a newer version.
         sign: The file of an Ed25519 SSH key. Its signature shows that the registry changed nothing.
         seconds: The job's time limit. The default limits depend on the inputs and the machine.
         memory: The job's memory limit, in bytes.

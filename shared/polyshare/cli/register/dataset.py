@@ -13,6 +13,7 @@ from polyshare.cli.output import (
     with_json,
 )
 from polyshare.cli.register.options import (
+    ALLOW_STALE,
     META,
     NAME,
     ORGANISATION,
@@ -39,6 +40,7 @@ def dataset() -> None:
 @UNSET
 @VISIBILITY
 @SIGN
+@ALLOW_STALE
 @selecting
 @click.option("--split", metavar="0.2|test=GLOB", help="Sort the files into train/ and test/, by fraction or pattern.")
 @with_json
@@ -52,6 +54,7 @@ def add_dataset(
     visibility: Visibility | None,
     sign: Path | None,
     split: str | None,
+    allow_stale: bool,
     **selection: Any,
 ) -> None:
     """Register a file or a folder as a dataset.
@@ -70,6 +73,7 @@ def add_dataset(
             visibility=visibility,
             split=split,
             sign=sign,
+            allow_stale=allow_stale,
             progress=out.progress,
             **selection,
         )

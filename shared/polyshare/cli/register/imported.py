@@ -14,6 +14,7 @@ from polyshare.cli.output import (
     with_json,
 )
 from polyshare.cli.register.options import (
+    ALLOW_STALE,
     META,
     NAME,
     ORGANISATION,
@@ -48,6 +49,7 @@ from polyshare.domain.assets import reference_of
 @VISIBILITY
 @SIGN
 @ALLOW_REVOKED
+@ALLOW_STALE
 @selecting
 @with_json
 def import_model(

@@ -28,6 +28,9 @@ META = click.option(
 UNSET = click.option(
     "--unset", multiple=True, metavar="KEY", help="Drop this metadata field of the previous version; repeatable."
 )
+ALLOW_STALE = click.option(
+    "--allow-stale", is_flag=True, help="Register a fetched folder even if that drops the changes of a newer version."
+)
 SIGN = click.option(
     "--sign",
     type=PATH,

@@ -78,8 +78,7 @@ class Edited:
         """Make the folder a copy of the new version, so that it verifies and can be updated."""
         if self.document is None or not self._is_named(registered.organisation, registered.name):
             return
-        if (registered.version or 0) > (fetched := self.document.version or 0) + 1:
-            progress.note(f"{self.folder} was fetched as version {fetched}, so it lacks the changes of later versions")
+        fetched = self.document.version
         try:
             document = read(registered.id)
             listed = next((source.file for source in sources if source.path == LIST), os.devnull)

@@ -42,6 +42,7 @@ def edit(connection: Connection, ref: str, details: Details, progress: Progress)
         "name": document.name,
         "metadata": signed(document.kind, document.organisation, document.name, fields, lambda: root, details.sign),
         "files": _same_files(connection, document),
+        "based_on": document.id,
     }
     if document.kind == "dataset":
         visibility = Visibility(queries.status(connection, document.id).visibility or Visibility.PRIVATE)

@@ -37,7 +37,8 @@ def add_dataset(
     edited = Edited.read(origin.path)
     sources = folder.hash_sources(origin.path, progress, edited.selection(selection), links=follow_links)
     owner, short = _name(connection, "dataset", origin, edited, details)
-    fields = _metadata(connection, edited.version_of(owner, short), origin, sources, details, progress)
+    fetched = edited.version_of(owner, short)
+    fields = _metadata(connection, fetched, origin, sources, details, progress)
     if split is not None:
         sources = folder.split(sources, split)
     fields = signed("dataset", owner, short, fields, lambda: next_metadata.root(sources), details.sign)
@@ -48,6 +49,7 @@ def add_dataset(
         metadata=fields,
         visibility=details.visibility,
         files=declared_files(sources),
+        based_on=fetched.id if fetched and not details.allow_stale else None,
     )
     registered = submit(connection, "register_dataset", "/", request, sources, progress, edited, details.unset)
     if split is None:
@@ -86,6 +88,7 @@ def import_model(
         metadata=fields,
         visibility=details.visibility,
         files=declared_files(sources),
+        based_on=fetched.id if fetched and not details.allow_stale else None,
         trained_on=list(trained_on),
         allow_revoked=allow_revoked,
     )

@@ -32,6 +32,7 @@ class Details:
     visibility: Visibility | None = None
     sign: str | PathLike[str] | None = None
     unset: Sequence[str] = ()
+    allow_stale: bool = False
 
     def __post_init__(self) -> None:
         if isinstance(self.unset, str):  # a single name

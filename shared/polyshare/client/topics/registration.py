@@ -41,10 +41,13 @@ class Registration(Translation, Reading):
         include: Sequence[str] = (),
         exclude: Sequence[str] = (),
         follow_links: bool = False,
+        allow_stale: bool = False,
         sign: str | PathLike[str] | None = None,
         progress: Progress | None = None,
     ) -> api.Registered:
         """Register a file or a folder as a dataset. After an interruption, the same call resumes the upload.
+
+        Raises Conflict for a fetched folder if a newer version has other files.
 
         Args:
             split: Moves files to `test/`, and the others to `train/`: a fraction such as `"0.2"`, or `"test=GLOB"`.
@@ -53,7 +56,7 @@ class Registration(Translation, Reading):
         from polyshare.client.registration.request import Details
         from polyshare.integrations import origins
 
-        details = Details(name, organisation, metadata or {}, visibility, sign, unset)
+        details = Details(name, organisation, metadata or {}, visibility, sign, unset, allow_stale)
         selection, progress = Selection(include, exclude), progress or default_progress()
         with origins.local(path, progress, selection) as origin:
             return folders.add_dataset(
@@ -77,6 +80,7 @@ class Registration(Translation, Reading):
         include: Sequence[str] = (),
         exclude: Sequence[str] = (),
         follow_links: bool = False,
+        allow_stale: bool = False,
         sign: str | PathLike[str] | None = None,
         progress: Progress | None = None,
     ) -> api.Registered:
@@ -94,7 +98,7 @@ class Registration(Translation, Reading):
         from polyshare.client.registration.request import Details
         from polyshare.integrations import origins
 
-        details = Details(name, organisation, metadata or {}, visibility, sign, unset)
+        details = Details(name, organisation, metadata or {}, visibility, sign, unset, allow_stale)
         selection, progress = Selection(include, exclude), progress or default_progress()
         with ExitStack() as stack:
             origin = stack.enter_context(origins.local(path, progress, selection, all_formats=all_formats))

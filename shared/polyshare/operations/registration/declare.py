@@ -32,8 +32,9 @@ from polyshare.domain.row_values import Reveal
 from polyshare.errors import Conflict, Invalid, Mismatch, TooLarge
 from polyshare.operations.access import check_content, find, hold_source, organisation_of
 from polyshare.operations.registration.names import admit_version
-from polyshare.operations.registration.register import progress
+from polyshare.operations.registration.register import last_version, progress
 from polyshare.operations.registration.reserve import redeem
+from polyshare.operations.registration.stale import check_not_stale
 from polyshare.operations.registration.visibility import with_default_readers
 from polyshare.operations.storage.room import check_declared, check_disk
 from polyshare.operations.tallies import counting_refusal
@@ -57,6 +58,7 @@ class Declaration:
     once: str | None = None  # idempotency key shared by all callers
     reserved: str | None = None  # reserved id
     supersedes: str | None = None  # id of the only version that it may follow; empty: it must be the first
+    based_on: str | None = None  # id of the version whose files were edited
     inline: Mapping[str, bytes] = field(default_factory=dict)  # path → bytes of the files in the request
     stored: Mapping[str, str] = field(default_factory=dict)  # path → blob key of checked files that were sent before
     admit: Callable[[sa.Connection], None] | None = None  # replaces the check of the caller's role in the organisation
@@ -146,6 +148,12 @@ def _begin(
         lock(connection, f"name {organisation}/{values['name']}")
         kind, wanted = declaration.kind, declaration.registration.visibility
         values["visibility"] = admit_version(connection, caller, organisation, values["name"], kind, wanted, now)
+        if declaration.based_on:
+            check_not_stale(
+                connection, caller, organisation, values["name"], declaration.based_on, declaration.manifest
+            )
+            last = last_version(connection, organisation, values["name"])
+            values["supersedes"] = last.id if last else ""  # `freeze` refuses if another one comes during the upload
     if declaration.kind == Kind.TRANSLATION and (model := lock_asset(connection, declaration.parents[0][0])):
         own = declaration.registration.visibility
         values |= {"access": Access.OWN if own else Access.MODEL, "visibility": own or model.visibility}

@@ -31,7 +31,13 @@ def register_dataset(
     """Register a dataset. Raises Invalid, Forbidden, Conflict, TooLarge."""
     manifest = _not_empty(manifest_of(body.files))
     declaration = Declaration(
-        Kind.DATASET, body, manifest, reserved=reserved, inline=inline_files(body.files), stored=stored
+        Kind.DATASET,
+        body,
+        manifest,
+        based_on=body.based_on,
+        reserved=reserved,
+        inline=inline_files(body.files),
+        stored=stored,
     )
     return declare(ports, caller, declaration, key)
 
@@ -59,6 +65,7 @@ def register_imported(
         manifest,
         parents=[(parent.id, "dataset") for parent in linked],
         fields={"trained_by_platform": False, **fields},
+        based_on=body.based_on,
         reserved=reserved,
         inline=inline_files(body.files),
         stored=stored,

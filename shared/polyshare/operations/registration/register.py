@@ -313,5 +313,5 @@ def _version_before(connection: sa.Connection, ports: Ports, row: Asset, name: s
         check_still_admitted(connection, row.owner, row.organisation, name, ports.clock.now())
     newest = before.id if before else ""
     if row.supersedes not in (None, newest):
-        raise Conflict(f"{row.organisation}/{name} has a newer version by now: start from that one")
+        raise Conflict(f"{row.organisation}/{name} has a newer version by now: fetch that one, and repeat your changes")
     return before
