@@ -178,6 +178,8 @@ class Revoke(Request, omit_defaults=True):
 
 class Erase(Request):
     confirm: Annotated[str, Meta(description="repeat the asset's UUID")]
+    descendants: bool = False
+    """Also erase all that was made from it and that the caller can govern, and end their jobs. `impact` lists them."""
 
 
 class Descendant(Struct, kw_only=True):
@@ -191,7 +193,7 @@ class Descendant(Struct, kw_only=True):
     revoked: bool
     erased: bool
     governable: bool
-    """Whether the caller can revoke it."""
+    """Whether the caller can revoke or erase it."""
 
 
 class InboxCopy(Struct):
@@ -222,6 +224,8 @@ class Governed(Struct):
     """The first 1,000 that the caller can read or govern."""
     unlisted: Size = 0
     """The number of other descendants."""
+    ungoverned: Size = 0
+    """The number of descendants, listed or not, that are not erased and that the caller can't erase."""
     aliases: list[str] = []
     """Those that point to the asset or a descendant, as org/name@alias."""
     fetched_by: list[Name] = []

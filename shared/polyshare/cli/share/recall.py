@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 import click
@@ -40,7 +42,7 @@ _DRY_RUN = click.option("--dry-run", is_flag=True, help="Only show what is affec
 def revoke(out: Output, ref: str, reason: str | None, descendants: bool, dry_run: bool) -> None:
     """Mark an asset and its translations on the ledger as not to be used. This can't be undone."""
     if dry_run:
-        _dry_run(out, ref)
+        _dry_run(out, ref, _print)
         return
     if reason is None:
         raise click.UsageError("Missing option '--reason'.")
@@ -74,54 +76,76 @@ def _print_revoked(found: Governed, version: str, reason: str) -> None:
 @click.command()
 @click.argument("ref")
 @click.option("--yes", metavar="UUID", help="Confirm with the asset's UUID instead of a prompt.")
+@click.option("--descendants", is_flag=True, help="Also erase everything made from it, including evaluations.")
 @_DRY_RUN
 @with_json
-def erase(out: Output, ref: str, yes: str | None, dry_run: bool) -> None:
+def erase(out: Output, ref: str, yes: str | None, descendants: bool, dry_run: bool) -> int:
     """Delete the files and metadata of an asset and its translations. Only unreadable records stay on the ledger.
 
     The trainings that read the asset, and those that resumed them, lose their logs, reports and work files. Their
-    models stay.
+    models stay, unless you add --descendants. The exit code is then 1 if descendants remain that you can't erase.
     """
     if dry_run:
-        _dry_run(out, ref, erases=True)
-        return
+        _dry_run(out, ref, lambda found: _print_losses(found, descendants=descendants))
+        return 0
     with out.client() as client:
-        if loss := client.impact(ref).work:
-            echo(_work_loss(loss), err=True)
+        affected = client.impact(ref)
+        if descendants:
+            echo(_descendants_loss(affected), err=True)
+        elif affected.work:
+            echo(_work_loss(affected.work), err=True)
         if yes is None:
             asset = client.status(ref)
             what = printable(reference_of(asset))
-            if asset.translation:
+            if descendants:
+                what += " and its descendants"
+            elif asset.translation:
                 what += " and its translations"
             try:
                 yes = click.prompt(f"This can't be undone. Type {asset.id} to erase {what}", err=True)
             except click.Abort as error:
                 raise Conflict(f"nothing was erased: confirm with --yes {asset.id}") from error
-        found = client.erase(ref, confirm=yes)
+        found = client.erase(ref, confirm=yes, descendants=descendants)
 
     def print_text() -> None:
         echo(f"{style('erased', fg='red', bold=True)} {found.id}")
         _print(found)
+        if descendants and found.ungoverned:
+            warn(f"{found.ungoverned:,} of its descendants remain: ask their owners or an admin to erase them")
         if found.aliases:
             warn("servers keep their copies of an erased version: to stop them, revoke it too")
         following(f"polyshare status {found.id}")
 
     out.answer(found, print_text)
+    return 1 if descendants and found.ungoverned else 0
 
 
-def _dry_run(out: Output, ref: str, *, erases: bool = False) -> None:
+def _dry_run(out: Output, ref: str, show: Callable[[Governed], None]) -> None:
     with out.client() as client:
         found = client.impact(ref)
         out.note(f"dry run: {look_up_reference(client, found.id)} was not changed")
+    out.answer(found, lambda: show(found))
 
-    def print_text() -> None:
-        _print(found)
-        if erases and found.inbox:
-            fields([("inbox", _inbox_loss(found.inbox))])
-        if erases and found.work:
-            echo(_work_loss(found.work))
 
-    out.answer(found, print_text)
+def _print_losses(found: Governed, *, descendants: bool) -> None:
+    _print(found)
+    if found.inbox:
+        fields([("inbox", _inbox_loss(found.inbox))])
+    if descendants:
+        echo(_descendants_loss(found))
+    elif found.work:
+        echo(_work_loss(found.work))
+
+
+def _descendants_loss(found: Governed) -> str:
+    kinds = Counter(one.kind.replace("_", " ") for one in found.descendants if one.governable and not one.erased)
+    counts = ", ".join(f"{count:,} {kind}{'s' * (count != 1)}" for kind, count in kinds.items())
+    text = f"the erasure also deletes these listed descendants: {counts or 'none'}"
+    if found.unlisted:
+        text += f"; it also deletes those of {found.unlisted:,} unlisted ones that you govern"
+    if found.ungoverned:
+        text += f"; {found.ungoverned:,} will remain, because you don't govern them"
+    return text
 
 
 def _work_loss(loss: WorkLoss) -> str:
@@ -166,4 +190,4 @@ def _of(one: Descendant) -> str:
     marks = {"revoked": one.revoked, "erased": one.erased}
     if withdrawn := [mark for mark, applies in marks.items() if applies]:
         return ", ".join(withdrawn)
-    return "in use" if one.governable else f"in use: ask {one.organisation} to revoke it"
+    return "in use" if one.governable else f"in use: ask {one.organisation} to revoke or erase it"

@@ -165,13 +165,15 @@ class Governance(Reading):
         path = segment(translation) + "/conformance"
         return self._endpoint.call("POST", "translate", path, api.Conformance, statement)
 
-    def erase(self, ref: str, *, confirm: str) -> api.Governed:
+    def erase(self, ref: str, *, confirm: str, descendants: bool = False) -> api.Governed:
         """Delete the files, metadata and salts of an asset and its translations. Raises Conflict if it is unfinished.
 
         Args:
             confirm: The asset's UUID, because an erasure can't be undone.
+            descendants: Also erase the models, translations and evaluations that were made from it, and end their
+                jobs. `impact` lists them first. `ungoverned` of the answer counts those that you can't erase.
         """
-        return self._govern(ref, "erase", api.Governed, api.Erase(confirm=confirm))
+        return self._govern(ref, "erase", api.Governed, api.Erase(confirm=confirm, descendants=descendants))
 
     def prune(
         self,

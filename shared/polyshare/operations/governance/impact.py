@@ -20,7 +20,7 @@ from polyshare.operations.evaluation_rule import GOVERNABLE_WITH_EVALUATIONS, RE
 from polyshare.operations.evaluations.pins import served_translation
 from polyshare.operations.governance.work_copies import holders_of
 from polyshare.operations.inbox import history as inbox
-from polyshare.operations.rule import READABLE, caller_values, models_of, standing, translates
+from polyshare.operations.rule import NOT_ERASED, READABLE, caller_values, models_of, standing, translates
 
 _MOST_LISTED = 1000
 _HAD_ALIAS = sa.exists().where(aliases.c.asset == assets.c.id)
@@ -54,7 +54,9 @@ def impact(ports: Ports, caller: Caller, reference: str) -> Governed:
         query = sa.select(assets, governs.label("governs")).where(*below, known).order_by(assets.c.created)
         rows = connection.execute(query.limit(_MOST_LISTED), values).all()
         seen = standing(connection, caller, [read_asset(row) for row in rows])
-        count = connection.execute(sa.select(sa.func.count()).select_from(assets).where(*below)).scalar_one()
+        is_ungoverned = sa.case((governs, sa.false()), else_=NOT_ERASED)
+        counts = sa.select(sa.func.count(), sa.func.count().filter(is_ungoverned)).select_from(assets).where(*below)
+        count, ungoverned = connection.execute(counts, values).one()
         holders = connection.scalars(sa.select(assets.c.id).where(affected, _HAD_ALIAS, known), values).all()
         serving = readable_among(connection, caller, _models_that_serve(connection, asset, now), now)
         pointing = current_aliases(connection, [*holders, *serving])
@@ -80,6 +82,7 @@ def impact(ports: Ports, caller: Caller, reference: str) -> Governed:
             for one, row in zip(seen, rows, strict=True)
         ],
         unlisted=count - len(rows),
+        ungoverned=ungoverned,
         aliases=sorted(alias_reference(row, row.alias) for row in pointing),
         fetched_by=sorted({read.organisation for read in reads if read.organisation}),
         fetched_by_users=sorted({read.subject for read in reads if not read.organisation}),

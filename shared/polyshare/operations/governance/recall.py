@@ -108,6 +108,8 @@ def erase(ports: Ports, caller: Caller, reference: str, body: Erase) -> Governed
 
     Its record remains on the ledger, but reveals nothing without the salts. Blobs used by other assets are kept. The
     trainings that read the asset lose their logs, reports and work files. Raises Conflict while its own job runs.
+
+    With `descendants`, all are marked as erased before any file is deleted. A repeated request continues the work.
     """
     with ports.catalogue.transaction() as connection:
         asset = locked(connection, caller, reference, ports.clock.now())
@@ -115,8 +117,27 @@ def erase(ports: Ports, caller: Caller, reference: str, body: Erase) -> Governed
             raise Invalid(f"erasing can't be undone: set confirm to the asset's UUID, {asset.id}")
         translations = begin_erasure(connection, ports, caller, asset)
         require_purge(connection, asset.id, ports.clock.now())
-    end_erasure(ports, caller, asset.id, translations)
+    descendants = _begin_with_descendants(ports, caller, asset.id) if body.descendants else {}
+    for erased, its_translations in {asset.id: translations, **descendants}.items():
+        end_erasure(ports, caller, erased, its_translations)
     return impact(ports, caller, asset.id)
+
+
+def _begin_with_descendants(ports: Ports, caller: Caller, source: str) -> dict[str, list[Asset]]:
+    """`begin_erasure` for the descendants that the caller can govern. Returns the translations of each."""
+    governed = sa.select(assets.c.id).where(family(source), assets.c.id != source, GOVERNABLE_WITH_EVALUATIONS)
+    begun: dict[str, list[Asset]] = {}
+    while True:  # until it is erased, a descendant can get descendants of its own
+        with ports.catalogue.reading() as connection:
+            found = set(connection.scalars(governed, caller_values(caller, ports.clock.now())))
+        if found <= begun.keys():
+            return begun
+        for descendant in sorted(found - begun.keys()):
+            _end_job(ports, descendant, "it was erased with its source")
+            with ports.catalogue.transaction() as connection:
+                row = locked(connection, caller, descendant, ports.clock.now())
+                begun[descendant] = begin_erasure(connection, ports, caller, row)
+                require_purge(connection, descendant, ports.clock.now())
 
 
 def begin_erasure(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset) -> list[Asset]:
@@ -138,19 +159,22 @@ def end_erasure(ports: Ports, caller: Caller, asset: str, translations: list[Ass
 
 def erase_translation(ports: Ports, translation: str, caller: Caller = REGISTRY) -> None:
     """End the job of an erased model's translation, and erase it. If that is too early, `sweep` repeats it."""
-    with ports.catalogue.transaction() as connection:
-        job = job_of(connection, translation)
-        if get_asset(connection, translation).state in UNACKNOWLEDGED:
-            return
-        if job and not job.is_over:
-            outbox.append(connection, events.JOB_CANCELLED, subject=translation, ports=ports)
-    if job and not job.is_over:
-        fail(ports, job.id, "its model was erased")
+    _end_job(ports, translation, "its model was erased")
     with ports.catalogue.transaction() as connection:
         row = lock_asset(connection, translation)
         is_erased = row is not None and _erase(connection, ports, caller, row)
     if is_erased:
         finish_erasing(ports, translation)
+
+
+def _end_job(ports: Ports, asset: str, reason: str) -> None:
+    """Fail the job of a registered asset, unless it has ended. It saves nothing."""
+    with ports.catalogue.transaction() as connection:
+        job = job_of(connection, asset)
+        if job is None or job.is_over or get_asset(connection, asset).state in UNACKNOWLEDGED:
+            return
+        outbox.append(connection, events.JOB_CANCELLED, subject=asset, ports=ports)
+    fail(ports, job.id, reason)
 
 
 def _erase(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset) -> bool:
