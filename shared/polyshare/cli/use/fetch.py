@@ -61,6 +61,8 @@ def fetch(
     """
     with out.client() as client:
         document = client.document(ref)
+        if onnx and not allow_revoked:  # the translation's refusal would name only its UUID
+            document.refuse_revoked(ref)
         name = document.name or document.id
         wanted: str | AssetDocument = ref
         if onnx:

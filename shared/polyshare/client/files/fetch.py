@@ -65,8 +65,8 @@ def fetch(
     """Download an asset's files, or those at `paths`, and save its document beside them.
 
     Raises Conflict before any change if it would overwrite what the registry can't bring back, unless `force`. With
-    `renew_proof`, it saves the document even if only the time of its proof is new. `last_check` runs after the download,
-    and before any file moves into place.
+    `renew_proof`, it saves the document even if only the time of its proof is new. `last_check` runs after the
+    download, and before any file moves into place.
     """
     if document.erased:
         raise Erased(f"the files of {document.id} were erased; for its record, run polyshare show {document.id}")

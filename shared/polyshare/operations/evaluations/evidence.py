@@ -21,7 +21,7 @@ from polyshare.operations.evaluations import pins
 from polyshare.operations.evaluations.missing_metric import why_missing
 from polyshare.operations.evaluations.requirements import guarding_names
 from polyshare.operations.evaluations.views import result_of, view_of
-from polyshare.operations.usable import RECALLED
+from polyshare.operations.usable import is_usable
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,8 +72,9 @@ def rival_of(connection: sa.Connection, model: Asset, alias: str, now: float) ->
     held = sa.select(assets).join(aliases, move.asset == assets.c.id)
     held = held.where(move.organisation == model.organisation, move.name == model.name)
     held = held.where(move.alias.in_(guarding_names(alias)), ~move.removed)
-    usable = held.where(~RECALLED, assets.c.erased.is_(None))
-    for holder in find_assets(connection, usable.order_by(move.at.desc())):
+    for holder in find_assets(connection, held.where(assets.c.erased.is_(None)).order_by(move.at.desc())):
+        if not is_usable(connection, holder):
+            continue
         pin = pins.last_pin(connection, holder)
         if pin is None:
             return Candidate(holder, pins.served_translation(connection, holder, now))
@@ -180,7 +181,7 @@ def _evaluation(connection: sa.Connection, requirement: Requirement, translation
     else:
         found = find_assets(connection, query)
         found = [evaluation for evaluation in found if evaluation.parameters == requirement.parameters]
-    return next(filter(is_usable, found), None)
+    return next(filter(is_live, found), None)
 
 
 def _name_of(connection: sa.Connection, candidate: Candidate, now: float) -> str:

@@ -17,9 +17,8 @@ from polyshare.integrations.huggingface.operations.repositories import RevisionN
 from polyshare.operations.access import find_to_govern
 from polyshare.operations.governance.aliases import remove_alias, set_alias
 from polyshare.operations.rule import READABLE, caller_values
-from polyshare.operations.usable import RECALLED
 
-_USABLE = assets.c.state.in_(COMPLETE), ~RECALLED, assets.c.erased.is_(None)
+_USABLE = assets.c.state.in_(COMPLETE), assets.c.revoked.is_(None), assets.c.erased.is_(None)
 
 
 def commits(ports: Ports, caller: Caller, kind: str, name: str, revision: str, limit: int) -> list[Asset]:
