@@ -63,7 +63,7 @@ DOORS = {
     "fetch_asset GET /{ref}": Door("warned"),
     "fetch_asset GET /{ref}/work": Door("warned", (), shows="digest"),  # test_work_files.py opens it
     "fetch_asset GET /{ref}/log": Door("warned", shows="resumed", needs=reads_inputs),
-    "fetch_asset POST /{ref}/urls": Door("warned", body={"paths": ["<path>"]}),
+    "fetch_asset POST /{ref}/urls": Door("use", body={"paths": ["<path>"]}),
     "fetch_asset GET /{ref}/files/{path:path}": Door("use"),
     "fetch_asset GET /{ref}/archive.tar": Door("use", query={"wait": "0"}),
     "fetch_asset GET /{ref}/onnx.tar": Door("use", (MODEL, TRANSLATION), query={"wait": "0"}),
@@ -120,9 +120,10 @@ DOORS = {
     "page GET /assets/{ref}": Door("warned", query={"tab": "files"}, shows="<sha256>"),
     "page GET /assets/{ref}/files/{path:path}": Door("use"),
     "page GET /assets/{ref}/archive.tar": Door("use", query={"wait": "0"}),
+    "page GET /assets/{ref}/polyshare.json": Door("warned", shows="<address>"),
     "page GET /assets/{ref}/impact": Door("govern"),
     "page GET /assets/{ref}/progress": Door("standing"),
-    "page GET /assets/{ref}/file": Door("warned", (DATASET, IMPORTED), query={"path": "in/a.png"}),
+    "page GET /assets/{ref}/file": Door("use", (DATASET, IMPORTED), query={"path": "in/a.png"}),
     "page GET /assets/{ref}/try": Door("use", (DATASET, *ONNX)),
     "page GET /assets/{ref}/onnx": Door("use", (DATASET, *ONNX)),
     "page POST /assets/{ref}/{action}": Door("govern", body="reason=backdoor", path={"action": "revoke"}),
@@ -133,9 +134,7 @@ DOORS = {
     "prove GET /changes": Door("standing", query={"ref": "<ref>", "wait": "1"}, shows='"spread":0.1'),
     "query_status GET /{ref}": Door("standing"),
     "register_model POST /": Door("use", body={"inputs": {"base": "<id>"}, "image": IMAGE}, needs=publishes),
-    "register_model POST /imported": Door(
-        "warned", (DATASET,), {"files": NEW, "trained_on": ["<id>"]}, needs=publishes
-    ),
+    "register_model POST /imported": Door("use", (DATASET,), {"files": NEW, "trained_on": ["<id>"]}, needs=publishes),
     "translate POST /": Door("use", (MODEL, IMPORTED), {"model": "<id>", "opset": 15}, needs=is_partner),
     "translate GET /{ref}/conformance": Door("standing"),
     "translate POST /{ref}/conformance": Door(

@@ -11,6 +11,7 @@ class Facts:
     shared_with: set = field(default_factory=set)
     evaluated_by: set = field(default_factory=set)
     revoked: bool = False
+    sources_revoked: bool = False
     erased: bool = False
     trained_on_private_data: bool = False
 
@@ -31,8 +32,8 @@ class Facts:
         is_partner = not self.evaluated_by.isdisjoint(caller.organisations)
         return {
             "standing": self.reads(caller),  # that it exists, and whether it is revoked or erased
-            "warned": has_content,  # files or metadata, by a door that shows a revocation
-            "use": has_content and not self.revoked,  # by any other door
+            "warned": has_content,  # its record, proof and history, by a door that shows a revocation
+            "use": has_content and not self.revoked and not self.sources_revoked,  # to deliver, run or build on it
             "listed": has_content or (self.reads(caller) and caller.subject == self.owner),
             "scores": self.reads(caller) or is_partner,
             "evaluate": (has_content or is_partner) and not self.revoked,

@@ -41,11 +41,11 @@ def test_failed_version_is_not_newer_and_revoked_source_is_reported(stack: Machi
         client.revoke("local/poisoned@1", "poisoned")
         assert client.verify(tmp_path).exit_code, "also before the ledger has the revocation"
         wait_for("sources not revoked", "refuted")
-        with client.open("local/tainted@1", "weights") as file:
+        with client.open("local/tainted@1", "weights", allow_revoked=True) as file:
             assert file.read() == b"tainted"
     assert stack.polyshare("verify", str(tmp_path), expect=1).stdout.startswith("SOURCE REVOKED\n")
     stack.polyshare("verify", str(tmp_path), "--allow-revoked")
-    fetched = stack.polyshare("fetch", "local/tainted@1", "-o", str(tmp_path))
+    fetched = stack.polyshare("fetch", "local/tainted@1", "-o", str(tmp_path), "--allow-revoked")
     assert "REVOKED sources: dataset local/poisoned@1" in fetched.stderr
 
 

@@ -149,6 +149,7 @@ def arrange(world, kind, history):
         world.govern(action, leader.id, filled(body, {"id": leader.id}))
     if history == "ancestor revoked":
         world.govern("revoke", source.id, {"reason": "poisoned"})
+        after = {"sources_revoked": kind != DATASET}
     world.settle()
     values = {"id": subject, "ref": subject, "org": "acme", "name": document.name or subject, "root": content.root}
     values |= {"rows": rows.id, "scorer": scorer.id}

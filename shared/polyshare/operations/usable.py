@@ -24,7 +24,9 @@ _REVOCATION = sa.select(_sources.c.revoked).where(_sources.c.id == _ABOVE.c.pare
 WITH_REVOKED_SOURCE = sa.select(_ABOVE.c.asset).where(_REVOCATION.is_not(None))
 _RECALLED = sa.select(_sources.c.id).where(_sources.c.revoked.is_not(None)).cte("recalled", recursive=True)
 _RECALLED = _RECALLED.union(sa.select(parents.c.asset).where(parents.c.parent == _RECALLED.c.id))
-RECALLED = assets.c.id.in_(_RECALLED.select())  # the rule as an SQL condition, for the page's filters: it reads all assets
+RECALLED = assets.c.id.in_(
+    _RECALLED.select()
+)  # the rule as an SQL condition, for the page's filters: it reads all assets
 
 
 class Unusable(Conflict):

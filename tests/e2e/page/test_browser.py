@@ -171,6 +171,37 @@ def test_dropped_folders_keep_their_names_and_download_with_proof(machine: Machi
     assert machine.polyshare("verify", "unpacked").stdout.startswith("VERIFIED")
 
 
+def test_receiver_with_only_a_browser_learns_of_a_recall(machine: Machine, page: Page) -> None:
+    (machine.home / "received.csv").write_text("x,y\n1,2\n")
+    machine.polyshare("dataset", "add", "received.csv", "--name", "poisoned")
+    machine.polyshare("model", "import", "received.csv", "--name", "received", "--trained-on", "local/poisoned")
+    machine.polyshare("alias", "set", "local/received@1", "production")
+    machine.polyshare("fetch", "local/received", "-o", "received")
+    (machine.home / "trust.json").write_text(machine.polyshare("trust", "show", "--json").stdout)
+
+    def verify(verdict: str) -> None:
+        page.goto(urljoin(page.url, "/page/verify"))
+        page.locator("#folder").set_input_files(machine.home / "received")
+        page.locator("#trust").set_input_files(machine.home / "trust.json")
+        expect(page.locator("#verdict")).to_have_text(re.compile(f"^{verdict}"))
+
+    def renew_proof() -> None:
+        open_asset(page, "local/received@1")
+        with page.expect_download() as download:
+            page.get_by_role("link", name="Download a current proof").click()
+        download.value.save_as(machine.home / "received" / download.value.suggested_filename)
+
+    renew_proof()
+    verify("VERIFIED")
+    machine.polyshare("revoke", "local/poisoned@1", "--reason", "poisoned")
+    renew_proof()
+    verify("SOURCE REVOKED")
+    open_asset(page, "local/received@1")
+    open_tab(page, "Lineage")
+    expect(page.locator(".lineage")).to_contain_text("source revoked @production")
+    expect(page.locator(".badge.good")).to_have_count(0)
+
+
 def test_hostile_names_and_metadata_run_nothing(machine: Machine, page: Page) -> None:
     folder = machine.home / "hostile"
     folder.mkdir()

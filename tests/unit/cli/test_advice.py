@@ -49,12 +49,13 @@ def test_audit_shows_names_and_dates(polyshare):
     assert newest.endswith("acme/late@1  with=partner expires=2090-01-31 00:00:00")
 
 
-def test_run_warns_of_a_revoked_source_in_a_fetched_folder(late, polyshare, monkeypatch):
+def test_run_needs_consent_to_a_revoked_source_in_a_fetched_folder(late, polyshare, monkeypatch):
     late.govern("revoke", "acme/parcels@1", {"reason": "poisoned"})
-    polyshare(f"fetch {REF} --onnx -o folder")
+    polyshare(f"fetch {REF} --onnx -o folder --allow-revoked")
     (late.home / "rows.csv").write_text(text(parcels(2), HEADER))
     monkeypatch.setattr(sys, "platform", "darwin")  # so it needs no sandbox
-    assert "made from a revoked source: dataset acme/parcels@1" in polyshare("run folder --input rows.csv")
+    assert main(["run", "folder", "--input", "rows.csv"]) == 1
+    assert "revoked source: dataset acme/parcels@1" in polyshare("run folder --input rows.csv --allow-revoked")
 
 
 def test_partner_sees_the_columns_of_the_split_that_is_scored(late, polyshare):

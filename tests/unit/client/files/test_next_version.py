@@ -121,7 +121,7 @@ def test_a_misleading_edit_is_refused(server, alice, source):
     for ref, options, message in (
         (unnamed, {}, "has no name"),
         (trained, {}, "made by a job"),
-        ("acme/revoked@1", {}, "was revoked"),
+        ("acme/revoked@1", {}, "is revoked"),
         ("acme/data@1", {}, "edit acme/data@2"),
         ("acme/data", {"metadata": FIELDS}, "already has"),
         ("acme/data", {"unset": ["row"]}, "no field 'row'"),

@@ -62,6 +62,17 @@ def test_no_worse_compares_with_the_last_holder_even_after_a_removal(world):
     assert promote(world, good).moves[0].version == 1
 
 
+def test_no_worse_skips_a_holder_of_revoked_data(world):
+    source, dataset = world.dataset(), add_rows(world)
+    poisoned, clean = add_model(world, trained_on=[source.id]), add_bad_model(world)
+    promote(world, poisoned)
+    require(world, dataset, no_worse=["accuracy"])
+    for model in (poisoned, clean):
+        evaluate(world, model, dataset)
+    world.govern("revoke", source.id, {"reason": "poisoned"})
+    assert promote(world, clean).moves[0].version == 2
+
+
 def test_a_model_chooses_neither_its_rows_nor_another_translation(world):
     choosy = add_model(world, files=translation(reading={"parameters": {"missing": "lost"}}))
     dataset = add_rows(world, rows=changed(ROWS, "late", "lost", range(40)))

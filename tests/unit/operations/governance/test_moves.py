@@ -69,7 +69,8 @@ def proven(world):
 
 def test_moves_are_no_assets_and_show_nothing(world):
     def shown():
-        return [world.get("catalogue", path) for path in ("/", "/usage", f"/{world.versions[1]}/lineage")]
+        family = world.get("catalogue", f"/{world.versions[1]}/lineage")
+        return world.get("catalogue", "/"), world.get("catalogue", "/usage"), family.assets, family.children
 
     before, stages = shown(), world.stages_of(world.versions[1])
     move(world, 2)

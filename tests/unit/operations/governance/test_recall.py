@@ -153,3 +153,40 @@ def test_an_error_of_revoke_says_if_the_revocation_holds(world, monkeypatch, wor
     assert is_reported == status(world.ports, ALICE, model.id).revoked == (working_writes == 2)
     monkeypatch.undo()
     assert [found.revoked for found in world.govern("revoke", model.id, body).descendants] == [True, descendants]
+
+
+@pytest.mark.parametrize("allow_revoked", [False, True])
+@pytest.mark.parametrize("is_with_runner", [False, True])
+def test_waiting_job_fails_after_a_recall(world: World, is_with_runner: bool, allow_revoked: bool) -> None:
+    source = world.dataset()
+    base = world.imported(trained_on=[source.id])
+    model = world.model(world.dataset().id, inputs={"base": base.id}, allow_revoked=allow_revoked)
+    if is_with_runner:
+        world.deliver()
+    world.govern("revoke", source.id, {"reason": "poisoned"})
+    world.settle()
+    found = status(world.ports, ALICE, model.id)
+    assert found.state == ("trained" if allow_revoked else "failed")
+    assert allow_revoked or "was made from a revoked source" in (found.reason or "")
+
+
+@pytest.mark.parametrize("allow_revoked", [False, True])
+def test_model_that_is_recalled_before_its_translation_gets_none(world: World, allow_revoked: bool) -> None:
+    dataset = world.dataset()
+    model = world.model(dataset.id, parameters={"framework": "scikit-learn"}, allow_revoked=allow_revoked)
+    world.deliver()
+    world.runner.run_next()
+    world.govern("revoke", dataset.id, {"reason": "poisoned"})
+    world.settle()
+    found = status(world.ports, ALICE, model.id)
+    assert (found.state, found.translation is not None) == ("trained", allow_revoked)
+
+
+def test_translation_with_a_revoked_example_is_replaced(world: World) -> None:
+    model, example = world.imported(metadata={"framework": "onnx"}), add_rows(world)
+    first = world.post("translate", "/", {"model": model.id, "example": example.id})
+    world.settle()
+    world.govern("revoke", example.id, {"reason": "wrong answers"})
+    second = world.post("translate", "/", {"model": model.id})
+    world.settle()
+    assert status(world.ports, ALICE, model.id).translation == second.id != first.id

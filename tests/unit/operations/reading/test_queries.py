@@ -15,11 +15,11 @@ from polyshare.operations.reading.status import status
 REQUESTS = {  # each with its number of queries
     "status": (5, lambda ports, caller, model: status(ports, caller, model)),
     "document": (4, lambda ports, caller, model: document(ports, caller, model)),
-    "lineage": (5, lambda ports, caller, model: lineage(ports, caller, model)),
-    "list": (3, lambda ports, caller, model: listing(ports, caller)),
-    "search by name": (2, lambda ports, caller, model: listing(ports, caller, q=f"{caller.subject}-net")),
-    "search by a field": (3, lambda ports, caller, model: listing(ports, caller, where=["framework=onnx"])),
-    "page": (3, lambda ports, caller, model: summaries(ports, listing(ports, caller, view=View(True, False)).assets)),
+    "lineage": (7, lambda ports, caller, model: lineage(ports, caller, model)),
+    "list": (4, lambda ports, caller, model: listing(ports, caller)),
+    "search by name": (3, lambda ports, caller, model: listing(ports, caller, q=f"{caller.subject}-net")),
+    "search by a field": (4, lambda ports, caller, model: listing(ports, caller, where=["framework=onnx"])),
+    "page": (4, lambda ports, caller, model: summaries(ports, listing(ports, caller, view=View(True, False)).assets)),
 }
 
 
