@@ -81,7 +81,7 @@ alias require acme/late@production --dataset acme/march --where "f1>=0.8"
 alias set acme/late@4 production
 alias unrequire acme/late@production
 revoke acme/parcels@2 --reason "wrong labels" --descendants
-erase acme/parcels@2 --dry-run
+erase acme/parcels@2 --descendants --dry-run
 prune acme/late --keep 5 --dry-run
 audit --asset acme/late@4
 
