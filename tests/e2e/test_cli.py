@@ -162,7 +162,8 @@ def test_revocation_is_shown_by_every_command(stack: Machine, dataset: Any, tmp_
     wait_until(lambda: stack.json("show", dataset["id"])["asset"]["revoked"]["anchored"], 60)
     assert "REVOKED" in stack.polyshare("verify", str(out), expect=1).stdout
     stack.polyshare("verify", str(out), "--offline")
-    assert "wrong labels" in stack.polyshare("fetch", dataset["id"], "-o", str(out), "--force").stdout
+    assert "wrong labels" in stack.polyshare("fetch", dataset["id"], "-o", str(out), expect=1).stderr
+    assert "wrong labels" in stack.polyshare("fetch", dataset["id"], "-o", str(out), "--allow-revoked").stdout
     assert "wrong labels" in stack.polyshare("verify", str(out), "--offline", expect=1).stdout
     refused = stack.polyshare("model", "add", "--dataset", dataset["id"], "--image", "uv:sklearn", expect=1)
     assert "revoked" in refused.stderr

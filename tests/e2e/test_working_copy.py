@@ -175,7 +175,9 @@ def test_the_cache_is_checked_limited_and_hides_no_revocation(client, tmp_path, 
         caching.fetch(second, tmp_path / "4")
         assert 1_000_000 < sum(path.stat().st_size for path in kept.iterdir()) <= 2_000_000
         client.revoke(second, "wrong")
-        assert caching.fetch(second, tmp_path / "5").document.revoked
+        with pytest.raises(PolyshareError, match="is revoked"):
+            caching.fetch(second, tmp_path / "5")
+        assert caching.fetch(second, tmp_path / "5", allow_revoked=True).document.revoked
 
 
 def test_the_newest_version_is_never_stale(client, tmp_path):

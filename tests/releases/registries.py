@@ -91,7 +91,7 @@ def check_proofs(new):
 
 def check_revoked_and_erased(new, target):
     with new.client() as client:
-        client.fetch("local/revoked@1", target / "revoked")
+        client.fetch("local/revoked@1", target / "revoked", allow_revoked=True)
         with pytest.raises(PolyshareError, match="erased"):
             client.fetch("local/erased@1", target / "erased")
     assert "wrong labels" in new.polyshare("verify", str(target / "revoked"), expect=1).stdout

@@ -144,7 +144,7 @@ def check_assets(registry: Embedded, before: Before) -> None:
         for name, old in before["documents"].items():
             check_document(to_builtins(me.checked_document(old["address"])), old)
             if name != "failed":
-                me.fetch(ids[name], registry.home / "again" / name, force=True)
+                me.fetch(ids[name], registry.home / "again" / name, force=True, allow_revoked=name == "revoked")
                 for folder in ("fetched", "again"):
                     report = me.verify(registry.home / folder / name)
                     assert report.verdict == ("revoked" if name == "revoked" else "verified"), report.checks

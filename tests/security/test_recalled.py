@@ -34,7 +34,7 @@ COMMAND_DOORS_WITHOUT_OPTION = {
     "export": f"{MODEL} --as mlmodel",
     "show": f"{MODEL} --kserve",
 }
-SANDBOXED_DOORS = {"reproduce", "conform"}  # and `model add --local`: see the last test
+SANDBOXED_DOORS = {"reproduce", "conform"}  # and `model add --trial`: see the last test
 FOLLOWERS = {"serve"}  # and `fetch --watch`: see tests/unit/serving/test_hints.py
 OPEN_COMMANDS = {
     "list": "",
@@ -82,7 +82,7 @@ OPEN_METHODS = {  # each takes only a reference
     *("translation", "certificate", "conformance", "evaluations", "log", "metrics", "reader_messages"),
 }
 OTHER_METHODS = {
-    "trial",  # a door: the last test opens it with `model add --local`
+    "trial",  # a door: the last test opens it with `model add --trial`
     *("verify", "add_dataset", "diff", "follow", "list", "by_content", "log_piece", "work_files", "prove", "records"),
     *("evaluation", "leaderboard", "attest", "conform", "audit", "usage", "queue"),
     *("cancel", "revoke", "erase", "prune", "remove_alias", "require", "unrequire"),
@@ -169,6 +169,17 @@ def test_a_file_system_that_has_read_a_model_learns_of_its_recall(late):
         files.cat(f"{MODEL}/number")
 
 
+@pytest.mark.slow
+def test_mlflow_refuses_a_model_of_revoked_data(late):
+    from mlflow.artifacts import download_artifacts  # late: it loads slowly
+    from mlflow.exceptions import MlflowException
+
+    download_artifacts(f"polyshare:/{MODEL}", dst_path="before")
+    recall(late)
+    with pytest.raises(MlflowException, match="polyshare fetch --allow-revoked"):
+        download_artifacts(f"polyshare:/{MODEL}", dst_path="after")
+
+
 def test_a_listed_file_is_not_opened_after_a_recall(late):
     with Client() as client:
         document = client.checked_document(MODEL)
@@ -198,7 +209,7 @@ def test_only_auditors_repeat_try_or_test_a_model_of_revoked_data(stack):
     stack.polyshare("translate", "local/audited", "--wait")
     stack.polyshare("revoke", "local/audited-rows@1", "--reason", "poisoned")
     doors = [[command, "local/audited@1"] for command in sorted(SANDBOXED_DOORS)]
-    for words in (*doors, [*training, "--local", "--no-translate"]):
+    for words in (*doors, [*training, "--trial", "--no-translate"]):
         assert "add --allow-revoked" in stack.polyshare(*words, expect=1).stderr
         stack.polyshare(*words, "--allow-revoked")
     assert stack.polyshare("logs", "local/audited@1").stdout

@@ -16,6 +16,7 @@ from harness.paths import HARNESS
 from harness.translation.workshop import run as run_program
 from polyshare import Client
 from polyshare.domain.assets import Visibility
+from polyshare.domain.recall import FETCH_ANYWAY
 from polyshare.errors import Mismatch
 
 pytestmark = pytest.mark.slow
@@ -83,7 +84,7 @@ def test_onnx_models_are_loaded_and_others_refused_with_its_own_errors(stack: Ma
         client.revoke("local/columns@3", "wrong columns")
     answer = {"twice": [2, 4], "same": ["a", ""]}
     absent = "RESOURCE_DOES_NOT_EXIST: there is no asset 'local/{}' that you can read"
-    revoked = "INVALID_STATE: local/columns@3 was revoked: wrong columns"
+    revoked = f"INVALID_STATE: local/columns@3 is revoked (wrong columns): use another version, or {FETCH_ANYWAY}"
     uris = ["polyshare:/local/columns@2", "models:/local.columns/1", "models:/columns/latest", "models:/columns/3"]
     registry = {"MLFLOW_REGISTRY_URI": "polyshare:"}
     found = run(stack, tmp_path, LOAD, *uris, "polyshare:/local/nothing", "models:/columns/9", **registry)

@@ -16,6 +16,7 @@ from polyshare import Client
 from polyshare.client import Profile
 from polyshare.disk.progress import Silent
 from polyshare.domain.assets import Visibility
+from polyshare.domain.recall import FETCH_ANYWAY
 from polyshare.errors import Conflict, Invalid
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore")]
@@ -128,7 +129,7 @@ def test_versions_keep_their_numbers(tools: Tools) -> None:
     tools.add(tools.old, "gaps", "1", "2", "3")
     tools.old.delete_model_version("gaps", "2")
     assert tools.imported("gaps/3") == ["gaps@3"]
-    deleted = "local/gaps@2 was revoked: deleted in MLflow before the import"
+    deleted = f"local/gaps@2 is revoked (deleted in MLflow before the import): use another version, or {FETCH_ANYWAY}"
     assert [tools.load(f"models:/gaps/{number}") for number in (1, 2, 3)] == ["1", deleted, "3"]
     assert [one.version for one in tools.new.search_model_versions("name='gaps'")] == ["3", "1"]
     erased = tools.client.document("local/gaps@3").id
@@ -272,5 +273,5 @@ def test_loading_again_downloads_nothing_and_is_never_stale(tools: Tools, tmp_pa
     one = tools.mlflow.artifacts.download_artifacts("polyshare:/local/fresh@1/only-fresh1", dst_path=str(tmp_path))
     assert (Path(one), (tmp_path / "weights").read_text()) == (tmp_path / "only-fresh1", "fresh2")
     tools.client.revoke("local/fresh@2", "leaks labels")
-    assert tools.load("models:/fresh/2") == "local/fresh@2 was revoked: leaks labels"
+    assert tools.load("models:/fresh/2").startswith("local/fresh@2 is revoked (leaks labels)")
     assert {tools.load(uri) for uri in uris} == {"fresh1"}

@@ -95,7 +95,7 @@ def _is_whole(client: Client, ledger: Ledger, asset: str, name: str, folder: Pat
         assert status.state == ledger.models[asset], f"{found}, not {ledger.models[asset]}: {status.reason}"
     assert status.revoked == (asset in ledger.revoked), f"{found}, revoked: {status.revoked}"
     if ledger.models.get(asset) != "failed":
-        client.fetch(asset, folder)
+        client.fetch(asset, folder, allow_revoked=True)
         report = client.verify(folder, allow_revoked=True)  # its dataset may be
         expected = "revoked" if asset in ledger.revoked else "verified"
         assert report.verdict == expected, f"{found} and not {expected}: {report.checks}"

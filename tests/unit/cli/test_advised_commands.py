@@ -415,7 +415,7 @@ def test_instead_of_watching_on_windows(late, monkeypatch, capsys):
     assert scheduled() == (0, 0)
     assert (late.home / "late/number").read_text() == "2"
     late.revoke(2)
-    assert scheduled() == (0, 1)
+    assert scheduled() == (1, 1)
 
 
 # == Restore, on a real registry ==

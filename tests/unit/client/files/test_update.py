@@ -258,7 +258,7 @@ def test_only_news_are_written(alice, add, out, paths):
     ):
         event()
         before = times(out)
-        alice.fetch(first, out, paths=paths)
+        alice.fetch(first, out, paths=paths, allow_revoked=True)
         assert {place.name for place, time in times(out).items() if before[place] != time} == expected
 
 
