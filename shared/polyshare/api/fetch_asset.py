@@ -157,9 +157,13 @@ class AssetDocument(Shown, kw_only=True):
         """The document for a folder or a proof. The names in a training's report can quote its data."""
         return replace(self, report=[]) if self.kind == "model" else self
 
+    def is_recalled(self) -> bool:
+        """Whether the asset or a source in its lineage is revoked."""
+        return self.revoked is not None or any(relative.revoked for relative in self.lineage)
+
     def refuse_revoked(self, reference: str, way_out: str = FETCH_ANYWAY) -> None:
-        """Raises errors.Conflict if the asset or a source in its lineage is revoked."""
-        if self.revoked is not None or any(relative.revoked for relative in self.lineage):
+        """Raises errors.Conflict if the asset `is_recalled`."""
+        if self.is_recalled():
             raise Conflict(why_unusable(reference, self.revoked.reason if self.revoked else None, way_out))
 
     def to_row(self) -> dict[str, Any]:

@@ -119,7 +119,7 @@ def print_lineage(family: Lineage) -> None:
 
 def describe(relative: Relative, family: Lineage) -> str:
     """One line about an ancestor or descendant."""
-    marks = "".join(f"  {show_mark(mark)}" for mark in family.marks(relative))
+    marks = "".join(f"  {_show_mark(mark)}" for mark in family.marks(relative))
     if relative.withheld:
         return f"{relative.kind.replace('_', ' ')} {relative.address}  (you can't read it){marks}"
     name = label(relative.organisation, relative.name, relative.version, relative.id or relative.address)
@@ -127,6 +127,5 @@ def describe(relative: Relative, family: Lineage) -> str:
     return f"{relative.kind.replace('_', ' ')} {style(name, bold=True)}  {relative.address}{state}{marks}"
 
 
-def show_mark(mark: str) -> str:
-    """One of `Lineage.marks`."""
+def _show_mark(mark: str) -> str:
     return mark if mark.startswith("@") else style(mark.upper(), fg="red", bold=True)

@@ -33,7 +33,7 @@ def page(late, path, **query):
 
 def test_compare(late, polyshare):
     refs = [f"acme/late@{version}" for version in (1, 2, 3)]
-    assert re.search("standing +SOURCE REVOKED @production +REVOKED +–", polyshare(f"compare {' '.join(refs)}"))
+    assert re.search("standing +source revoked, @production +revoked +–", polyshare(f"compare {' '.join(refs)}"))
     assert json.loads(polyshare(f"compare {refs[0]} --json"))[refs[0]]["standing"] == ["source revoked", "@production"]
     assert "standing" not in polyshare(f"compare {refs[2]} {refs[2]}")
     shown = page(late, "/compare", refs=",".join(refs))

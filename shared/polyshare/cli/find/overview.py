@@ -274,7 +274,7 @@ def _suggest_next_command(document: AssetDocument) -> None:
     elif document.kind == "evaluation":
         command = f"evaluations {reference}"
     else:
-        command = None if document.revoked else f"fetch {reference}"
+        command = None if document.is_recalled() else f"fetch {reference}"
     if command:
         echo()
         following(f"polyshare {command}")

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 import click
 
 from polyshare.api.logs import LogReader, resumed_trainings
-from polyshare.cli.document import show_mark
 from polyshare.cli.output import Output, cut, echo, label, show_value, table, with_json
 from polyshare.domain.assets import State, reference_of
 from polyshare.domain.log_tail import LogFollower
@@ -93,7 +92,7 @@ def compare(out: Output, refs: tuple[str, ...]) -> None:
     def print_text() -> None:
         rows = [[fact, *map(show_value, values)] for fact, values in side_by_side(columns)]
         if any(marks):
-            rows.insert(0, ["standing", *(" ".join(map(show_mark, own)) or "–" for own in marks)])
+            rows.insert(0, ["standing", *(", ".join(own) or "–" for own in marks)])
         table(["", *names], rows)
 
     marked = [column | {"standing": own} for column, own in zip(columns, marks, strict=True)]

@@ -31,10 +31,9 @@ def check_not_stale(
         return
     edited = base.reference if base else based_on
     raise Conflict(
-        f"these files are based on {edited}, so they would drop the changes of the newer {newest.reference}.",
-        f"Fetch {newest.reference} into a new folder, and repeat your changes there: polyshare diff {edited} FOLDER"
-        " lists them.",
-        "To drop the newer changes on purpose, add --allow-stale (over HTTP, leave out based_on).",
+        f"these files are based on {edited}, so they would drop the changes of the newer {newest.reference}. "
+        f"Fetch {newest.reference} into a new folder, and repeat your changes there: polyshare diff {edited} FOLDER "
+        "lists them. To drop the newer changes on purpose, add --allow-stale (over HTTP, leave out based_on)"
     )
 
 
