@@ -74,6 +74,8 @@ class Home:
 
     def run(self, *arguments: str) -> tuple[int, str]:
         printed = Terminal()
+        if arguments[0] == "fetch":  # the document has a revocation, whose reason is one more hostile text
+            arguments += ("--allow-revoked",)
         with pytest.MonkeyPatch.context() as patch, contextlib.chdir(self.work):
             for name, value in self.environ.items():
                 patch.setenv(name, value)

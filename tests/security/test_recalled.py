@@ -14,8 +14,9 @@ from harness.paths import ROOT
 from harness.samples.parcels import HEADER, parcels, text
 from harness.worlds.scored_models import add_rows
 from harness.worlds.served_model import ROWS, late_registry
-from harness.worlds.world import IMAGE
+from harness.worlds.world import BOB, IMAGE
 from polyshare import Client
+from polyshare.catalogue.tables import assets
 from polyshare.cli import main, table
 from polyshare.errors import Conflict
 
@@ -187,6 +188,22 @@ def test_a_listed_file_is_not_opened_after_a_recall(late):
         recall(late)
         with pytest.raises(Conflict, match="revoked source"):
             client.open(document, file)
+
+
+def test_the_ledger_shows_a_revoked_source_that_the_registry_hides(late):
+    world = late.world
+    secret = world.dataset({"secret.csv": b"1"}, BOB, visibility="private")
+    base = world.imported(caller=BOB, trained_on=[secret.id])
+    far = world.model(world.dataset().id, BOB, inputs={"base": base.id}, visibility="organisation")
+    world.settle()
+    world.govern("revoke", secret.id, {"reason": "poisoned"}, BOB)
+    recall(late)
+    with world.catalogue.transaction() as connection:
+        connection.execute(assets.update().values(revoked=None, revocation_reason=None, revocation_anchored=None))
+    with Client() as client:
+        for use in (lambda: client.open(MODEL, "number"), lambda: client.fetch(far.id, "far")):
+            with pytest.raises(Conflict, match="revoked source"):
+                use()
 
 
 def test_http_clients_can_accept_a_recall(late):
