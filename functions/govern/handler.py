@@ -4,10 +4,13 @@ from contextlib import suppress
 from functools import partial
 from typing import Annotated
 
+from msgspec import Meta
+
 from polyshare import api
-from polyshare.domain.assets import Visibility
+from polyshare.domain.assets import LATEST_TIME, Visibility
 from polyshare.errors import Unavailable
-from polyshare.operations.governance import aliases, attestations, recall, tokens
+from polyshare.operations.audit import matching
+from polyshare.operations.governance import aliases, attestations, people, recall, tokens
 from polyshare.operations.governance import govern as operations
 from polyshare.operations.governance.impact import full_impact
 from polyshare.operations.governance.prune import prune as prune_name
@@ -24,6 +27,10 @@ _STOP_SECONDS = 25.0  # less than the longest long poll, which proxies and clien
 class AuditQuery(Query, frozen=True):
     organisation: Organisation = ""
     asset: Annotated[str, documented("UUID, org/name or org/name@version", minLength=1, maxLength=200)] = ""
+    person: Annotated[str, documented("only the entries of this person and their tokens", minLength=1)] = ""
+    action: Annotated[str, documented("only this action, such as register", minLength=1)] = ""
+    since: Annotated[float, Meta(ge=0, le=LATEST_TIME, description="only from this Unix time on")] = 0
+    until: Annotated[float, Meta(ge=0, le=LATEST_TIME, description="only before this Unix time")] = LATEST_TIME
     cursor: Cursor = ""
 
 
@@ -132,12 +139,23 @@ def revoke_token(call: Call[None, OrganisationQuery]) -> Answer:
     return Answer(200, tokens.revoke(call.ports, call.caller, call.path["name"], organisation))
 
 
+def list_people(call: Call[None, OrganisationQuery]) -> Answer:
+    """The people of an organisation, with their roles. Only for admins."""
+    return Answer(200, people.listed(call.ports, call.caller, call.query.organisation or None))
+
+
+def set_role(call: Call[api.SetRole]) -> Answer:
+    """Lower or remove a person. Only for admins."""
+    return Answer(200, people.set_role(call.ports, call.caller, call.body))
+
+
 def audit(call: Call[None, AuditQuery]) -> Answer:
     """The audit log of an organisation or an asset, newest first."""
     query = call.query
     found = operations.audit_log(
         call.ports,
         call.caller,
+        *matching(query.person, query.action, query.since, query.until),
         organisation=query.organisation or None,
         asset=query.asset or None,
         cursor=query.cursor or None,
@@ -149,6 +167,8 @@ function = ApiFunction(
     "govern",
     [
         Route("GET", "/audit", audit, {200: api.AuditLog}, query=AuditQuery),
+        Route("GET", "/people", list_people, {200: api.People}, query=OrganisationQuery),
+        Route("POST", "/people", set_role, {200: api.People}, body=api.SetRole),
         Route("GET", "/tokens", list_tokens, {200: api.MachineTokens}, query=OrganisationQuery),
         Route("POST", "/tokens", create_token, {201: api.MachineToken}, body=api.CreateToken),
         Route("POST", "/tokens/{name}/revoke", revoke_token, {200: api.MachineTokens}, query=OrganisationQuery),

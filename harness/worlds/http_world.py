@@ -139,9 +139,11 @@ class HttpWorld:
         return self.call(name, "POST", "/", body, caller=None, headers=sent)
 
     def rows(self) -> dict[str, list[Any]]:
-        """The whole database, to check that nothing changed."""
+        """The whole database, to check that nothing changed. It lacks logins, which even a refused request notes."""
+        queries = {table.name: sa.select(table) for table in tables.metadata.sorted_tables}
+        queries["roles"] = queries["roles"].where(tables.roles.c.source == "admin")
         with self.world.catalogue.reading() as connection:
-            return {t.name: sorted(map(repr, connection.execute(sa.select(t)))) for t in tables.metadata.sorted_tables}
+            return {name: sorted(map(repr, connection.execute(query))) for name, query in queries.items()}
 
 
 @cache

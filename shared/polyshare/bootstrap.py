@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from polyshare.store.keys import RoleCredentials, StaticCredentials
     from polyshare.store.probe import Service
 
-InboxKeys = Callable[[str, Uploader | None], InboxCredentials]  # issues the key of an organisation or an uploader
+InboxKeys = Callable[[str, Uploader | None, str], InboxCredentials]  # issues the key of an uploader or a holder
 
 _ending = threading.Event()
 
@@ -236,6 +236,7 @@ def _inbox_credentials(
     organisation: str,
     uploader: Uploader | None,
     readable: list[str] | None,
+    holder: str,
 ) -> InboxCredentials:
     if settings.inbox_url or settings.store_url:
         inbox = settings.inbox_url or settings.bucket_name(Bucket.INBOX)
@@ -249,4 +250,4 @@ def _inbox_credentials(
         return inbox_session(settings, _keys(settings), organisation, uploader, readable)
     if store_keys is None:
         raise Misconfigured("inbox credentials need a role: set POLYSHARE_INBOX_ROLE (docs/deploy.md)")
-    return store_keys(organisation, uploader)
+    return store_keys(organisation, uploader, holder)

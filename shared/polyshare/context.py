@@ -31,7 +31,8 @@ _THREADS = 8
 _UUID_VERSION, _UUID_VARIANT = 7, 0b10
 
 # The key of an organisation, or of its uploader. The list has the only sources that it may read; None means all.
-IssueInboxKey = Callable[[str, Uploader | None, list[str] | None], InboxCredentials]
+# The last argument names the key's holder, see `inbox.credentials`.
+IssueInboxKey = Callable[[str, Uploader | None, list[str] | None, str], InboxCredentials]
 
 
 @dataclass(frozen=True)
@@ -64,8 +65,8 @@ class Ports:
     # These sign URLs for jobs, if jobs reach the store at another address than users do.
     job_store: Callable[[], Store] | None = None
     job_inbox: Callable[[], Inbox] | None = None
-    # Only the embedded store keeps keys. It asks for the uploaders under its lock, so that the newest list wins.
-    keep_upload_keys: Callable[[Callable[[], list[Uploader]]], None] = lambda _: None
+    # Only the embedded store keeps keys. It asks for the uploaders and holders under its lock, so the newest lists win.
+    keep_inbox_keys: Callable[[Callable[[], list[Uploader]], Callable[[str], list[str]]], None] = lambda *_: None
     limit_inbox_keys: Callable[[Callable[[], dict[str, list[str]]]], bool] = lambda _: False  # see inbox.privacy
 
     @property

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     import sqlalchemy as sa
 
     from polyshare.api import LedgerProof
-    from polyshare.domain.assets import Caller, Login
+    from polyshare.domain.assets import Caller
     from polyshare.events import Event
 
 
@@ -195,12 +195,8 @@ class Catalogue(Protocol):
 class Authenticator(Protocol):
     """Finds the caller of a request by its Authorization header. Without one, the caller is anonymous."""
 
-    def caller(self, authorization: str | None, now: float, on_login: Callable[[Login], None] = ...) -> Caller:
+    def caller(self, authorization: str | None, now: float, on_login: Callable[[Caller], None] = ...) -> Caller:
         """Verify a token, and call `on_login` if it is valid and not cached. Raises Unauthenticated."""
-        ...
-
-    def known(self, authorization: str | None, now: float) -> Caller | None:
-        """The caller if that takes no waiting; None if the token must be verified first."""
         ...
 
 

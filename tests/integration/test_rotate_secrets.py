@@ -156,13 +156,13 @@ def test_the_stores_key(slow, folder, rotate, tmp_path):
         old = start_function(folder, weed.endpoint(ports))
         open_store(old.settings).create_buckets()
         old.store().put(Bucket.BLOBS, "acme/rows", b"rows")
-        old_inbox = old.inbox_credentials("acme", None, None)
+        old_inbox = old.inbox_credentials("acme", None, None, "")
         drop(old_inbox)
     assert {name.partition("/")[2] for name in rotate("store")} == {"access_key", "secret_key", "s3.json", "iam.json"}
     with store_server(layout, ports, folder):
         new = start_function(folder, weed.endpoint(ports))
         assert new.store().get(Bucket.BLOBS, "acme/rows") == b"rows"
-        drop(new.inbox_credentials("acme", None, None))
+        drop(new.inbox_credentials("acme", None, None, ""))
         with pytest.raises(PolyshareError, match="InvalidAccessKeyId"):
             old.store().get(Bucket.BLOBS, "acme/rows")
         with pytest.raises(ClientError):

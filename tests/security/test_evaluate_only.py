@@ -100,7 +100,7 @@ def test_the_owner_sees_every_evaluation_but_not_the_model(world):
     )
     assert [one.withheld for one in world.get("fetch_asset", f"/{found.id}").lineage] == [False, True, False]
     assert world.readers(found.translation) == {"carol"}
-    assert world.get("govern", "/audit", ADMIN).entries[0].action == "evaluate"
+    assert [entry.action for entry in world.get("govern", "/audit", ADMIN).entries[:2]] == ["register", "evaluate"]
     assert world.get("govern", f"/{dataset.id}/impact").fetched_by_users == []
     with pytest.raises(NotFound):
         world.get("evaluate", f"/{found.id}", DAVE)

@@ -79,6 +79,8 @@ webhooks POST /
 webhooks POST /{webhook}/test
 webhooks POST /{webhook}/remove
 register_model GET /environment
+govern GET /people
+govern POST /people
 govern GET /tokens
 govern POST /tokens
 govern POST /tokens/{name}/revoke

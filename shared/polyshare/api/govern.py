@@ -18,6 +18,8 @@ class CreateToken(Request):
     seconds: float = 90 * 86_400.0
     inbox: str | None = None
     """A folder below the organisation's inbox. The token then has no role, and only gets a key to upload there."""
+    for_organisation: bool = False
+    """The token belongs to the organisation, and stays valid when its creator leaves. Only for admins."""
 
 
 class MachineToken(Struct):
@@ -31,10 +33,39 @@ class MachineToken(Struct):
     """Only in the answer that creates it."""
     inbox: str | None = None
     """If set, the token can only upload to this folder of the inbox."""
+    for_organisation: bool = False
+    """Whether the token stays valid when its creator leaves."""
 
 
 class MachineTokens(Struct):
     tokens: list[MachineToken]
+
+
+RoleName = Literal["none", "reader", "publisher", "admin"]
+ROLE_NAMES: tuple[RoleName, ...] = ("none", "reader", "publisher", "admin")  # in ascending order
+
+
+class SetRole(Request):
+    """Lower or remove a person, with all their logins, tokens, invitations and inbox keys."""
+
+    person: Annotated[str, Meta(min_length=1, max_length=255)]
+    role: RoleName
+    organisation: Organisation | None = None
+    force: bool = False
+    """Accept a person whose login the registry has not seen yet."""
+
+
+class Person(Struct):
+    name: str
+    role: RoleName
+    logged_in: Time | None
+    """When the newest login that the registry has seen was issued. It may have expired."""
+
+
+class People(Struct):
+    people: list[Person]
+    warnings: list[str] = []
+    """After a change: the secrets that stay valid."""
 
 
 LEAST_ROWS = 100

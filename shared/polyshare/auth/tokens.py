@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from polyshare.auth.issuer_keys import IssuerKeys
-from polyshare.domain.assets import ANONYMOUS, LATEST_TIME, Caller, Login, Role
+from polyshare.domain.assets import ANONYMOUS, LATEST_TIME, Caller, Role
 from polyshare.errors import Misconfigured, Unauthenticated, Unavailable
 
 AUDIENCE = "polyshare"
@@ -78,7 +78,7 @@ class TokenAuthenticator:
         self._lock = threading.Lock()
 
     def caller(
-        self, authorization: str | None, now: float, on_login: Callable[[Login], None] = lambda login: None
+        self, authorization: str | None, now: float, on_login: Callable[[Caller], None] = lambda login: None
     ) -> Caller:
         """The caller of a request with this Authorization header; anonymous without one. Raises Unauthenticated.
 
@@ -95,7 +95,7 @@ class TokenAuthenticator:
             expires, login = self._check(token.strip(), now)
             if expires > now:
                 on_login(login)
-            known = expires, login.caller
+            known = expires, login
             with self._lock:
                 if len(self._known) >= _MAX_CACHED:
                     self._known.clear()
@@ -104,14 +104,7 @@ class TokenAuthenticator:
             raise Unauthenticated("the token has expired: get a new one with polyshare login")
         return known[1]
 
-    def known(self, authorization: str | None, now: float) -> Caller | None:
-        """The caller of a cached token, or the anonymous caller; None if the token must be verified first."""
-        if authorization is None:
-            return ANONYMOUS
-        expires, caller = self._known.get(sha256(authorization.partition(" ")[2].encode()).digest(), (0.0, None))
-        return caller if expires > now and authorization[:7].lower() == "bearer " else None
-
-    def _check(self, token: str, now: float) -> tuple[float, Login]:
+    def _check(self, token: str, now: float) -> tuple[float, Caller]:
         # This file imports joserfc and httpx late: they slow a function's start, and many requests have no JWT.
         from joserfc import jws, jwt
         from joserfc.errors import JoseError
@@ -146,8 +139,8 @@ class TokenAuthenticator:
             raise Unauthenticated("the token is not valid yet: check this machine's clock")
         issued = min(claims["iat"], now) if isinstance(claims.get("iat"), int | float) else 0
         until = min(issuer.access_until(issued or now, expires), LATEST_TIME)
-        caller = Caller(subject, issuer.roles(claims), access_until=until)
-        return float(expires), Login(caller, issued, issuer.is_embedded)
+        login = Caller(subject, issuer.roles(claims), access_until=until, issued=issued, is_embedded=issuer.is_embedded)
+        return float(expires), login
 
 
 def _read_keys(issuer: AcceptedIssuer) -> Any:

@@ -7,7 +7,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.engine import purpose
 from polyshare.telemetry.tracing import traceparent
 
-REVISION = "0901"  # the newest of migrations/versions, which results in these tables
+REVISION = "0902"  # the newest of migrations/versions, which results in these tables
 metadata = sa.MetaData()
 
 
@@ -418,7 +418,19 @@ tokens = sa.Table(
     sa.Column("at", sa.Double, nullable=False),
     sa.Column("expires", sa.Double, nullable=False),
     sa.Column("inbox", sa.Text),  # with this folder, the role is only what the token's creator must keep
+    sa.Column("for_organisation", sa.Boolean),  # it doesn't follow the role of its creator
     sa.UniqueConstraint("organisation", "name"),
+)
+
+roles = sa.Table(
+    "roles",  # of people; each row is a catalogue.roles.Statement
+    metadata,
+    sa.Column("subject", _word(255), primary_key=True),
+    sa.Column("organisation", _word(64), primary_key=True),
+    sa.Column("source", _word(8), primary_key=True),
+    sa.Column("role", sa.SmallInteger, primary_key=True),
+    sa.Column("at", sa.Double, nullable=False),
+    sa.Index("roles_by_organisation", "organisation"),
 )
 
 webhooks = sa.Table(

@@ -18,6 +18,8 @@ token create ci --role publisher --days 30
 token list
 token print
 token revoke ci
+token people
+token role alice none
 doctor
 doctor --cluster
 

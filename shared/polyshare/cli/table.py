@@ -24,7 +24,7 @@ COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
         "join": ("cli.start.access:join", "accept an invitation"),
         "down": ("cli.start.stack:down", "stop the registry on this machine"),
         "login": ("cli.start.access:login", "log in to a registry on this or another machine"),
-        "token": ("cli.start.access:token", "print your token; create, list and revoke tokens for machines"),
+        "token": ("cli.start.access:token", "print your token; manage machines' tokens and people's roles"),
         "doctor": ("cli.start.doctor:doctor", "diagnose this machine and its registry"),
     },
     "Register": {

@@ -78,6 +78,8 @@ class AsyncClient:
     tokens = _awaitable(Client.tokens)
     create_token = _awaitable(Client.create_token)
     revoke_token = _awaitable(Client.revoke_token)
+    people = _awaitable(Client.people)
+    set_role = _awaitable(Client.set_role)
     status = _awaitable(Client.status)
     queue = _awaitable(Client.queue)
     log = _awaitable(Client.log)

@@ -139,6 +139,9 @@ class Caller:
     is_machine: bool = False
     access_until: float = field(default=LATEST_TIME, compare=False)  # of a person's webhooks, without another login
     uploader: Uploader | None = None
+    token_digest: bytes | None = field(default=None, compare=False)  # of a machine's token
+    issued: float = field(default=LATEST_TIME, compare=False)  # when a person's login was issued, in Unix seconds
+    is_embedded: bool = field(default=False, compare=False)  # whether the registry's own issuer signed that login
 
     def role(self, organisation: str) -> Role | None:
         return self.organisations.get(organisation)
@@ -161,15 +164,6 @@ class Caller:
 
 
 ANONYMOUS = Caller("")
-
-
-@dataclass(frozen=True, slots=True)
-class Login:
-    """A person's roles according to an issuer, at the Unix time `issued`."""
-
-    caller: Caller
-    issued: float
-    is_embedded: bool  # a token of the embedded issuer says nothing about the organisations that it leaves out
 
 
 def check_name(text: str, what: str = "name") -> str:

@@ -11,6 +11,7 @@ from typing import Any, TypeAlias
 
 import sqlalchemy as sa
 
+from polyshare.catalogue import roles
 from polyshare.catalogue.assets import Asset, find_asset, get_asset, read_asset
 from polyshare.catalogue.jobs import JobRow
 from polyshare.catalogue.statements import in_list, one_of
@@ -214,6 +215,12 @@ def organisation_of(caller: Caller, organisation: str | None, *, role: Role = Ro
     if actual is None or actual < role:
         raise Forbidden(f"this needs the role {role.name.lower()} in {organisation}")
     return organisation
+
+
+def check_role_again(connection: sa.Connection, caller: Caller, organisation: str, role: Role) -> None:
+    """Before a request creates lasting access: raise Forbidden if the person has lost the role since it began."""
+    roles.lock_roles(connection, organisation)
+    organisation_of(roles.limited(connection, caller), organisation, role=role)
 
 
 @cache

@@ -1,4 +1,4 @@
-"""Writes the audit log. No decision may depend on it, because a rebuild can't restore it."""
+"""Writes and filters the audit log. No decision may depend on it, because a rebuild can't restore it."""
 
 from __future__ import annotations
 
@@ -41,3 +41,16 @@ def note_reader(connection: sa.Connection, caller: Caller, asset: Asset, now: fl
     """Write a read to the audit log, with the organisation through which the caller has access."""
     through = asset.organisation if caller.role(asset.organisation) else partner_of(connection, caller, asset, now)
     note(connection, caller, "read", asset, now, detail={**detail, "organisation": through})
+
+
+def matching(person: str, action: str, since: float, until: float) -> list[sa.ColumnElement[bool]]:
+    """The conditions for entries in a period. A person's entries include those of their tokens and of their role."""
+    conditions = [audit.c.at >= since, audit.c.at < until]
+    if person:
+        token_prefix = f"{person} ("
+        is_of_token = sa.func.substr(audit.c.subject, 1, len(token_prefix)) == token_prefix
+        is_about_person = audit.c.detail["person"].as_string() == person
+        conditions.append((audit.c.subject == person) | is_of_token | is_about_person)
+    if action:
+        conditions.append(audit.c.action == action)
+    return conditions

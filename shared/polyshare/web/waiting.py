@@ -98,7 +98,7 @@ class Waiter:
         self.end()
 
     async def _caller_now(self) -> Caller:
-        """A machine's token can be revoked during the wait. An issuer's token counts as it did at the beginning."""
+        """A token can lose its role during the wait. A login that expires meanwhile still counts."""
         call = self._call
         if not (self._has_waited and call.caller.subject):
             return call.caller

@@ -69,6 +69,7 @@ def test_onnx_waits_while_the_translation_is_being_registered(http, monkeypatch)
     world, statuses = http.world, []
     model = world.model(world.dataset().id, parameters={"framework": "scikit-learn"})
     put = world.ports.store().put
+    http.call("catalogue", "GET")  # a login's first request writes, so it would wait for the transaction below
 
     def ask_and_put(bucket, *arguments, **options):
         if bucket == Bucket.JOURNAL:

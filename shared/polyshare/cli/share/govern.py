@@ -131,15 +131,21 @@ def grants(out: Output, ref: str) -> None:
 @click.command()
 @click.option("--organisation", metavar="ORG", help="Organisation.  [default: your own]")
 @click.option("--asset", metavar="REF", help="Only this asset.")
+@click.option("--person", metavar="NAME", help="Only this person, their tokens, and changes of their role.")
+@click.option("--action", help='Only this action, such as register or "set role".')
+@click.option("--since", metavar="7d|2027-01-31", help="Only from this time on. A duration counts back from now.")
+@click.option("--until", metavar="7d|2027-01-31", help="Only before this time.")
 @click.option("--cursor", help="Next page: the cursor printed after the previous one.")
 @with_json
-def audit(out: Output, organisation: str | None, asset: str | None, cursor: str | None) -> None:
+def audit(out: Output, since: str | None, until: str | None, cursor: str | None, **filters: str | None) -> None:
     """Show the audit log of an organisation, newest first."""
+    start = _moment(since, "--since", direction=-1)
+    end = _moment(until, "--until", direction=-1)
     with out.client() as client:
-        found = client.audit(organisation=organisation, asset=asset, cursor=cursor)
+        found = client.audit(**filters, since=start, until=end, cursor=cursor)
         out.answer(found, lambda: _print_audit(client, found.entries))
     if found.cursor and not out.as_json:
-        next_page("audit", organisation=organisation, asset=asset, cursor=found.cursor)
+        next_page("audit", **filters, since=since, until=until, cursor=found.cursor)
 
 
 def _confirmed(out: Output, change: Callable[..., Grants], reveal: list[Reveal], yes: bool) -> Grants:
@@ -213,15 +219,16 @@ def _print_terms(grant: EvaluationGrant) -> None:
         echo(f"{grant.organisation} is scored on the default labels; to name their column, add --param target=COLUMN")
 
 
-def _moment(text: str | None) -> float | None:
+def _moment(text: str | None, option: str = "--until", *, direction: int = 1) -> float | None:
+    """A date, or a duration from now: into the past if `direction` is -1."""
     if text is None:
         return None
     is_ambiguous = re.fullmatch(r"[\d.:\s]+[mM]?", text.strip())  # a year, a time of day, or months
     if not is_ambiguous and (seconds := read_seconds(text)) is not None:
-        return time.time() + seconds
+        return time.time() + direction * seconds
     try:
         return datetime.fromisoformat(text).timestamp()
     except ValueError as error:
         raise click.BadParameter(
-            f"{text!r} is not a duration (30min, 12h, 30d, 2w) or a date (2027-01-31)", param_hint="--until"
+            f"{text!r} is not a duration (30min, 12h, 30d, 2w) or a date (2027-01-31)", param_hint=option
         ) from error

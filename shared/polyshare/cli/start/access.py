@@ -12,7 +12,7 @@ from typing import Any
 import click
 
 from polyshare.advice import shell, systems
-from polyshare.api import MachineToken
+from polyshare.api import ROLE_NAMES, MachineToken, People
 from polyshare.cli.output import Output, echo, echo_json, style, table, when, with_json
 from polyshare.cli.stack_options import data_option
 from polyshare.cli.use.trust import KEPT
@@ -139,7 +139,7 @@ def _sign_in(registry: Profile) -> dict[str, Any]:
 
 @click.group()
 def token() -> None:
-    """Print your token, or manage tokens for machines such as a CI server.
+    """Print your token, manage tokens for machines such as a CI server, or lower a person's role.
 
     A machine's token has one role in one organisation, and expires.
     """
@@ -160,11 +160,21 @@ _organisation = click.option("--organisation", metavar="ORG", help="Organisation
     help="Lifetime of the token.",
 )
 @click.option("--inbox", metavar="FOLDER", help="Instead of a role: only get a key that uploads to this inbox folder.")
+@click.option("--for-organisation", is_flag=True, help="Keep the token valid when you leave. Only for admins.")
 @with_json
-def create(out: Output, name: str, organisation: str | None, role: str, days: float, inbox: str | None) -> None:
+def create(
+    out: Output, name: str, organisation: str | None, role: str, days: float, inbox: str | None, for_organisation: bool
+) -> None:
     """Create a token. It is shown once. Use it as POLYSHARE_TOKEN, with the registry's address as POLYSHARE_URL."""
     with out.client() as client:
-        made = client.create_token(name, role=role, organisation=organisation, seconds=days * 86_400, inbox=inbox)
+        made = client.create_token(
+            name,
+            role=role,
+            organisation=organisation,
+            seconds=days * 86_400,
+            inbox=inbox,
+            for_organisation=for_organisation,
+        )
     out.answer(made, lambda: echo(made.token))
 
 
@@ -187,8 +197,12 @@ def list_(out: Output, organisation: str | None) -> None:
     """List your valid tokens. Admins see all tokens of the organisation."""
     with out.client() as client:
         found = client.tokens(organisation)
-    rows = [(one.name, _may(one), one.by, when(one.at), when(one.expires)) for one in found.tokens]
+    rows = [(one.name, _may(one), _creator(one), when(one.at), when(one.expires)) for one in found.tokens]
     out.answer(found, lambda: table(["NAME", "ROLE", "BY", "SINCE", "UNTIL"], rows))
+
+
+def _creator(token: MachineToken) -> str:
+    return f"{token.by}, for {token.organisation}" if token.for_organisation else token.by
 
 
 def _may(token: MachineToken) -> str:
@@ -204,6 +218,40 @@ def revoke(out: Output, name: str, organisation: str | None) -> None:
     with out.client() as client:
         left = client.revoke_token(name, organisation)
     out.answer(left, lambda: echo(f"revoked {name}"))
+
+
+@token.command()
+@_organisation
+@with_json
+def people(out: Output, organisation: str | None) -> None:
+    """List the people of an organisation, with their roles. Only for admins."""
+    with out.client() as client:
+        found = client.people(organisation)
+    out.answer(found, lambda: _print_people(found))
+
+
+@token.command("role")
+@click.argument("person")
+@click.argument("role", type=click.Choice(ROLE_NAMES), metavar="ROLE")
+@_organisation
+@click.option("--force", is_flag=True, help="Accept a person whose login the registry has not seen yet.")
+@with_json
+def set_role(out: Output, person: str, role: str, organisation: str | None, force: bool) -> None:
+    """Lower PERSON to the ROLE publisher or reader, or remove them with none. Only for admins.
+
+    This applies at once to all their logins, tokens, invitations and inbox keys. For a person who signs in with OpenID
+    Connect, a higher ROLE lifts that limit.
+    """
+    with out.client() as client:
+        found = client.set_role(person, role, organisation=organisation, force=force)
+    out.answer(found, lambda: _print_people(found))
+
+
+def _print_people(found: People) -> None:
+    rows = [(one.name, one.role, when(one.logged_in) if one.logged_in else "") for one in found.people]
+    table(["NAME", "ROLE", "LAST LOGIN"], rows)
+    for warning in found.warnings:
+        echo(f"{style('warning', fg='yellow', bold=True)}: {warning}", err=True)
 
 
 @click.command()

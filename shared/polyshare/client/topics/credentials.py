@@ -54,6 +54,7 @@ class Credentials(Session):
         organisation: str | None = None,
         seconds: float = 90 * 86_400,
         inbox: str | None = None,
+        for_organisation: bool = False,
     ) -> api.MachineToken:
         """Create a token for a machine, such as a CI job. Only this answer contains the secret.
 
@@ -64,8 +65,10 @@ class Credentials(Session):
             role: `reader`, `publisher` or `admin`.
             seconds: Its lifetime, up to 366 days.
             inbox: A folder of the inbox, such as `meters/hall-7`. The token then only gets a key to upload there.
+            for_organisation: Keep the token valid when you leave. Only admins can create such a token.
         """
         body = {"name": name, "role": role, "organisation": organisation, "seconds": seconds, "inbox": inbox}
+        body["for_organisation"] = for_organisation
         return self._endpoint.call("POST", "govern", "/tokens", api.MachineToken, body)
 
     def tokens(self, organisation: str | None = None) -> api.MachineTokens:
@@ -81,3 +84,20 @@ class Credentials(Session):
         """
         query = {"organisation": organisation}
         return self._endpoint.call("POST", "govern", f"/tokens{segment(name)}/revoke", api.MachineTokens, query=query)
+
+    def people(self, organisation: str | None = None) -> api.People:
+        """The people of an organisation, with their roles. Raises Forbidden unless you are its admin."""
+        return self._endpoint.call("GET", "govern", "/people", api.People, query={"organisation": organisation})
+
+    def set_role(self, person: str, role: str, *, organisation: str | None = None, force: bool = False) -> api.People:
+        """Lower or remove a person at once, with all their logins, tokens, invitations and inbox keys.
+
+        Raises NotFound unless `people` lists the person, and Conflict for the organisation's only admin.
+
+        Args:
+            person: The person's name, as `people` lists it.
+            role: `reader`, `publisher` or `admin`; `none` removes the person.
+            force: Accept a person whose login the registry has not seen yet.
+        """
+        body = {"person": person, "role": role, "organisation": organisation, "force": force}
+        return self._endpoint.call("POST", "govern", "/people", api.People, body)

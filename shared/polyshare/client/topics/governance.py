@@ -217,12 +217,25 @@ class Governance(Reading):
         return self._endpoint.call("GET", "catalogue", "/usage", api.Usage, query={"organisation": organisation})
 
     def audit(
-        self, *, organisation: str | None = None, asset: str | None = None, cursor: str | None = None
+        self,
+        *,
+        organisation: str | None = None,
+        asset: str | None = None,
+        person: str | None = None,
+        action: str | None = None,
+        since: float | None = None,
+        until: float | None = None,
+        cursor: str | None = None,
     ) -> api.AuditLog:
         """One page of the audit log, newest first.
 
         Args:
             asset: Only the entries about this asset.
+            person: Only the entries of this person, of their tokens, and about their role.
+            action: Only this action, such as `register` or `set role`.
+            since: Only the entries from this Unix time on.
+            until: Only the entries before this Unix time.
         """
-        query = {"organisation": organisation, "asset": asset, "cursor": cursor}
+        filters = {"asset": asset, "person": person, "action": action, "since": since, "until": until}
+        query = {"organisation": organisation, **filters, "cursor": cursor}
         return self._endpoint.call("GET", "govern", "/audit", api.AuditLog, query=query)

@@ -116,10 +116,15 @@ def list_grants(
 
 
 def audit_log(
-    ports: Ports, caller: Caller, *, organisation: str | None, asset: str | None, cursor: str | None
+    ports: Ports,
+    caller: Caller,
+    *conditions: sa.ColumnElement[bool],
+    organisation: str | None,
+    asset: str | None,
+    cursor: str | None,
 ) -> AuditLog:
     """The audit log of an organisation, for its admins, or of an asset, for its owner; newest first."""
-    query = sa.select(audit)
+    query = sa.select(audit).where(*conditions)
     with ports.catalogue.reading() as connection:
         if asset:
             query = query.where(audit.c.asset == find_to_govern(connection, caller, asset, ports.clock.now()).id)

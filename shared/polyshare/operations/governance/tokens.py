@@ -1,4 +1,7 @@
-"""Tokens for machines: one role in one organisation, until they expire, are revoked, or their creator loses it."""
+"""Tokens for machines: one role in one organisation, until they expire, are revoked, or their creator loses it.
+
+A token that belongs to the organisation doesn't depend on its creator.
+"""
 
 from __future__ import annotations
 
@@ -11,16 +14,17 @@ from typing import Any
 import sqlalchemy as sa
 from msgspec.structs import asdict
 
-from polyshare.api import CreateToken, MachineToken, MachineTokens
+from polyshare.api import ROLE_NAMES, CreateToken, MachineToken, MachineTokens
 from polyshare.catalogue.locks import lock
 from polyshare.catalogue.position import advance
+from polyshare.catalogue.roles import NO_ROLE, Statement
 from polyshare.catalogue.tables import tokens
 from polyshare.context import Ports
-from polyshare.domain.assets import Caller, Login, Role, Uploader, check_name
+from polyshare.domain.assets import Caller, Role, Uploader, check_name
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound, Unauthenticated
-from polyshare.operations.access import organisation_of
+from polyshare.operations.access import check_role_again, organisation_of
 from polyshare.operations.audit import note
-from polyshare.operations.webhooks.subscribers import follow_login
+from polyshare.operations.inbox.credentials import key_holders
 
 PREFIX = "polyshare_"  # recognised by tools that search for leaked secrets
 _LONGEST = 366 * 86_400.0
@@ -32,17 +36,22 @@ _BY_DIGEST = sa.select(tokens).where(tokens.c.digest == sa.bindparam("digest"))
 
 def create(ports: Ports, caller: Caller, body: CreateToken) -> MachineToken:
     """The new token. Only its digest is kept. Raises Conflict if the name is taken."""
-    organisation = organisation_of(caller, body.organisation, role=Role[body.role.upper()])
+    needed = Role.ADMIN if body.for_organisation else Role[body.role.upper()]
+    organisation = organisation_of(caller, body.organisation, role=needed)
     check_name(body.name)
     if caller.is_machine:
         raise Forbidden("a machine's token can't create others: log in")
+    if body.for_organisation and body.role == "admin":
+        raise Invalid("an organisation's token can't be an admin, because its creator could use it after leaving")
     if not 0 < body.seconds <= _LONGEST:
         raise Invalid(f"a token is valid for up to {_LONGEST / 86_400:.0f} days")
     token, now = PREFIX + base64.urlsafe_b64encode(ports.random.bytes(32)).decode().rstrip("="), ports.clock.now()
     folder = _inbox_folder(body)
     made = MachineToken(organisation, body.name, body.role, caller.subject, now, now + body.seconds, token, folder)
+    made.for_organisation = body.for_organisation
     row = {name: value for name, value in asdict(made).items() if name != "token"}
     with ports.catalogue.transaction() as connection:
+        check_role_again(connection, caller, organisation, needed)
         lock(connection, f"token {organisation}/{body.name}")
         mine = _named(organisation, body.name)
         connection.execute(tokens.delete().where(mine, tokens.c.expires < now))
@@ -52,8 +61,10 @@ def create(ports: Ports, caller: Caller, body: CreateToken) -> MachineToken:
         detail = {"name": body.name, "role": body.role}
         if folder:
             detail["inbox"] = folder
+        if body.for_organisation:
+            detail["owner"] = organisation
         note(connection, caller, "create_token", None, now, organisation=organisation, detail=detail)
-    update_upload_keys(ports)
+    update_inbox_keys(ports)
     return made
 
 
@@ -62,12 +73,10 @@ def listed(ports: Ports, caller: Caller, organisation: str | None) -> MachineTok
     organisation = organisation_of(caller, organisation, role=Role.READER)
     valid = sa.select(tokens).where(tokens.c.organisation == organisation, tokens.c.expires > ports.clock.now())
     if caller.role(organisation) != Role.ADMIN:
-        valid = valid.where(tokens.c.by == caller.subject)
+        valid = valid.where(tokens.c.by == caller.subject, tokens.c.for_organisation.is_not(True))
     with ports.catalogue.reading() as connection:
         rows = connection.execute(valid.order_by(tokens.c.name)).all()
-    return MachineTokens(
-        [MachineToken(r.organisation, r.name, r.role, r.by, r.at, r.expires, inbox=r.inbox) for r in rows]
-    )
+    return MachineTokens([_shown(row) for row in rows])
 
 
 def revoke(ports: Ports, caller: Caller, name: str, organisation: str | None) -> MachineTokens:
@@ -80,7 +89,7 @@ def revoke(ports: Ports, caller: Caller, name: str, organisation: str | None) ->
         advance(connection)
         detail = {"name": name}
         note(connection, caller, "revoke_token", None, ports.clock.now(), organisation=organisation, detail=detail)
-    update_upload_keys(ports)
+    update_inbox_keys(ports)
     return listed(ports, caller, organisation)
 
 
@@ -93,43 +102,33 @@ def caller_of(ports: Ports, token: str) -> Caller:
             "the token was revoked or has expired, or a restore has lost it. Somebody who is logged in can create "
             "another with polyshare token create NAME. Put it in POLYSHARE_TOKEN, and restart this program"
         )
-    subject = f"{row.by} ({row.name})"
+    owner = f"organisation:{row.organisation}" if row.for_organisation else row.by
+    subject = f"{owner} ({row.name})"
     if row.inbox:
         return Caller(subject, is_machine=True, uploader=_uploader(row))
-    return Caller(subject, {row.organisation: Role[row.role.upper()]}, is_machine=True)
+    return Caller(subject, {row.organisation: Role[row.role.upper()]}, is_machine=True, token_digest=row.digest)
 
 
-def update_upload_keys(ports: Ports) -> None:
-    """Give the store the keys of valid tokens, and withdraw the others. Keys from STS expire instead."""
-    ports.keep_upload_keys(partial(_uploaders, ports))
+def update_inbox_keys(ports: Ports) -> None:
+    """Give the store the keys of uploaders, and withdraw all that have lost their right. Keys from STS expire."""
+    ports.keep_inbox_keys(partial(_uploaders, ports), partial(key_holders, ports))
 
 
-def follow_creator(ports: Ports, login: Login) -> None:
-    """Lower the tokens that a person created before a login to the roles of that login; revoke those without one.
-
-    Webhooks follow likewise.
-    """
-    caller, now = login.caller, ports.clock.now()
-    follow_login(ports, login)
-    older = sa.select(tokens).where(tokens.c.by == caller.subject, tokens.c.at < login.issued)
-    with ports.catalogue.reading() as connection:
-        rows = connection.execute(older).all()
-    for row in rows:
-        role = caller.role(row.organisation)
-        if role is None and login.is_embedded:
-            continue
-        higher = [other.name.lower() for other in Role if role is None or other > role]
-        if row.role in higher:
-            change: sa.Delete | sa.Update = tokens.delete()
-            action = "revoke_token"
-            if role is not None and not row.inbox:
-                change = tokens.update().values(role=role.name.lower())
-                action = "lower_token"
-            detail = {"name": row.name, "reason": f"its creator is no longer {row.role}"}
-            with ports.catalogue.transaction() as connection:
-                if connection.execute(change.where(tokens.c.digest == row.digest, tokens.c.role.in_(higher))).rowcount:
-                    advance(connection)
-                    note(connection, caller, action, None, now, organisation=row.organisation, detail=detail)
+def follow_creator(connection: sa.Connection, caller: Caller, creator: Statement, now: float) -> None:
+    """Lower a person's earlier tokens to the stated role. Revoke those that can't work with it."""
+    theirs = tokens.c.by == creator.subject, tokens.c.for_organisation.is_not(True), tokens.c.at < creator.reach
+    is_higher = tokens.c.role.in_(ROLE_NAMES[creator.role + 1 :])
+    higher = sa.select(tokens).where(tokens.c.organisation == creator.organisation, *theirs, is_higher)
+    for row in connection.execute(higher).all():
+        change: sa.Delete | sa.Update = tokens.delete()
+        action = "revoke_token"
+        if creator.role != NO_ROLE and not row.inbox:
+            change = tokens.update().values(role=ROLE_NAMES[creator.role])
+            action = "lower_token"
+        connection.execute(change.where(tokens.c.digest == row.digest))
+        advance(connection)
+        detail = {"name": row.name, "reason": f"its creator is no longer {row.role}"}
+        note(connection, caller, action, None, now, organisation=row.organisation, detail=detail)
 
 
 def _inbox_folder(body: CreateToken) -> str | None:
@@ -144,6 +143,11 @@ def _inbox_folder(body: CreateToken) -> str | None:
             " and the characters . _ = - /, and begin each part with a letter or a digit"
         )
     return folder
+
+
+def _shown(row: sa.Row[Any]) -> MachineToken:
+    fields = row.organisation, row.name, row.role, row.by, row.at, row.expires
+    return MachineToken(*fields, inbox=row.inbox, for_organisation=bool(row.for_organisation))
 
 
 def _uploaders(ports: Ports) -> list[Uploader]:

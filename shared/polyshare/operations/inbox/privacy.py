@@ -1,4 +1,4 @@
-"""Keeps the uploads of private datasets from the inbox's keys, which all publishers of an organisation share.
+"""Keeps the uploads of private datasets from the inbox's keys, which all publishers of an organisation can get.
 
 The uploads stay in the inbox, because a folder's next version needs them. Instead, an organisation with a private
 source gets keys that read only its other sources.

@@ -28,6 +28,7 @@ from polyshare.catalogue.tables import (
     inbox_drops,
     metadata,
     parents,
+    roles,
     sign_ins,
     tokens,
     webhooks,
@@ -42,7 +43,7 @@ from polyshare.errors import Conflict
 from polyshare.ledger.record import FAILED, result_digest
 from polyshare.operations import journal
 from polyshare.operations.documents import PERMANENT, own_fields
-from polyshare.operations.governance import attestations, moves
+from polyshare.operations.governance import attestations, moves, people
 from polyshare.operations.governance.following import restore_visibilities
 from polyshare.operations.governance.recall import queue_revocation
 from polyshare.operations.jobs.results import queue_result
@@ -77,6 +78,7 @@ def rebuild(ports: Ports) -> Rebuilt:
         position.set_position(connection, REBUILDING)
         position.set_compared(connection, None)
     rebuilt = rebuild_from(ports, journal.replay(ports))
+    people.restore_decisions(ports)
     marked = newest_mark(ports.store())
     with ports.catalogue.transaction() as connection:
         position.set_position(connection, marked)
@@ -89,7 +91,7 @@ def empty_catalogue(ports: Ports, *, keep_credentials: bool) -> None:
 
     Don't keep the credentials of an outdated database: they may have been revoked since.
     """
-    kept = [audit, tokens, sign_ins, webhooks, deliveries] if keep_credentials else [audit]
+    kept = [audit, roles, tokens, sign_ins, webhooks, deliveries] if keep_credentials else [audit, roles]
     with ports.catalogue.transaction() as connection:
         for table in metadata.sorted_tables:
             if table not in kept:

@@ -35,7 +35,7 @@ from polyshare.operations import monitoring
 from polyshare.operations.governance.erasure import finish_erasing
 from polyshare.operations.governance.moves import UNRECORDED, record_earlier_moves
 from polyshare.operations.governance.recall import LEFT_BEHIND, erase_translation
-from polyshare.operations.governance.tokens import update_upload_keys
+from polyshare.operations.governance.tokens import update_inbox_keys
 from polyshare.operations.governance.work_copies import AWAITS_WORK
 from polyshare.operations.inbox import drops, privacy, status
 from polyshare.operations.jobs.attempts import QUEUE_SECONDS, has_attempts_left, start
@@ -236,7 +236,7 @@ def _look_in_inbox(ports: Ports) -> None:
 
 
 def _update_inbox_keys(ports: Ports) -> None:
-    update_upload_keys(ports)
+    update_inbox_keys(ports)
     privacy.limit_inbox_keys(ports)
 
 

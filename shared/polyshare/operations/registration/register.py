@@ -41,6 +41,7 @@ from polyshare.errors import Conflict, Erased, NotFound
 from polyshare.ledger.record import Record, asset_address, trust_root
 from polyshare.operations import journal
 from polyshare.operations.access import organisation_of
+from polyshare.operations.audit import note
 from polyshare.operations.documents import links_of, registration_document
 from polyshare.operations.readers import withhold
 from polyshare.operations.registration import definitions
@@ -217,6 +218,7 @@ def acknowledge(ports: Ports, row: Asset) -> Asset:
         if not move_asset(connection, row.id, state, only_from=State.REGISTERING):
             return get_asset(connection, row.id)
         add_stage(connection, row.id, State.REGISTERED, now)
+        note(connection, Caller(row.owner), "register", row, now)
         if row.source_copies:
             withhold(connection, ports, get_asset(connection, row.id))
         queue_registration(connection, ports, row)

@@ -6,9 +6,10 @@ from typing import Any
 
 import sqlalchemy as sa
 
+from polyshare.catalogue.roles import Statement
 from polyshare.catalogue.tables import deliveries, tokens, webhooks
 from polyshare.context import Ports
-from polyshare.domain.assets import Caller, Login, Role
+from polyshare.domain.assets import Caller, Role
 from polyshare.operations.audit import note
 
 _NOW: sa.BindParameter[float] = sa.bindparam("now")
@@ -34,16 +35,22 @@ def is_unconfirmed(webhook: sa.Row[Any]) -> bool:
     return webhook.token is None and webhook.expires is None
 
 
-def follow_login(ports: Ports, login: Login) -> None:
-    """Renew a person's webhooks in the organisations of a login. Disable those where the person is no member."""
-    mine = webhooks.c.subject == login.caller.subject, webhooks.c.token.is_(None), webhooks.c.disabled.is_(None)
+def follow_login(ports: Ports, login: Caller) -> None:
+    """Renew a person's webhooks in the organisations of a login."""
     with ports.catalogue.reading() as connection:
-        found = connection.execute(sa.select(webhooks).where(*mine)).all()
+        found = connection.execute(_enabled_of(login.subject)).all()
     for webhook in found:
-        if login.caller.role(webhook.organisation) is not None:
+        if login.role(webhook.organisation) is not None:
             _renew(ports, webhook, login)
-        elif not login.is_embedded and webhook.at < login.issued:
-            _disable_after_leaving(ports, webhook, login.caller)
+
+
+def follow_leaver(connection: sa.Connection, caller: Caller, left: Statement, now: float) -> None:
+    """Disable the webhooks that a person added before leaving an organisation."""
+    earlier = _enabled_of(left.subject).where(webhooks.c.organisation == left.organisation, webhooks.c.at < left.reach)
+    for webhook in connection.execute(earlier).all():
+        disable(connection, webhook.id, f"its creator left {left.organisation}")
+        detail = {"id": webhook.id}
+        note(connection, caller, "disable_webhook", None, now, organisation=left.organisation, detail=detail)
 
 
 def disable(connection: sa.Connection, webhook: str, reason: str) -> None:
@@ -58,8 +65,13 @@ def drop_queue(connection: sa.Connection, webhook: str) -> None:
     connection.execute(webhooks.update().where(webhooks.c.id == webhook).values(dropped=webhooks.c.dropped + count))
 
 
-def _renew(ports: Ports, webhook: sa.Row[Any], login: Login) -> None:
-    now, until = ports.clock.now(), login.caller.access_until
+def _enabled_of(person: str) -> sa.Select[Any]:
+    mine = webhooks.c.subject == person, webhooks.c.token.is_(None), webhooks.c.disabled.is_(None)
+    return sa.select(webhooks).where(*mine)
+
+
+def _renew(ports: Ports, webhook: sa.Row[Any], login: Caller) -> None:
+    now, until = ports.clock.now(), login.access_until
     has_expired = webhook.expires is not None and webhook.expires <= now
     if has_expired and login.is_embedded:  # the operator may have given the name to the next guest
         return
@@ -68,10 +80,3 @@ def _renew(ports: Ports, webhook: sa.Row[Any], login: Login) -> None:
         connection.execute(webhooks.update().where(webhooks.c.id == webhook.id, ends_earlier).values(expires=until))
         if is_unconfirmed(webhook):
             connection.execute(deliveries.update().where(deliveries.c.webhook == webhook.id).values(due=now))
-
-
-def _disable_after_leaving(ports: Ports, webhook: sa.Row[Any], caller: Caller) -> None:
-    now, detail = ports.clock.now(), {"id": webhook.id}
-    with ports.catalogue.transaction() as connection:
-        disable(connection, webhook.id, f"its creator left {webhook.organisation}")
-        note(connection, caller, "disable_webhook", None, now, organisation=webhook.organisation, detail=detail)

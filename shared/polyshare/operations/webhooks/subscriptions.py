@@ -13,12 +13,12 @@ from msgspec.structs import replace
 from polyshare.api import WEBHOOK_EVENTS, AddWebhook, Webhook, Webhooks, WebhookTest
 from polyshare.catalogue.locks import lock
 from polyshare.catalogue.position import advance
-from polyshare.catalogue.tables import deliveries, tokens, webhooks
+from polyshare.catalogue.tables import deliveries, webhooks
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Role, check_name
-from polyshare.errors import Conflict, Invalid, NotFound, Unauthenticated
+from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.events import Event
-from polyshare.operations.access import organisation_of
+from polyshare.operations.access import check_role_again, organisation_of
 from polyshare.operations.audit import note
 from polyshare.operations.webhooks import queue
 from polyshare.operations.webhooks.subscribers import WEBHOOKS
@@ -43,11 +43,11 @@ def add(ports: Ports, caller: Caller, body: AddWebhook) -> Webhook:
         asyncio.run(asyncio.wait_for(destinations.addresses(url), _LOOKUP_SECONDS))
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
+        check_role_again(connection, caller, organisation, Role.READER)
         lock(connection, f"webhooks {organisation}")
         others = connection.execute(sa.select(webhooks).where(webhooks.c.organisation == organisation)).all()
         same = next((row for row in others if wanted.items() <= row._asdict().items()), None)
-        token, expires = _token(connection, caller, organisation), _expires(caller, same)
-        enabled = {"at": now, "token": token, "expires": expires, "disabled": None}
+        enabled = {"at": now, "token": caller.token_digest, "expires": _expires(caller, same), "disabled": None}
         if same is not None:
             webhook = same.id
             connection.execute(webhooks.update().where(webhooks.c.id == webhook).values(enabled))
@@ -113,17 +113,6 @@ def _scope(only: str | None) -> str | None:
         return None if only is None else "/".join(map(check_name, only.split("/", 1)))
     except Invalid as error:
         raise Invalid(f"only is {only!r}: write org or org/name, in lower case and without a version") from error
-
-
-def _token(connection: sa.Connection, caller: Caller, organisation: str) -> bytes | None:
-    """The digest of a machine's token; None for a person."""
-    if not caller.is_machine:
-        return None
-    mine = tokens.c.organisation == organisation, tokens.c.by + " (" + tokens.c.name + ")" == caller.subject
-    digest: bytes | None = connection.scalar(sa.select(tokens.c.digest).where(*mine))
-    if digest is None:
-        raise Unauthenticated("the token was revoked: create another with polyshare token create")
-    return digest
 
 
 def _expires(caller: Caller, stored: sa.Row[Any] | None) -> float | None:

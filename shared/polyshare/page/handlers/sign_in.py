@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from polyshare import api
 from polyshare.errors import Unauthenticated
+from polyshare.operations.governance.people import note_invitation
 from polyshare.page.answers import Page, Redirect
 from polyshare.page.sign_in import codes, oidc, sessions
 from polyshare.page.visitors import COOKIE, SIGN_IN_COOKIE, cookie
@@ -31,6 +32,8 @@ def offer_link(call: Call[api.AskSignInCode]) -> Answer:
     """A code that signs a browser in once, with the token of this request."""
     if not call.authorization.startswith("Bearer "):
         raise Unauthenticated("this needs a token: run polyshare login")
+    if call.body.invitation:
+        note_invitation(call.ports, call.caller, "invite")
     seconds = codes.INVITATION_SECONDS if call.body.invitation else codes.BROWSER_SECONDS
     return Answer(200, api.SignInCode(codes.offer(call.ports, call.authorization.removeprefix("Bearer "), seconds)))
 
@@ -44,6 +47,7 @@ def join(call: Call[api.SignInCode]) -> Answer:
     """The token of an invitation, once."""
     token = codes.redeem(call.ports, call.body.code)
     user = caller_of(call.ports, f"Bearer {token}", call.ports.clock.now())
+    note_invitation(call.ports, user, "join")
     return Answer(200, api.Joined(token, next(iter(user.organisations), None)))
 
 

@@ -42,8 +42,8 @@ def create() -> Starlette:
     settings = replace(settings, metrics_token_file=str(Keyring(layout).path("metrics_token")))
     apps = {name: application(name) for name in FUNCTIONS}
     ports = build(settings, partial(inbox_credentials, Path(settings.data), settings))
-    keep_uploaders = InboxKeys(layout, settings.bucket_inbox).keep_uploaders
-    ports = replace(ports, keep_upload_keys=keep_uploaders, limit_inbox_keys=partial(limit_keys, layout, settings))
+    keep_keys = InboxKeys(layout, settings.bucket_inbox).keep
+    ports = replace(ports, keep_inbox_keys=keep_keys, limit_inbox_keys=partial(limit_keys, layout, settings))
     for app in apps.values():
         app.state.ports = ports
     with suppress(Unavailable):  # the next start tries again

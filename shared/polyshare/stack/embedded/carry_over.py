@@ -7,7 +7,7 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 
-_AUDIT = {"audit": "the audit log"}
+_HISTORY = {"audit": "the audit log", "roles": "the list of people"}
 _CREDENTIALS = {
     "tokens": "the machine tokens",
     "sign_ins": "the invitations and sessions",
@@ -28,7 +28,7 @@ _log = logging.getLogger("polyshare")
 
 def carry_over(old: Path, new: Path, *, with_credentials: bool = True) -> None:
     """Copy each table that can still be read, and warn of the others."""
-    tables = _AUDIT | _CREDENTIALS if with_credentials else _AUDIT
+    tables = _HISTORY | _CREDENTIALS if with_credentials else _HISTORY
     for table, contents in tables.items():
         try:
             with closing(sqlite3.connect(new)) as connection, connection:
@@ -43,7 +43,8 @@ def _copy(connection: sqlite3.Connection, table: str) -> None:
     columns = ", ".join(f'"{name}"' for (name,) in shared)
     if not columns:
         return
-    copy = f"INSERT INTO main.{table} ({columns}) SELECT {columns} FROM old.{table}"  # noqa: S608
+    # The rebuild has the admins' newest decisions about roles already, from the journal.
+    copy = f"INSERT OR IGNORE INTO main.{table} ({columns}) SELECT {columns} FROM old.{table}"  # noqa: S608
     if table != "audit":
         connection.execute(copy)
         return

@@ -30,13 +30,13 @@ def issue(key: Mapping[str, str], issuer: str, subject: str, organisations: Mapp
         check_name(organisation, "organisation")
         if role.upper() not in Role.__members__:
             raise Invalid(f"unknown role {role!r}; roles: {', '.join(Role.__members__).lower()}")
-    now = int(time.time())
+    now = time.time()  # with its fraction, because the order of logins decides which one limits the other
     claims = {
         "iss": issuer,
         "sub": subject,
         "aud": AUDIENCE,
         "iat": now,
-        "exp": now + int(seconds),
+        "exp": int(now + seconds),
         "jti": uuid.uuid4().hex,
         "orgs": dict(organisations),
     }

@@ -32,13 +32,15 @@ _UPLOADER = "upload/"  # begins the names of their identities and policies
 _ORGANISATION = "inbox-"  # likewise
 
 
-def inbox_credentials(data: Path, settings: Settings, organisation: str, uploader: Uploader | None) -> InboxCredentials:
+def inbox_credentials(
+    data: Path, settings: Settings, organisation: str, uploader: Uploader | None, holder: str
+) -> InboxCredentials:
     """The credentials of the organisation or of its uploader, ready to use. Raises Invalid or Unavailable."""
     endpoint = settings.s3_public_endpoint or settings.s3_endpoint
     if not identities_path(Layout(data)).exists():
         raise Misconfigured("inbox keys of your own object store need a role: set POLYSHARE_INBOX_ROLE")
     keys = InboxKeys(Layout(data), settings.bucket_inbox)
-    access_key, secret_key = keys.of_uploader(uploader) if uploader else keys.issue(organisation)
+    access_key, secret_key = keys.of_uploader(uploader) if uploader else keys.issue(organisation, holder)
     _wait_until_known(settings, organisation, lambda: (access_key, secret_key))
     return InboxCredentials(
         endpoint=endpoint,
@@ -61,19 +63,20 @@ def limit_keys(layout: Layout, settings: Settings, readable: Callable[[], dict[s
 
 
 class InboxKeys:
-    """Derives a key from the stack's seed, and an organisation's name or a token. So the key never changes."""
+    """Derives a key from the stack's seed, and its holder or its token. So the key never changes."""
 
     def __init__(self, layout: Layout, bucket: str) -> None:
         self._layout, self._bucket = layout, bucket
         self._arn = f"arn:aws:s3:::{bucket}"
 
-    def issue(self, organisation: str) -> tuple[str, str]:
+    def issue(self, organisation: str, holder: str = "") -> tuple[str, str]:
         """The access key and the secret key. The supervisor makes the store reload its keys. Raises Invalid."""
         check_name(organisation, "organisation")
-        access_key, secret_key = self._derive_key(organisation)
+        access_key, secret_key = self._holders_key(organisation, holder)
         with self._changing() as (identities, policies):
             name = _ORGANISATION + organisation
-            identities[name] = self._identity(organisation, is_limited=name in policies)
+            keys = {**_keys_of(identities, name), access_key: secret_key}
+            identities[name] = self._identity(organisation, keys, is_limited=name in policies)
         return access_key, secret_key
 
     def limit(self, readable: Callable[[], dict[str, list[str]]]) -> tuple[str, str] | None:
@@ -86,7 +89,8 @@ class InboxKeys:
             limited = [name.removeprefix(_ORGANISATION) for name in policies if name.startswith(_ORGANISATION)]
             for organisation in sorted({*limited, *limits}):
                 name = _ORGANISATION + organisation
-                identities[name] = self._identity(organisation, is_limited=organisation in limits)
+                keys = _keys_of(identities, name)
+                identities[name] = self._identity(organisation, keys, is_limited=organisation in limits)
                 if organisation in limits:
                     policies[name] = self._limited_statements(organisation, limits[organisation])
                 else:
@@ -100,8 +104,8 @@ class InboxKeys:
     def of_uploader(self, uploader: Uploader) -> tuple[str, str]:
         return self._derive_key(_UPLOADER + uploader.token_digest)
 
-    def keep_uploaders(self, valid: Callable[[], list[Uploader]]) -> None:
-        """Let exactly these uploaders' keys work."""
+    def keep(self, uploaders: Callable[[], list[Uploader]], holders: Callable[[str], list[str]]) -> None:
+        """Let exactly these uploaders' keys work, and withdraw each organisation's keys of other holders."""
         if not identities_path(self._layout).exists():  # the operator's own store
             return
         with self._changing() as (identities, policies):
@@ -109,17 +113,26 @@ class InboxKeys:
                 if name.startswith(_UPLOADER):
                     identities[name] = {"name": name}  # a reload keeps the key of an identity that is only missing
                     policies.pop(name, None)
-            for uploader in valid():
+                elif name.startswith(_ORGANISATION):
+                    organisation = name.removeprefix(_ORGANISATION)
+                    valid = dict(self._holders_key(organisation, holder) for holder in holders(organisation))
+                    keys = {access: secret for access, secret in _keys_of(identities, name).items() if access in valid}
+                    identities[name] = self._identity(organisation, keys, is_limited=name in policies)
+            for uploader in uploaders():
                 name = f"{_UPLOADER}{uploader.organisation}/{uploader.name}"
                 identities[name] = {**identity(name, *self.of_uploader(uploader), ""), "policyNames": [name]}
                 policies[name] = [may_upload(self._arn, uploader.prefix)]  # the action `Write` would allow deleting
 
-    def _identity(self, organisation: str, *, is_limited: bool) -> dict[str, Any]:
+    def _holders_key(self, organisation: str, holder: str) -> tuple[str, str]:
+        return self._derive_key(f"{organisation} {holder}" if holder else organisation)
+
+    def _identity(self, organisation: str, keys: dict[str, str], *, is_limited: bool) -> dict[str, Any]:
         name = _ORGANISATION + organisation
+        credentials = [{"accessKey": access, "secretKey": secret} for access, secret in keys.items()]
         if is_limited:
-            return {**identity(name, *self._derive_key(organisation), ""), "policyNames": [name]}
-        below = f"{self._bucket}/{organisation}/*"
-        return identity(name, *self._derive_key(organisation), f"Read:{below} Write:{below} List:{below}")
+            return {"name": name, "credentials": credentials, "actions": [], "policyNames": [name]}
+        actions = [f"{action}:{self._bucket}/{organisation}/*" for action in ("Read", "Write", "List")]
+        return {"name": name, "credentials": credentials, "actions": actions}
 
     def _limited_statements(self, organisation: str, readable: list[str]) -> list[dict[str, Any]]:
         """rclone and pyarrow send HEAD for the files that they upload. It shows no more than a listing."""
@@ -150,6 +163,11 @@ class InboxKeys:
 
     def _locked(self) -> FileLock:
         return FileLock(self._layout.store / "identities.lock", mode=0o600)
+
+
+def _keys_of(identities: dict[str, Any], name: str) -> dict[str, str]:
+    """The secret keys of an identity, by their access keys."""
+    return {key["accessKey"]: key["secretKey"] for key in identities.get(name, {}).get("credentials", [])}
 
 
 def _derive(seed: str, what: str) -> str:

@@ -14,7 +14,7 @@ from polyshare.errors import (
     Unauthenticated,
 )
 from polyshare.events import EventTokens
-from polyshare.operations.governance import tokens
+from polyshare.operations.governance import people, tokens
 
 
 def caller_of(ports: Ports, authorization: str | None, now: float) -> Caller:
@@ -22,7 +22,8 @@ def caller_of(ports: Ports, authorization: str | None, now: float) -> Caller:
     _, _, token = (authorization or "").partition(f"Bearer {tokens.PREFIX}")
     if token:
         return tokens.caller_of(ports, tokens.PREFIX + token)
-    return ports.authenticator.caller(authorization, now, partial(tokens.follow_creator, ports))
+    login = ports.authenticator.caller(authorization, now, partial(people.follow_login, ports))
+    return people.current(ports, login)
 
 
 def check_platform(ports: Ports, authorization: str | None) -> None:

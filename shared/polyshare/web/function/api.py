@@ -164,12 +164,11 @@ class ApiFunction(Function):
 
 
 async def _authenticate(ports: Ports, route: Route, authorization: str | None) -> Caller:
-    """Raises Unauthenticated. Only a token that is not cached needs a thread."""
-    now = ports.clock.now()
-    if caller := ports.authenticator.known(authorization, now):
-        return caller
+    """Raises Unauthenticated. Each token needs a query, because it may have lost its role."""
+    if authorization is None:
+        return ANONYMOUS
     try:
-        return await together(authorization, partial(caller_of, ports, authorization, now))
+        return await together(authorization, partial(caller_of, ports, authorization, ports.clock.now()))
     except Unauthenticated:
         if route.fleet is None:
             raise

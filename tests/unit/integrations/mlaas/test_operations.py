@@ -445,7 +445,8 @@ def test_downloads_are_in_the_audit_log(client: Client) -> None:
     dataset = client.dataset()
     client.call("GET", f"/dataset/{dataset}", caller=READER)
     assert [(r.subject, r.action) for r in client.world.rows(audit.select()) if r.asset == dataset] == [
-        ("rita", "read")
+        ("alice", "register"),
+        ("rita", "read"),
     ]
 
 

@@ -57,12 +57,12 @@ def test_sweep_recovers_lost_events(world: World) -> None:
 def test_a_tick_during_a_sweep_neither_waits_nor_starts_another(world: World) -> None:
     sweeps = []
 
-    def tick_once_more(_: object) -> None:
+    def tick_once_more(*_: object) -> None:
         sweeps.append(world.clock.time)
         if len(sweeps) == 1:
             world.sweep()
 
-    world.ports = replace(world.ports, keep_upload_keys=tick_once_more)
+    world.ports = replace(world.ports, keep_inbox_keys=tick_once_more)
     world.sweep()
     assert len(sweeps) == 1
     world.sweep()

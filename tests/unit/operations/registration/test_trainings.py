@@ -155,7 +155,8 @@ def test_cancelled_training_fails_with_the_callers_name(world: World) -> None:
     assert row.result_anchored is not None
     with pytest.raises(Conflict, match="failed: there is nothing to cancel"):
         world.govern("cancel", model.id, {})
-    assert [one.action for one in world.rows(sa.select(audit.c.action).where(audit.c.asset == model.id))] == ["cancel"]
+    logged = world.rows(sa.select(audit.c.action).where(audit.c.asset == model.id))
+    assert [one.action for one in logged] == ["register", "cancel"]
 
 
 def test_upload_can_be_cancelled(world: World) -> None:
