@@ -39,7 +39,7 @@ def test_restored_registry_goes_on(tmp_path: Path) -> None:
         old.polyshare("verify", "seen")
         old.clean()  # this one burns down
 
-        assert new.json("restore", str(tmp_path / "backup"))["assets"] == 2
+        assert new.json("restore", str(tmp_path / "backup"), "--undo-later-changes")["assets"] == 2
         assert "another folder" in new.polyshare("restore", str(tmp_path / "backup"), expect=1).stderr
         new.polyshare("up", "--detach")
         assert new.json("audit") == audited
@@ -72,7 +72,7 @@ def test_erasure_after_a_restore_keeps_inbox_files_that_were_never_registered(tm
         s3(key).put_object(Bucket=key.bucket, Key="local/rows/later.csv", Body=b"1")
         old.polyshare("backup", "backup")
         old.polyshare("down")
-        new.polyshare("restore", "backup")
+        new.polyshare("restore", "backup", "--undo-later-changes")
         new.up()
         with new.client() as client:
             client.erase(asset, confirm=asset)

@@ -21,6 +21,8 @@ from polyshare.stack.backup.journal import read_entries
 
 pytestmark = pytest.mark.slow
 
+UNDO = "--undo-later-changes"
+
 # `polyshare backup`, killed before its Nth change in the backup's folder.
 KILLED = """
 import itertools, os, sys
@@ -99,7 +101,7 @@ def test_restored_registry_has_all_that_the_last_finished_backup_had(machine, se
                     saved = dict(live)
                 assert found == saved.keys()
         lose_disk(machine)
-        machine.polyshare("restore", "backup")
+        machine.polyshare("restore", "backup", UNDO)
         machine.up()
         machine.polyshare("trust", "accept", "--yes")
         assert machine.json("check")["damage"] == []
@@ -145,9 +147,9 @@ def test_backup_replaces_no_other_and_damage_is_named(machine, stack):
     (folder / "backup.json").write_text("{")  # its copy still protects that backup
     lose_disk(machine)
     assert "local/first@1: a.csv does not match its digest" in machine.polyshare("check", "older", expect=1).stdout
-    assert "local/first@1: a.csv" in machine.polyshare("restore", "older", expect=1).stderr
+    assert "local/first@1: a.csv" in machine.polyshare("restore", "older", UNDO, expect=1).stderr
     assert not machine.layout.data.exists()
-    assert machine.json("restore", "older", "--allow-damaged")["damage"][0]["subject"] == "local/first@1"
+    assert machine.json("restore", "older", UNDO, "--allow-damaged")["damage"][0]["subject"] == "local/first@1"
     machine.up()
 
     assert machine.json("status", "local/first")["stages"][-1]["stage"] == "damaged"
@@ -193,7 +195,7 @@ def test_way_forward_after_a_restore_that_lost_records(machine):
             machine.polyshare("fetch", f"local/{name}@1", "-o", name, environ=member)
         machine.polyshare("audit-ledger", environ=member)
         lose_disk(machine)
-        said = machine.polyshare("restore", "backup").stdout
+        said = machine.polyshare("restore", "backup", UNDO).stdout
         assert "has signed entries that this log lacks" in said
         assert "polyshare witness new-log" in said
         witness.shutdown()
@@ -218,5 +220,5 @@ def test_way_forward_after_a_restore_that_lost_records(machine):
     (journal,) = (home / "backup").glob("registry-*/ledger/journal")
     for path in (journal, *journal.parent.glob("checkpoint-*")):
         path.unlink()
-    refused = machine.polyshare("restore", "backup", "--allow-damaged", "--data", "other", expect=1)
+    refused = machine.polyshare("restore", "backup", UNDO, "--allow-damaged", "--data", "other", expect=1)
     assert "lacks the registry's contracts" in refused.stderr

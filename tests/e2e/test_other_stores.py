@@ -152,7 +152,8 @@ def test_a_registry_moves_through_every_kind_of_store(emulator, tmp_path):
             for earlier in range(number + 1):
                 check_fetched(machine, f"local/files-{earlier}", tmp_path / f"files-{earlier}")
             machine.polyshare("check")
-            machine.polyshare("backup", backup)
+            machine.polyshare("down")
+            machine.polyshare("backup", backup, "--retire")
 
     again = homes[0].polyshare("restore", backup, "--data", str(tmp_path / "again"), expect=None)
     assert "is in use: restore into new buckets" in again.stderr
@@ -163,7 +164,8 @@ def test_a_killed_restore_continues_in_its_buckets(emulator, tmp_path):
     with Machine(tmp_path).running() as old:
         write_mixed(tmp_path / "files")
         old.polyshare("dataset", "add", "files", "--name", "files")
-        old.polyshare("backup", "backup")
+        old.polyshare("down")
+        old.polyshare("backup", "backup", "--retire")
     new = Registry(tmp_path / "new", emulator("azurite"))
     store, command = as_store(new.emulator.with_buckets(new.name)), ("restore", str(tmp_path / "backup"))
     with subprocess.Popen([polyshare_command(), *command], env=new.environ, start_new_session=True) as restore:

@@ -4,15 +4,16 @@ import os
 import shutil
 import subprocess
 import time
+from pathlib import Path
 
 import pytest
 
 from harness.documentation.manual import blocks
 from harness.machines import releases
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine, polyshare_command, wait_until
 from harness.paths import ROOT
 from polyshare.stack.formats import FORMAT, format_of
-from polyshare.stack.layout import Layout
+from polyshare.stack.layout import Layout, read_json
 from tests.releases import registries
 
 pytestmark = pytest.mark.slow
@@ -29,6 +30,8 @@ def machines(tmp_path):
         old.up()
         old.polyshare("dataset", "add", str(ROOT / "examples/digits"), "--name", "digits")
         old.polyshare("fetch", "local/digits", "-o", "before")
+        old.polyshare("dataset", "add", str(ROOT / "examples/digit.csv"), "--name", "recalled")
+        old.polyshare("share", "local/recalled", "partner")
         (tmp_path / "ci.token").write_text(old.json("token", "create", "ci")["token"])
         yield old, new
     finally:
@@ -42,7 +45,17 @@ def change_with_new_release(new):
     new.polyshare("token", "revoke", "ci")
     digits = new.json("status", "local/digits@1")["id"]
     new.polyshare("erase", digits, "--yes", digits)
+    new.polyshare("revoke", "local/recalled@1", "--reason", "it's poisoned")
+    new.polyshare("unshare", "local/recalled@1", "partner")
     new.polyshare("down")
+
+
+def run_steps(machine, quotation):
+    """Run a block of the manual, with the machine's release."""
+    (steps,) = (block for _, block in blocks("docs/upgrade.md") if quotation in block)
+    environ = {**machine.environ, "PATH": f"{Path(polyshare_command()).parent}:{os.environ['PATH']}"}
+    command = ["sh", "-ec", steps.replace("/var/lib/polyshare", str(machine.layout.data))]
+    subprocess.run(command, env=environ, cwd=machine.home, check=True, timeout=120)
 
 
 def check_earlier_registry(old, names):
@@ -65,10 +78,16 @@ def test_the_saved_copy_runs_with_the_earlier_release(machines):
     change_with_new_release(new)
     assert f"has format {FORMAT}" in old.polyshare("up", expect=1).stderr
 
-    (steps,) = (block for _, block in blocks("docs/upgrade.md") if "saved/format-" in block)
-    subprocess.run(["sh", "-ec", steps.replace("/var/lib/polyshare", str(old.layout.data))], check=True, timeout=60)
-    check_earlier_registry(old, {"digits", "queued"})
+    run_steps(new, "--dry-run")
+    run_steps(old, "mv /var/lib/polyshare")
+    check_earlier_registry(old, {"digits", "recalled", "queued"})
     wait_until(lambda: old.json("status", "local/queued")["state"] == "trained", 240)
+
+    run_steps(old, "sh withdrawals.sh")
+    assert old.json("token", "list")["tokens"] == []
+    assert old.json("status", "local/digits@1")["erased"]
+    assert "it's poisoned" in old.polyshare("status", "local/recalled@1", expect=None).stdout
+    assert old.json("grants", "local/recalled@1")["grants"] == []
 
 
 def test_without_room_for_a_copy_the_upgrade_needs_a_recent_backup(machines):
@@ -87,14 +106,20 @@ def test_without_room_for_a_copy_the_upgrade_needs_a_recent_backup(machines):
     new.polyshare("backup", "backup")
     change_with_new_release(new)
     old.layout.data.rename(old.home / "upgraded")
+    (erasure,) = (
+        command
+        for command in new.json("restore", "backup", "--later", "upgraded", "--data", "restored")["repeated"]
+        if command.startswith("polyshare erase")
+    )
+    assert read_json(old.home / "before/polyshare.json")["id"] in erasure
     old.polyshare("restore", "backup")
-    check_earlier_registry(old, {"digits"})
+    check_earlier_registry(old, {"digits", "recalled"})
 
 
 def test_a_rebuild_saves_the_registry_even_if_its_database_is_damaged(machines):
     old, new = machines
     old.polyshare("down")
     old.layout.database.write_bytes(b"damaged")
-    assert new.json("rebuild")["assets"] == 1
+    assert new.json("rebuild")["assets"] == 2
     saved = Layout(old.layout.data / f"saved/format-{EARLIER}")
     assert (format_of(saved), saved.database.read_bytes()) == (EARLIER, b"damaged")

@@ -96,7 +96,7 @@ def test_upgrade_and_restore(next_release: dict[str, str], tmp_path: Path) -> No
         assert f"has format {NEXT}" in this.polyshare("up", expect=1).stderr
     finally:
         this.clean()
-    restored.polyshare("restore", "backup")
+    restored.polyshare("restore", "backup", "--undo-later-changes")
     assert format_of(restored.layout) == NEXT
     assert execute(f"sqlite:///{restored.layout.database}", "SELECT name, note FROM tokens") == [("ci", None)]
 

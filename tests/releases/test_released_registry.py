@@ -150,7 +150,7 @@ def test_old_backup_is_restored(embedded: UpgradedRegistry, tmp_path: Path, monk
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))  # a client that has seen no ledger newer than the backup
     restored = Machine(tmp_path)
     try:
-        assert restored.json("restore", str(embedded.new.home / "backup"))["assets"] == 11
+        assert restored.json("restore", str(embedded.new.home / "backup"), "--undo-later-changes")["assets"] == 11
         restored.up()
         found = registries.describe(restored)
         for name in ("assets", "grants", "aliases", "tokens", "audit"):
@@ -167,7 +167,8 @@ def test_old_backup_names_its_damage_and_the_next_backup_mends_it(embedded: Upgr
     digits, shared = (embedded.new.json("status", f"local/{name}@1")["id"] for name in ("digits", "shared"))
     shutil.rmtree(backup / "objects/blobs/local" / digits)
     shutil.rmtree(backup / "objects/journal" / shared)
-    refusal = embedded.new.polyshare("restore", str(backup), "--data", str(tmp_path / "data"), expect=1).stderr
+    options = "--data", str(tmp_path / "data"), "--undo-later-changes"
+    refusal = embedded.new.polyshare("restore", str(backup), *options, expect=1).stderr
     assert re.search(r"local/digits@1: \S+ is missing", refusal)
     assert "local/shared@1: the journal lacks it" in refusal
     embedded.new.polyshare("backup", str(backup))

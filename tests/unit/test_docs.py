@@ -26,7 +26,7 @@ _FOLDERS = (
     "tests",
     "tools",
 )
-_EXAMPLES = {"model.py"}  # files that the reader creates
+_EXAMPLES = {"model.py", "withdrawals.sh"}  # files that the reader creates
 _EXAMPLES |= {"pkg/__main__.py", "pkg/train.py", "pkg/types.py"}
 _SHELLS = ("sh", "shell", "bash")
 _BLOCK = re.compile(r"^```(\w*)\n(.*?)^```", re.MULTILINE | re.DOTALL)

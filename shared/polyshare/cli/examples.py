@@ -95,7 +95,7 @@ env remove tensorflow
 service install --host models.example.org
 service remove
 backup backups
-restore backups --data restored
+restore backups --data restored --later old-data
 check
 check backups
 rebuild

@@ -1,7 +1,8 @@
 """Makes sure that an upgrade can be undone, before anything in the data folder changes.
 
 No release opens the data of a later format. So the stopped registry is copied to `saved/format-N`, which is a data
-folder of the earlier release. If that is impossible, the operator must have a backup.
+folder of the earlier release. If that is impossible, the operator must have a backup. The earlier
+release can't read later withdrawals, so `backup.later.as_commands` lists them for the operator to repeat.
 """
 
 from __future__ import annotations

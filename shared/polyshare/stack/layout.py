@@ -39,6 +39,11 @@ class Layout:
         return self.data / "lock"
 
     @property
+    def retired(self) -> Path:
+        """Exists after the last backup before a move, and keeps the registry from starting."""
+        return self.data / "retired"
+
+    @property
     def log(self) -> Path:
         return self.data / "log"
 

@@ -461,10 +461,10 @@ def test_restore(tmp_path):
 
     shutil.copytree(home / "backup", home / "damaged")
     shutil.rmtree(home / "damaged/objects/blobs")
-    refusal = machine.polyshare("restore", "damaged", expect=1).stderr
+    refusal = machine.polyshare("restore", "damaged", "--undo-later-changes", expect=1).stderr
     assert run(*advised(refusal), expect=1).count("local/kept@1") == 25
 
-    command = [polyshare_command(), "restore", "backup"]
+    command = [polyshare_command(), "restore", "backup", "--undo-later-changes"]
     with subprocess.Popen(command, env=machine.environ, cwd=home, stderr=subprocess.PIPE, text=True) as killed:
         next(line for line in killed.stderr if "restoring the objects" in line)
         killed.kill()
@@ -483,7 +483,9 @@ def test_restore(tmp_path):
         finally:
             machine.clean()
         shutil.rmtree(machine.layout.data)
-        accept, new_log = advised(machine.polyshare("restore", "backup", "--data", "my data").stdout)
+        accept, new_log = advised(
+            machine.polyshare("restore", "backup", "--undo-later-changes", "--data", "my data").stdout
+        )
         witness.shutdown()
     with start_witness(json.loads(run([*new_log, "--json"]))["key"]) as witness, machine.running():
         run(accept, typed="y\n")

@@ -11,7 +11,7 @@ from polyshare.cli.examples import _EXAMPLES, examples_of
 
 FILES = ("parcels.csv", "model.onnx", "parcels.proof", "trust.json", "alice.pub", "owner.key")
 ACCOUNT = "0x" + "11" * 20
-FOLDERS = ("photos", "late", "backups")
+FOLDERS = ("photos", "late", "backups", "old-data")
 
 
 def walk(group, path=()):

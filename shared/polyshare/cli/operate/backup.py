@@ -11,10 +11,13 @@ import click
 from polyshare.cli.output import Output, echo, following, style, when, with_json
 from polyshare.cli.stack_options import data_option
 from polyshare.domain.sizes import show_bytes
+from polyshare.errors import Invalid
 from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
     from polyshare.stack.backup.restore import Restored
+
+_FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 
 
 @click.command()
@@ -22,8 +25,9 @@ if TYPE_CHECKING:
 @data_option
 @click.option("--force", is_flag=True, help="Replace the backup of another registry, or a newer state of this one.")
 @click.option("--allow-damaged", is_flag=True, help="Back up a damaged registry, without the files that it lacks.")
+@click.option("--retire", is_flag=True, help="Make the last backup before a move: the stopped registry never restarts.")
 @with_json
-def backup(out: Output, folder: Path, data: str | None, force: bool, allow_damaged: bool) -> None:
+def backup(out: Output, folder: Path, data: str | None, force: bool, allow_damaged: bool, retire: bool) -> None:
     """Back up the registry on this machine to FOLDER, even while it runs. Later backups copy only the changes.
 
     The previous backup stays until the new one is complete. The copy contains all keys of the registry: keep it as
@@ -32,7 +36,9 @@ def backup(out: Output, folder: Path, data: str | None, force: bool, allow_damag
     from polyshare.stack.backup.write import back_up
 
     layout = Layout.find(data)
-    done = back_up(layout, folder.absolute(), force=force, allow_damaged=allow_damaged, say=out.progress.note)
+    done = back_up(
+        layout, folder.absolute(), force=force, allow_damaged=allow_damaged, retire=retire, say=out.progress.note
+    )
 
     def print_text() -> None:
         for one in done.damage:
@@ -43,35 +49,80 @@ def backup(out: Output, folder: Path, data: str | None, force: bool, allow_damag
 
 
 @click.command()
-@click.argument("folder", type=click.Path(exists=True, file_okay=False, path_type=Path))
+@click.argument("folder", type=_FOLDER)
 @data_option
+@click.option("--later", type=_FOLDER, help="Repeat the withdrawals in this old data folder or newer backup.")
+@click.option("--undo-later-changes", is_flag=True, help="Accept that all that was withdrawn later comes back.")
+@click.option("--dry-run", is_flag=True, help="Only print those withdrawals, as commands. FOLDER can be a data folder.")
 @click.option("--allow-damaged", is_flag=True, help="Restore the intact part of a damaged backup.")
 @with_json
-def restore(out: Output, folder: Path, data: str | None, allow_damaged: bool) -> None:
+def restore(
+    out: Output,
+    folder: Path,
+    data: str | None,
+    later: Path | None,
+    undo_later_changes: bool,
+    dry_run: bool,
+    allow_damaged: bool,
+) -> None:
     """Check the backup in FOLDER, and make a registry on this machine from it.
 
-    If the command is interrupted, run it again. Until it has finished, no registry starts in the data folder.
+    It needs --later or --undo-later-changes, unless the backup was made with --retire. If the command is interrupted,
+    run it again. Until it has finished, no registry starts in the data folder.
     """
     from polyshare.stack.backup.restore import restore as run
 
+    if later and undo_later_changes:
+        raise Invalid("use either --later or --undo-later-changes")
+    if dry_run:
+        _print_withdrawals(out, folder, later)
+        return
     layout = Layout.find(data)
     with out.steps() as say:
-        done = run(folder.absolute(), layout, allow_damaged=allow_damaged, say=say)
+        done = run(
+            folder.absolute(),
+            layout,
+            later=later.absolute() if later else None,
+            undo_later_changes=undo_later_changes,
+            allow_damaged=allow_damaged,
+            say=say,
+        )
 
     def print_text() -> None:
         echo(f"restored {done.counts['assets']} assets to {layout.data}, as they were on {when(done.time)}")
-        _print_losses(done)
+        for one in done.damage:
+            echo(f"{style('damaged', fg='red')}  {one}")
+        for command in done.repeated:
+            echo(f"repeated  {command}")
+        if later:
+            echo(f"The tokens, people, keys and audit log are those of {later}.")
+        if undo_later_changes:
+            echo("Later withdrawals are undone: revoke tokens, remove people, and repeat revocations and erasures.")
+        if later or undo_later_changes:
+            _print_losses(done)
         _print_witnesses(done, option="" if data is None else f" --data {shlex.quote(data)}")
 
-    out.answer({**done.counts, "time": done.time, "damage": done.damage, "witnesses": done.witnesses}, print_text)
+    details = {"time": done.time, "damage": done.damage, "witnesses": done.witnesses, "repeated": done.repeated}
+    out.answer({**done.counts, **details}, print_text)
+
+
+def _print_withdrawals(out: Output, folder: Path, later: Path | None) -> None:
+    from polyshare.stack.backup.later import as_commands
+
+    if later is None:
+        raise Invalid("--dry-run lists the withdrawals of a later state: name it with --later")
+    commands = as_commands(folder.absolute(), later.absolute())
+
+    def print_text() -> None:
+        for command in commands:
+            echo(command)
+
+    out.answer({"commands": commands}, print_text)
 
 
 def _print_losses(done: Restored) -> None:
-    for one in done.damage:
-        echo(f"{style('damaged', fg='red')}  {one}")
-    echo("Any later changes are lost: new assets, results, aliases, and changes of access.")
+    echo("Later assets, results, aliases and grants are lost. Unfinished uploads must start again.")
     echo("The numbers of lost versions will be used again.")
-    echo("Repeat later revocations and erasures, and revoke tokens again. Unfinished uploads must start again.")
     if done.counts["rerun"]:
         echo(f"Unfinished jobs that will run again: {done.counts['rerun']}.")
     echo("Clients that saw lost records report a rewritten ledger, until their users run polyshare trust accept.")

@@ -52,11 +52,13 @@ from polyshare.operations.journal.changes import (
     Change,
     JobEnded,
     RequirementSet,
+    Revoked,
 )
 from polyshare.operations.recovery.outdated import REBUILDING, newest_mark
 from polyshare.operations.registration.register import queue_registration
 from polyshare.ports import AssetState
 
+_LOST_REASON = "the ledger has this revocation, but a restore has lost its reason"
 _log = logging.getLogger("polyshare")
 
 
@@ -167,6 +169,8 @@ def _restore(
     for change in (*_changes_before_erasure(registration), *changes):
         if not isinstance(change, JobEnded):
             change.apply(connection, row)
+    if any(state.revocation) and get_asset(connection, asset).revoked is None:  # the journal is from an older backup
+        Revoked(at=now, reason=_LOST_REASON, time=int(now)).apply(connection, row)
 
 
 def _changes_before_erasure(registration: Mapping[str, Any]) -> list[Change]:

@@ -3,6 +3,7 @@
     backup.json                       the index. Replacing it commits a backup; files that it doesn't name are leftovers
     backup.copy.json                  the same, written next: without an index, no object could be found
     backup.lock                       locked while the folder is in use; has the address of the registry's contract
+    backup.last                       names the state of a backup that has retired its registry, until it is restored
     registry-<random>/                ledger, keys and database, as in a data folder
     objects/blobs/<key>               a blob never changes, so consecutive backups share its file
     objects/{journal,inbox}/<SHA-256> these objects can change, so a new version gets a file of its own
@@ -29,6 +30,7 @@ from polyshare.ports import Bucket, Head, StoredObject
 from polyshare.stack.layout import Layout, read_json
 
 INDEX, INDEX_COPY, LOCK, OBJECTS = "backup.json", "backup.copy.json", "backup.lock", "objects"
+LAST = "backup.last"
 STATE = "registry"  # the name of the state's folder up to format 3, and its beginning since
 _LAST_CHARACTER = chr(0x10FFFF)
 
@@ -86,6 +88,11 @@ class Backup:
     @property
     def state(self) -> Layout:
         return Layout(self.folder / self.index.state)
+
+    @property
+    def is_last(self) -> bool:
+        """Whether no later state of its registry exists."""
+        return bool(read_json(self.folder / LAST) == self.index.state)
 
     def head(self, bucket: Bucket, key: str) -> Head | None:
         with suppress(NotFound):

@@ -39,6 +39,13 @@ def check_not_newer(old: Backup, new: Backup, entries: dict[str, AssetJournal]) 
         raise Conflict(f"{old.folder} has a newer state of this registry, with {'; '.join(losses)}")
 
 
+def lacks_audit_entries(database: Path, other: Path) -> bool:
+    """Whether a saved database lacks the newest entry of another one's audit log."""
+    with suppress(sqlite3.Error):  # a damaged database has nothing that could be lost
+        return any(not query(database, _SAME_AUDIT, *entry) for entry in query(other, _NEWEST_AUDIT))
+    return False
+
+
 def _losses(old: Backup, new: Backup, entries: dict[str, AssetJournal]) -> Iterator[str]:
     gone = old.index.objects[Bucket.JOURNAL].keys() - new.index.objects[Bucket.JOURNAL].keys()
     erased = {asset for asset, entry in entries.items() if entry.is_erased}  # an erasure deletes the changes
@@ -49,10 +56,8 @@ def _losses(old: Backup, new: Backup, entries: dict[str, AssetJournal]) -> Itera
     old_ledger, new_ledger = (NodeFolder.of(one.state.data).journal.path for one in (old, new))
     if old_ledger.exists() and not _begins_with(new_ledger, old_ledger):
         yield "further transactions of the ledger"
-    with suppress(sqlite3.Error):  # a damaged database has nothing that could be lost
-        for entry in query(old.state.database, _NEWEST_AUDIT):
-            if not query(new.state.database, _SAME_AUDIT, *entry):
-                yield "further entries of the audit log"
+    if lacks_audit_entries(new.state.database, old.state.database):
+        yield "further entries of the audit log"
 
 
 def _begins_with(path: Path, beginning: Path) -> bool:

@@ -22,7 +22,7 @@ from polyshare.operations.recovery.check import Damage
 from polyshare.ports import Bucket
 from polyshare.stack.backup.folder import Backup
 
-_REGISTERED = """
+REGISTERED = """
     SELECT id, organisation, name, version, journalled FROM assets
     WHERE record IS NOT NULL AND state NOT IN ('uploading', 'registering')
 """
@@ -83,7 +83,7 @@ def read_document(backup: Backup, key: str) -> dict[str, Any] | None:
 def gaps(database: Path, entries: dict[str, AssetJournal]) -> Iterator[Damage]:
     """What a database that was saved before the journal knows, and the journal lacks."""
     try:
-        rows = query(database, _REGISTERED)
+        rows = query(database, REGISTERED)
     except sqlite3.Error as error:
         yield Damage(database.name, f"can't be read, so the audit log, tokens and webhooks are lost: {error}")
         return

@@ -5,22 +5,23 @@ from __future__ import annotations
 import os
 import shutil
 from collections.abc import Callable, Sequence
-from contextlib import closing
+from contextlib import ExitStack, closing
 from dataclasses import dataclass
 from pathlib import Path
-from time import sleep
+from time import gmtime, sleep, strftime
 
 from polyshare.bootstrap import build
 from polyshare.disk.progress import Silent
-from polyshare.errors import Misconfigured, Mismatch
+from polyshare.errors import Conflict, Misconfigured, Mismatch
 from polyshare.ledger.embedded.log import Standing
 from polyshare.ledger.embedded.node import NodeFolder
 from polyshare.operations.recovery.check import CheckTally, Damage
 from polyshare.operations.uploads.damage import mark
 from polyshare.ports import Bucket
 from polyshare.settings import Settings
-from polyshare.stack.backup.folder import Backup, locked
+from polyshare.stack.backup.folder import LAST, Backup, locked
 from polyshare.stack.backup.inspect import LEDGER, inspect, listed, open_backup
+from polyshare.stack.backup.later import adopt_credentials, opened_later, repeat_withdrawals
 from polyshare.stack.backup.restore_inbox import RestoredDrop, mark_as_ingested, restore_inbox
 from polyshare.stack.backup.restore_objects import put_all
 from polyshare.stack.backup.restore_store import claim_store, release_store
@@ -36,29 +37,55 @@ class Restored:
     time: float  # of the backup, in Unix seconds
     damage: list[Damage]
     witnesses: dict[str, Standing]  # by URL
+    repeated: list[str]  # the later withdrawals of assets, as commands
 
 
-def restore(folder: Path, layout: Layout, *, allow_damaged: bool = False, say: Callable[[str], None]) -> Restored:
+def restore(
+    folder: Path,
+    layout: Layout,
+    *,
+    later: Path | None = None,
+    undo_later_changes: bool = False,
+    allow_damaged: bool = False,
+    say: Callable[[str], None],
+) -> Restored:
     """Make a registry in a data folder that is empty or new, or in which a restore has not finished.
 
     Its files go to the store that the environment selects, which can be of another kind than that of the backup.
-    Raises Mismatch for a damaged backup; with `allow_damaged`, its intact part is restored.
+    It repeats the withdrawals of the `later` data folder or backup. Raises Conflict if they are unknown, unless
+    `undo_later_changes` is set. Raises Mismatch for a damaged backup; with `allow_damaged`, it restores the rest.
     """
     if "POLYSHARE_DATABASE" in os.environ:
         raise Misconfigured("a restore works only with the embedded database: unset POLYSHARE_DATABASE")
     os.umask(0o077)
-    arguments = [str(folder), "--allow-damaged"] if allow_damaged else [str(folder)]
-    with drafting(layout, arguments) as draft:
+    arguments = [str(folder), "--later", str(later)] if later else [str(folder)]
+    if undo_later_changes:
+        arguments.append("--undo-later-changes")
+    if allow_damaged:
+        arguments.append("--allow-damaged")
+    with drafting(layout, arguments) as draft, ExitStack() as copies:
         with locked(folder, writing=False):
+            backup = open_backup(folder)
+            is_last = backup.is_last
+            if not (later or is_last or undo_later_changes):
+                _refuse_unknown_withdrawals(backup)
+            later_state = copies.enter_context(opened_later(later, folder)) if later else None
             say("checking the backup")
-            backup, damage = inspect(open_backup(folder), CheckTally(), Silent())
+            backup, damage = inspect(backup, CheckTally(), Silent())
             _refuse_damage(folder, damage, allow_damaged)
             draft.begin()
             _restore_state(backup, draft.layout, damage)
+            if later_state:
+                adopt_credentials(later_state, draft.layout)
             drops = _restore_objects(backup, draft.layout, say)
         say("rebuilding the catalogue")
         counts = _rebuild(draft.layout)
         mark_as_ingested(draft.layout.database, drops)
+        repeated = []
+        if later_state:
+            say("repeating later withdrawals")
+            with opened(draft.layout, say) as ports:
+                repeated = repeat_withdrawals(later_state, ports)
         settings = Settings.read({"POLYSHARE_SETTINGS": str(draft.layout.settings)})
         with closing(build(settings)) as ports:
             mark(
@@ -67,7 +94,9 @@ def restore(folder: Path, layout: Layout, *, allow_damaged: bool = False, say: C
         draft.move_out()
         witnesses = {witness.url: standing for witness, standing in NodeFolder.of(layout.data).log.ask_witnesses()}
     release_store(settings)
-    return Restored(counts, backup.index.time, damage, witnesses)
+    if is_last:
+        _end_move(folder, say)
+    return Restored(counts, backup.index.time, damage, witnesses, repeated)
 
 
 def _restore_state(backup: Backup, draft: Layout, damage: Sequence[Damage]) -> None:
@@ -95,6 +124,24 @@ def _rebuild(draft: Layout) -> dict[str, int]:
     for path in draft.data.glob(f"{draft.database.name}.before-*"):  # the backup has it
         path.unlink()
     return counts
+
+
+def _end_move(folder: Path, say: Callable[[str], None]) -> None:
+    """The registry goes on now, so its backup is no longer the last state."""
+    try:
+        (folder / LAST).unlink()
+    except OSError as error:
+        say(f"warning: delete {folder / LAST}, or a second restore would undo later changes: {error.strerror}")
+
+
+def _refuse_unknown_withdrawals(backup: Backup) -> None:
+    made = strftime("%Y-%m-%d %H:%M UTC", gmtime(backup.index.time))
+    raise Conflict(
+        f"nothing was restored, as all that was withdrawn since {made} would come back:",
+        "revoked tokens, replaced keys, removed people, erased and revoked assets, and former readers.",
+        "To repeat these withdrawals, add --later with the old data folder or a newer backup.",
+        "If you have neither, add --undo-later-changes: see docs/backup.md#restore",
+    )
 
 
 def _refuse_damage(folder: Path, damage: Sequence[Damage], allow_damaged: bool) -> None:

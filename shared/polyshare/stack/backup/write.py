@@ -8,7 +8,7 @@ import shutil
 import sqlite3
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -25,6 +25,7 @@ from polyshare.stack.backup import guard
 from polyshare.stack.backup.folder import (
     INDEX,
     INDEX_COPY,
+    LAST,
     LOCK,
     OBJECTS,
     STATE,
@@ -41,9 +42,9 @@ from polyshare.stack.backup.journal import AssetJournal, gaps, read_entries
 from polyshare.stack.backup.objects import Copier
 from polyshare.stack.backup.state import copy_state, ledger_position
 from polyshare.stack.embedded.opened import opened
-from polyshare.stack.embedded.parts import check_embedded_database
+from polyshare.stack.embedded.parts import check_embedded_database, holder
 from polyshare.stack.formats import check_format
-from polyshare.stack.layout import Layout, read_json
+from polyshare.stack.layout import Layout, read_json, write_json
 
 _ATTEMPTS = 3
 _ANCHOR_SECONDS = 0.5  # in which the embedded ledger writes the waiting records
@@ -58,11 +59,15 @@ class BackedUp:
     damage: list[Damage]
 
 
-def back_up(layout: Layout, folder: Path, *, force: bool = False, allow_damaged: bool = False, say: Say) -> BackedUp:
+def back_up(
+    layout: Layout, folder: Path, *, force: bool = False, allow_damaged: bool = False, retire: bool = False, say: Say
+) -> BackedUp:
     """Copy a registry, which can be running, to a folder that only its owner can read.
 
     Raises Conflict if the folder has a backup that this one would not contain, unless `force` is set. Raises Mismatch
     if the backup would be incomplete, unless `allow_damaged` is set. The old backup stays after any error.
+
+    With `retire`, the registry must be stopped, and never starts again. So this backup has all its withdrawals.
     """
     check_format(layout)
     if not layout.trust_root.exists():
@@ -75,7 +80,7 @@ def back_up(layout: Layout, folder: Path, *, force: bool = False, allow_damaged:
     folder.mkdir(parents=True, exist_ok=True)
     guard.check_folder(folder)
     folder.chmod(0o700)
-    with locked(folder, writing=True):
+    with locked(folder, writing=True), _retiring(layout) if retire else nullcontext():
         old = None
         with _overruled(force, say):
             old = Backup.find(folder)
@@ -92,6 +97,8 @@ def back_up(layout: Layout, folder: Path, *, force: bool = False, allow_damaged:
                     raise Mismatch("no backup was made, as the registry is damaged:", *lines, way_out)
         _commit(new)
         (folder / LOCK).write_text(registry)
+        if retire:
+            write_json(folder / LAST, new.index.state)
         _note_backup(layout, new.index.time, say)
         _remove_leftovers(new)
     return BackedUp(sum(map(len, new.index.objects.values())), writer.copier.copied_bytes, damage)
@@ -169,6 +176,22 @@ class _Writer:
             for entry, file in files
             if file["key"] in problems
         ]
+
+
+@contextmanager
+def _retiring(layout: Layout) -> Iterator[None]:
+    """Keep the registry from starting, and undo that if the backup fails."""
+    was_retired = layout.retired.exists()
+    layout.retired.touch()
+    try:
+        sync(layout.data)
+        if holder(layout) is not None:
+            raise Conflict("no backup was made: stop the registry before you retire it, so that no change is lost")
+        yield
+    except BaseException:
+        if not was_retired:
+            layout.retired.unlink()
+        raise
 
 
 @contextmanager

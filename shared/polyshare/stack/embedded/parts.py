@@ -133,6 +133,11 @@ class Stack:
 
     def migrate(self) -> None:
         """Migrate an existing registry. Raises Misconfigured if its database is missing, and as `migrate` does."""
+        if self.layout.retired.exists():
+            raise Conflict(
+                f"the registry in {self.layout.data} was retired by its last backup: restore that backup"
+                " (docs/stores.md#move-to-another-store)"
+            )
         _check_same_store(self.layout, self._chosen.get("store_url", ""))
         database = self._chosen.get("database", f"sqlite:///{self.layout.database}")
         if self.layout.trust_root.exists() and "database" not in self._chosen:
