@@ -43,7 +43,7 @@ class Preview:
 def preview(ports: Ports, caller: Caller, document: AssetDocument, charset: str = "") -> Preview:
     listed = sizes(ports, caller, document)
     card = card_html(ports, caller, document.id, listed)
-    rows = excerpt(ports, caller, document, listed, charset=charset)
+    rows = None if document.is_recalled() else excerpt(ports, caller, document, listed, charset=charset)
     small = [path for path, size in listed.items() if size <= LARGEST_SHOWN]
     images, sounds = ([path for path in small if _ending(path) in kinds][:_MEDIA] for kinds in (IMAGES, SOUNDS))
     return Preview(card, rows, images, sounds)

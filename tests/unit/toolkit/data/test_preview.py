@@ -34,6 +34,15 @@ def test_first_rows_are_shown(name, tmp_path):
     assert all("".join(f"<td>{cell}</td>" for cell in row) in html for row in ROWS[:8])
 
 
+def test_revoked_dataset_has_no_preview(tmp_path):
+    http = HttpWorld(tmp_path)
+    dataset = http.world.dataset({"a.csv": b"size,town\n1,Brno\n2,Kiel\n"}).id
+    http.world.govern("revoke", dataset, {"reason": "poisoned"})
+    reply = http.call("page", "GET", f"/assets/{dataset}", caller=ALICE, headers={"accept": "text/html"})
+    assert b"poisoned" in reply.body
+    assert b"Brno" not in reply.body
+
+
 def test_page_asks_for_the_character_set(tmp_path_factory):
     files = {"a.csv": "size,town\n1,Brno\n2,Třebíč\n".encode("cp1250")}
     refused = page(tmp_path_factory.mktemp("refused"), files)
