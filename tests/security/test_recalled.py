@@ -162,6 +162,20 @@ def test_records_stay_readable(late, revoked, capsys):
             getattr(client, method)(MODEL)
 
 
+@pytest.mark.parametrize("revoked", [DATASET, MODEL])
+def test_a_refused_fetch_tells_the_folder(late, revoked, capsys, monkeypatch):
+    monkeypatch.setattr(sys, "platform", "darwin")  # so it needs no sandbox
+    fetch, run = ["fetch", MODEL, "--onnx", "-o", "copy"], ["run", "copy", "--input", "rows.csv"]
+    assert (main(fetch), main(run)) == (0, 0)
+    late.govern("revoke", revoked, {"reason": "poisoned"})
+    late.world.settle()
+    capsys.readouterr()
+    assert main(fetch) == 1
+    assert MODEL in capsys.readouterr().err
+    assert main(run) == 1
+    assert "revoked" in capsys.readouterr().err.lower()
+
+
 def test_a_file_system_that_has_read_a_model_learns_of_its_recall(late):
     files = fsspec.filesystem("polyshare", skip_instance_cache=True)
     assert files.cat(f"{MODEL}/number") == b"1"

@@ -10,6 +10,7 @@ from pathlib import Path
 from polyshare import api
 from polyshare.client import queries
 from polyshare.client.connection import Connection
+from polyshare.client.files import working_copy
 from polyshare.client.files.download import open_listing
 from polyshare.client.files.fetch import Fetched, fetch
 from polyshare.client.files.next_version import Edited
@@ -42,10 +43,10 @@ def fetch_asset(
     """Download an asset's files into a folder. Raises Conflict if it is recalled before they are in place."""
     document, report = check(connection, ref, proven=False, max_age=max_age)  # `verify` says what is open
     name = reference_of(document)
-    if not allow_revoked:
-        document.refuse_revoked(name)
-        if report.revoked_sources:  # the lineage ends at a source that the user can't read
-            raise Conflict(why_unusable(name, None, FETCH_ANYWAY))
+    is_recalled = document.is_recalled() or report.revoked_sources  # the lineage can end at an unreadable source
+    if is_recalled and not allow_revoked:
+        working_copy.renew_proof(folder, document)
+        raise Conflict(why_unusable(name, document.revoked.reason if document.revoked else None, FETCH_ANYWAY))
 
     def check_still_usable() -> None:
         current = queries.status(connection, document.id)

@@ -61,18 +61,20 @@ def fetch(
     """
     with out.client() as client:
         document = client.document(ref)
-        if onnx and not allow_revoked:  # the translation's refusal would name only its UUID
-            document.refuse_revoked(ref)
         name = document.name or document.id
-        wanted: str | AssetDocument = ref
         if onnx:
             name += "-onnx"
-            wanted = _translation(client, ref, max_age)
         if part != "main":
             name += f"-{part}"
         folder = output or Path(name)
         download = partial(client.fetch, force=force, progress=out.progress, allow_revoked=allow_revoked)
-        fetched = download(wanted, folder, paths=paths, part=part, max_age=max_age)
+        try:
+            wanted = _translation(client, ref, max_age) if onnx else ref
+            fetched = download(wanted, folder, paths=paths, part=part, max_age=max_age)
+        except Conflict:
+            if onnx and not allow_revoked:  # the translation's refusal names only its UUID
+                document.refuse_revoked(ref)
+            raise
         if part == "report" and document.kind == "model" and document.state == "failed" and not paths:
             with suppress(Forbidden, NotFound):  # only the readers of the data get the working folder
                 if client.work_files(document.id):  # a plain script keeps its checkpoints there

@@ -12,7 +12,9 @@ from pathlib import Path
 import msgspec
 
 from polyshare.api import AssetDocument
+from polyshare.client.files.lock import locked
 from polyshare.client.files.update import Occupied
+from polyshare.disk.progress import Silent
 from polyshare.domain import decoding
 from polyshare.domain.listing import FileList, ListedFile, write
 from polyshare.domain.manifest import LIST
@@ -43,13 +45,28 @@ def files(folder: Path, document: AssetDocument) -> Sequence[ListedFile]:
 
 def save(folder: Path, document: AssetDocument, listing: FileList, partial: Path) -> None:
     """Write the document, and the list of files if it needs one."""
-    temporary = partial / f"document-{os.urandom(4).hex()}"
+    temporary = partial / f"list-{os.urandom(4).hex()}"
     if not _needs_list(document) and _needs_list(read(folder)):
         (folder / LIST).unlink(missing_ok=True)
     if _needs_list(document) and not _has_list(folder, listing):
         with temporary.open("wb") as target:
             write(listing, target)
         temporary.replace(folder / LIST)
+    _write(folder, document, partial)
+
+
+def renew_proof(folder: Path, document: AssetDocument) -> None:
+    """If the folder has this version, save its current proof there, so that offline checks see a recall."""
+    saved = read(folder)
+    if saved is None or saved.id != document.id or document.proof is None:
+        return
+    renewed = msgspec.structs.replace(saved, revoked=document.revoked, lineage=document.lineage, proof=document.proof)
+    with suppress(OSError), locked(folder, Silent()) as partial:  # the folder can be read-only
+        _write(folder, renewed, partial)
+
+
+def _write(folder: Path, document: AssetDocument, partial: Path) -> None:
+    temporary = partial / f"document-{os.urandom(4).hex()}"
     temporary.write_bytes(msgspec.json.format(msgspec.json.encode(document), indent=2) + b"\n")
     temporary.replace(folder / DOCUMENT)
 
