@@ -54,7 +54,7 @@ test-slow: setup-dev .make/stores  ## the tests that need servers, sandboxes or 
 
 # The modules that a client on Windows never runs. In all others, mypy finds the names that Windows lacks.
 NOT_ON_WINDOWS := ^functions/ polyshare/(operations|page|toolkit/observer|toolkit/programs|ledger/embedded|client/local)/ stack/(?!layout). \
-  jobs/(local/|argo/offline|launcher/(child|repeatable)|files|outputs) sandbox/(isolation/|supervision/|environment|install) data/preview isolated_find serving/hook web/process
+  jobs/(local/|row_search/__main__|argo/offline|launcher/(child|repeatable)|files|outputs) sandbox/(isolation/|supervision/|environment|install) data/preview isolated_find serving/hook web/process
 
 lint: setup-dev  ## style, types for Linux and for Windows, and the layers of imports
 	$(BIN)/ruff check .
