@@ -2,6 +2,7 @@
 
 import pytest
 
+from harness.worlds.manual_job import ManualJob
 from harness.worlds.world import ALICE, World, rebuilt
 from polyshare.catalogue.tables import assets
 from polyshare.errors import PolyshareError
@@ -79,6 +80,20 @@ def test_an_erasure_ends_the_job_that_the_backup_has_unfinished():
     assert states.repeat().count("erase") == 2
     assert all(states.restored.row(assets, asset).erased for asset in states.ids)
     assert [one.key for one in states.restored.store.list(Bucket.BLOBS, "acme/")] == []
+
+
+def test_pruned_work_files_are_deleted_again():
+    def trained(world):
+        model = world.model(world.dataset().id, name="long", translate=False).id
+        ManualJob(world).complete({"model.bin": b"1"}, work={"last.pt": b"2"})
+        world.settle()
+        return model
+
+    states = States(trained)
+    assert states.restored.get("fetch_asset", f"/{states.ids}/work").files
+    states.later.govern("prune", "acme/long", {"work": True, "confirm": [states.ids]})
+    assert len(states.repeat()) == 1
+    assert not rebuilt(states.restored).get("fetch_asset", f"/{states.ids}/work").files
 
 
 def test_a_cancelled_job_does_not_run_again():
