@@ -203,12 +203,10 @@ def organisation_of(caller: Caller, organisation: str | None, *, role: Role = Ro
         raise Forbidden(f"this token can only get a key for {caller.uploader.prefix} in the inbox")
     if organisation is None:
         choices = caller.organisations_as(role)
-        if len(choices) != 1:
-            raise Invalid(
-                f"you are {role.name.lower()} in {len(choices)} organisations: name one with organisation"
-                if choices
-                else f"you are {role.name.lower()} in no organisation: ask an admin for the role"
-            )
+        if not choices:
+            raise Forbidden(f"you are {role.name.lower()} in no organisation: ask an admin for the role")
+        if len(choices) > 1:
+            raise Invalid(f"you are {role.name.lower()} in {len(choices)} organisations: name one with organisation")
         organisation = choices[0]
     check_name(organisation, "organisation")
     actual = caller.role(organisation)

@@ -52,5 +52,5 @@ def matching(person: str, action: str, since: float, until: float) -> list[sa.Co
         is_about_person = audit.c.detail["person"].as_string() == person
         conditions.append((audit.c.subject == person) | is_of_token | is_about_person)
     if action:
-        conditions.append(audit.c.action == action)
+        conditions.append(audit.c.action.in_({action.replace("_", " "), action.replace(" ", "_")}))  # both occur
     return conditions

@@ -62,7 +62,7 @@ def _revoked_version(client: Client, asset: str) -> str:
 def _print_revoked(found: Governed, version: str, reason: str) -> None:
     """The advice must give the exact version: after a rollback, an alias points to a good one."""
     echo(f"{style('revoked', fg='red', bold=True)} {version}: {reason}")
-    _print(found)
+    _print(found, others="source revoked")
     if any(one.governable and not one.revoked for one in found.descendants):
         command = shell.join(["polyshare", "revoke", version, "--reason", reason, "--descendants"])
         echo(f"to also revoke what was made from it, run {command}")
@@ -168,11 +168,12 @@ def _inbox_loss(copy: InboxCopy) -> str:
     return f"these objects are deleted: {names}{more}"
 
 
-def _print(found: Governed) -> None:
-    rows = [
-        (label(one.organisation, one.name, one.version, "(unnamed)"), one.kind.replace("_", " "), one.id, _of(one))
-        for one in found.descendants
-    ]
+def _print(found: Governed, others: str = "in use") -> None:
+    """`others` is the standing of the descendants that are neither revoked nor erased themselves."""
+    rows = []
+    for one in found.descendants:
+        name = label(one.organisation, one.name, one.version, "(unnamed)")
+        rows.append((name, one.kind.replace("_", " "), one.id, _of(one, others)))
     if rows:
         table(["MADE FROM IT", "KIND", "ID", "STANDING"], rows)
     readers = [*found.fetched_by, *(f"user {one}" for one in found.fetched_by_users)]
@@ -186,8 +187,8 @@ def _print(found: Governed) -> None:
     )
 
 
-def _of(one: Descendant) -> str:
+def _of(one: Descendant, others: str) -> str:
     marks = {"revoked": one.revoked, "erased": one.erased}
     if withdrawn := [mark for mark, applies in marks.items() if applies]:
         return ", ".join(withdrawn)
-    return "in use" if one.governable else f"in use: ask {one.organisation} to revoke or erase it"
+    return others if one.governable else f"{others}: ask {one.organisation} to revoke or erase it"

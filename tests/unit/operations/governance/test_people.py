@@ -203,5 +203,6 @@ def test_the_audit_log_is_filtered_by_person_action_and_time(registry, database)
     registry.set_role("alice", "reader")
     assert actions(person="alice") == ["invite", "join", "create_token", "register", "set role"]
     assert actions(action="register") == ["register"] * 2
+    assert actions(action="set_role") == actions(action="set role") != []
     assert actions(since=moment) == ["set role", "lower_token"]
     assert actions(person="alice2", until=moment) == ["register"]
