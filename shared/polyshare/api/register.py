@@ -74,7 +74,7 @@ class RegisterImportedModel(Registration, kw_only=True):
     visibility_like: Ref | None = None
     """A model whose privacy is kept, or its chosen visibility if the datasets have the same names."""
     allow_revoked: bool = False
-    """Accept revoked datasets in `trained_on`."""
+    """Accept revoked datasets in `trained_on`, and the files of a recalled model."""
 
 
 def _about(description: str, metavar: str | None = None) -> Meta:

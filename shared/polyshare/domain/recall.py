@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 USE_ANYWAY = "add --allow-revoked (allow_revoked in Python and HTTP)"
+IMPORT_ANYWAY = "import its files anyway with polyshare model import --allow-revoked"
 FETCH_ANYWAY = "get it for an audit with polyshare fetch --allow-revoked"
 
 

@@ -22,6 +22,7 @@ from polyshare.operations import journal
 from polyshare.operations.access import readable_among
 from polyshare.operations.audit import REGISTRY, note
 from polyshare.operations.journal.changes import ReadersWithheld
+from polyshare.operations.originals import trained_original
 from polyshare.operations.rule import NOT_ERASED, READABLE, caller_values, meets
 
 _links = parents.alias("resumed")
@@ -90,7 +91,7 @@ def withhold(connection: sa.Connection, ports: Ports, model: Asset) -> bool:
     Returns whether it has lost readers.
     """
     now = ports.clock.now()
-    findings = recorded_row_values(model)
+    findings = recorded_row_values(trained_original(connection, model))
     unconfirmed = [finding for finding in findings if finding.kind not in (model.revealed or ())]
     if not unconfirmed:
         return False

@@ -19,7 +19,6 @@ from polyshare.disk import folder
 from polyshare.disk.folder import LocalSource
 from polyshare.disk.progress import Progress
 from polyshare.domain import inheritance
-from polyshare.domain.assets import reference_of
 from polyshare.domain.selection import Selection
 
 
@@ -78,8 +77,6 @@ def import_model(
         origin = replace(origin, metadata={**origin.metadata, "framework": framework})
     fetched = edited.version_of(owner, short)
     fields = _metadata(connection, fetched, origin, sources, details, progress)
-    if fetched and len(fetched.lineage) > 1 and not trained_on:
-        progress.note(f"{reference_of(fetched)} states its datasets, but this version has no --trained-on")
     fields = signed("imported_model", owner, short, fields, lambda: next_metadata.root(sources), details.sign)
     sources = folder.pack(sources)
     request = api.RegisterImportedModel(

@@ -89,7 +89,8 @@ class Registration(Translation, Reading):
         Its framework is detected, unless `metadata` has the field `framework`.
 
         Args:
-            trained_on: References to its datasets. Only you vouch for them.
+            trained_on: References to its datasets. Only you vouch for them. A copy of a registered model also
+                gets that model's datasets.
             all_formats: With `hf://`: download the weights in all formats. Default: in one, preferably safetensors.
             unpack: Register the files of a .tar.gz archive, such as SageMaker's `model.tar.gz`, instead of the archive.
             example: Also start a translation with this example, which stays private. See `translate`.

@@ -20,12 +20,14 @@ from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.files import file_rows
 from polyshare.context import Ports
 from polyshare.domain import decoding, row_values
+from polyshare.domain.assets import Kind
 from polyshare.domain.job_request import trained_by
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.row_values import Finding, Reveal, in_files
 from polyshare.domain.saved import spare_checkpoints, unrecognised_files, was_searched_for_row_values
 from polyshare.errors import Invalid, NotFound, Unavailable
 from polyshare.operations.governance.following import translations_of
+from polyshare.operations.originals import trained_original
 from polyshare.operations.readers import recorded_row_values
 from polyshare.operations.uploads.source_copies import source_copies
 from polyshare.operations.uploads.stored_files import StoredFiles
@@ -53,10 +55,13 @@ Files = Mapping[str, sa.Row[Any]]  # by path
 
 
 def row_values_of(ports: Ports, model: Asset) -> list[Finding]:
-    """The findings about a trained model, which hold for its translations too. Other assets have none.
+    """The findings about a trained model, which hold for its translations and copies too. Other assets have none.
 
     This can read the store, so it must hold no lock.
     """
+    if model.kind == Kind.IMPORTED_MODEL:
+        with ports.catalogue.reading() as connection:
+            model = trained_original(connection, model)
     if model.training_request is None:
         return []
     findings = recorded_row_values(model)

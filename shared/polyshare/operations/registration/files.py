@@ -70,6 +70,7 @@ def register_imported(
         inline=inline_files(body.files),
         stored=stored,
         like=find_readable(ports, caller, body.visibility_like) if body.visibility_like else None,
+        allow_revoked=body.allow_revoked,
     )
     return declare(ports, caller, declaration, key)
 

@@ -219,7 +219,7 @@ def acknowledge(ports: Ports, row: Asset) -> Asset:
             return get_asset(connection, row.id)
         add_stage(connection, row.id, State.REGISTERED, now)
         note(connection, Caller(row.owner), "register", row, now)
-        if row.source_copies:
+        if row.source_copies or (row.kind == Kind.IMPORTED_MODEL and links_of(connection, row)):
             withhold(connection, ports, get_asset(connection, row.id))
         queue_registration(connection, ports, row)
         outbox.append(connection, events.ASSET_REGISTERED, subject=row.id, ports=ports)
