@@ -121,7 +121,8 @@ def test_commands_for_a_local_registry_say_how_to_use_another(command, capsys):
     ],
 )
 def test_what_needs_linux_is_refused_at_once(example, tmp_path, capsys):
-    (tmp_path / "backups").mkdir()
+    for folder in ("backups", "old-data"):
+        (tmp_path / folder).mkdir()
     assert main(shlex.split(example)[1:]) == 2
     assert "needs Linux, and this is Windows" in capsys.readouterr().err
 

@@ -35,6 +35,8 @@ TOURS = {
         ("token print", r"\S{40}"),
         ('login --url {url} --token {token} --save "ci profile.json"', r"\$env:POLYSHARE_CONFIG = 'ci profile.json'"),
         ("token revoke ci", "revoked ci"),
+        ("token people", "alice +admin"),
+        ("token role bob none --force", "bob +none"),
         ("doctor", "needs Linux", 2),
         ("inbox credentials", "aws --endpoint-url"),
         ("webhook add {receiver}", r"(?P<webhook>[0-9a-f-]{36})"),
