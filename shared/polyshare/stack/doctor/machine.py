@@ -152,12 +152,12 @@ def _sandbox(layout: Layout) -> Iterator[Finding]:
 
 
 def _has_open_port(layout: Layout) -> bool:
-    """Whether the running node listens in this network namespace. It may have started before namespaces worked."""
+    """Whether the running node lacks a network of its own. It may have started before namespaces worked."""
     import psutil
 
     with suppress(psutil.NoSuchProcess, KeyError):  # another check reports a node that doesn't run
         node = psutil.Process((read_json(layout.stack) or {})["pids"]["chain"])
-        return any(process.net_connections("tcp") for process in (node, *node.children(recursive=True)))
+        return "--unshare-net" not in node.cmdline()  # its sockets can be hidden from this process
     return False
 
 
