@@ -74,7 +74,7 @@ def follow_login(ports: Ports, login: Caller) -> None:
         if not login.is_embedded:  # a login of the embedded issuer says nothing about other organisations
             organisations |= {*known, *connection.scalars(_WITH_CREDENTIALS, {"subject": login.subject})}
         caller = roles.limited(connection, login)
-    is_operator = login.is_embedded and login.subject == PERSONAL_USER  # who may keep profiles with several roles
+    is_operator = login.is_embedded and login.subject == PERSONAL_USER  # the operator can have several roles
     for organisation in sorted(organisations):
         role = Role.ADMIN if is_operator else login.role(organisation) or NO_ROLE
         statement = Statement(login.subject, organisation, source, int(role), login.issued)

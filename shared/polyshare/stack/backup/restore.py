@@ -127,7 +127,7 @@ def _rebuild(draft: Layout) -> dict[str, int]:
 
 
 def _end_move(folder: Path, say: Callable[[str], None]) -> None:
-    """The registry goes on now, so its backup is no longer the last state."""
+    """The restored registry can change, so its backup is no longer the last state."""
     try:
         (folder / LAST).unlink()
     except OSError as error:
