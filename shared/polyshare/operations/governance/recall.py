@@ -11,14 +11,11 @@ from polyshare.catalogue.asset_transitions import extend_erasure
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import job_of
 from polyshare.catalogue.locks import lock_asset
-from polyshare.catalogue.stages import REVOKED, add_stage
 from polyshare.catalogue.tables import assets
-from polyshare.catalogue.writes import queue_write
 from polyshare.context import Ports
 from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Reference
 from polyshare.domain.migrated import is_address
 from polyshare.errors import Conflict, Invalid, Unavailable
-from polyshare.ledger.record import revocation_digest
 from polyshare.operations import journal
 from polyshare.operations.audit import REGISTRY, note
 from polyshare.operations.evaluation_rule import GOVERNABLE_WITH_EVALUATIONS
@@ -29,9 +26,9 @@ from polyshare.operations.governance.govern import check_registered, locked
 from polyshare.operations.governance.impact import family, impact
 from polyshare.operations.inbox import receipts
 from polyshare.operations.jobs.results import fail
-from polyshare.operations.journal.changes import ErasureBegun, Revoked
+from polyshare.operations.journal.changes import ErasureBegun
+from polyshare.operations.revocation import lock_and_revoke, revoke_locked
 from polyshare.operations.rule import caller_values, models, models_of, translates
-from polyshare.operations.webhooks.queue import announce
 
 # Translations that a crash or their job kept from being erased with their model.
 LEFT_BEHIND = sa.select(assets.c.id).where(
@@ -59,48 +56,22 @@ def revoke(ports: Ports, caller: Caller, reference: str, body: Revoke) -> Govern
         with_model = any(model.revoked for model in models_of(connection, [asset]).values())
         if asset.revocation_reason not in (None, body.reason) and not body.descendants and not with_model:
             raise Conflict(f"{reference} was already revoked: {asset.revocation_reason}")
-        _revoke(connection, ports, caller, asset, body.reason)
+        revoke_locked(connection, ports, caller, asset, body.reason)
         unrevoked = sa.select(assets.c.id).order_by(assets.c.id)
         unrevoked = unrevoked.where(family(asset.id), GOVERNABLE_WITH_EVALUATIONS, assets.c.revoked.is_(None))
         values = caller_values(caller, now)
         # A translation's own revocation announces it to webhooks, and to programs that read only its contract.
         for translation in connection.scalars(unrevoked.where(translates([asset.id])), values).all():
-            _lock_and_revoke(connection, ports, caller, translation, body.reason)
+            lock_and_revoke(connection, ports, caller, translation, body.reason)
         descendants = connection.scalars(unrevoked, values).all() if body.descendants else []
     try:
         for descendant in descendants:
             with ports.catalogue.transaction() as connection:
-                _lock_and_revoke(connection, ports, caller, descendant, body.reason)
+                lock_and_revoke(connection, ports, caller, descendant, body.reason)
         return impact(ports, caller, asset.id)
     except Unavailable as error:
         remaining = "revoke the rest of its descendants" if descendants else "list the assets that this affects"
         raise Unavailable(f"{reference} is revoked. Repeat the request to {remaining}: {error.message}") from error
-
-
-def _lock_and_revoke(connection: sa.Connection, ports: Ports, caller: Caller, asset: str, reason: str) -> None:
-    if row := lock_asset(connection, asset):
-        _revoke(connection, ports, caller, row, reason)
-
-
-def _revoke(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset, reason: str) -> None:
-    if asset.revoked is not None:
-        return
-    now = ports.clock.now()
-    at = int(now)
-    if asset.kind == Kind.TRANSLATION:
-        pin_before_change(connection, ports, asset)
-    note(connection, caller, "revoke", asset, now, detail={"reason": reason})
-    add_stage(connection, asset.id, REVOKED, now, reason)
-    queue_revocation(connection, ports, asset.id, reason, at)
-    journal.record(connection, ports, asset, Revoked(at=now, reason=reason, time=at))
-    outbox.append(connection, events.ASSET_REVOKED, subject=asset.id, ports=ports)
-    announce(connection, ports, "revoked", [asset.id])
-
-
-def queue_revocation(connection: sa.Connection, ports: Ports, asset: str, reason: str, at: int) -> None:
-    """Queue a revocation for the ledger, after the asset itself."""
-    entry = {"id": asset.replace("-", ""), "digest": revocation_digest(reason, at).hex()}
-    queue_write(connection, asset, "revoke", entry, after=[asset], now=ports.clock.now())
 
 
 def erase(ports: Ports, caller: Caller, reference: str, body: Erase) -> Governed:

@@ -45,7 +45,6 @@ from polyshare.operations import journal
 from polyshare.operations.documents import PERMANENT, own_fields
 from polyshare.operations.governance import attestations, moves, people
 from polyshare.operations.governance.following import restore_visibilities
-from polyshare.operations.governance.recall import queue_revocation
 from polyshare.operations.jobs.results import queue_result
 from polyshare.operations.journal.changes import (
     AliasMoved,
@@ -56,6 +55,7 @@ from polyshare.operations.journal.changes import (
 )
 from polyshare.operations.recovery.outdated import REBUILDING, newest_mark
 from polyshare.operations.registration.register import queue_registration
+from polyshare.operations.revocation import queue_revocation
 from polyshare.ports import AssetState
 
 _LOST_REASON = "the ledger has this revocation, but a restore has lost its reason"
