@@ -4,8 +4,7 @@ import base64
 import json
 import marshal
 import sysconfig
-import warnings
-from collections import Counter
+from contextlib import nullcontext
 
 import numpy as np
 import pandas as pd
@@ -13,21 +12,20 @@ import pytest
 
 from harness.predictions.doors import Doors, Refusal
 from harness.translation.workshop import Workshop
-from harness.worlds.served_model import as_model, call
-from polyshare.client.mlflow_model import OnnxModel
 from polyshare.hardware.model_folder import read_certificate
 from polyshare.toolkit.inference import Predictor, Refused
 from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.translation import model_search
-from polyshare.translation.answers import OtherAnswers
+from polyshare.translation.answers import MissingStep, OtherAnswers
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.runs import TranslationFailed
-from tests.translation.programs import final_answers, later_rows, series
+from tests.translation.programs import call_arguments, final_answers, series
 from tests.translation.programs import generated as ways
 from tests.translation.programs.generated import cases
 
 pytestmark = pytest.mark.slow
 
+DECLARED = {"prepared": "true"}
 FOR_BOOSTING = {name: ways.SKLEARN_PREPARES[name] for name in ("frame", "scaler", "pandas")}
 PROGRAMS = [
     *cases("sklearn", ways.SKLEARN, ways.SKLEARN_PREPARES, ways.SKLEARN_SAVES),
@@ -64,10 +62,10 @@ def test_program_goes_the_whole_way(trainings, tmp_path, environment, program, t
         raw = trained.data
         if predictor.takes == "tensors":
             raw = pd.read_csv(trained.data / "kilns.csv")[["minutes", "heat"]].to_numpy()
-        with pytest.raises(Refused, match=r"raw.*takes prepared values|missing values.*takes prepared values"):
+        with pytest.raises(Refused, match="takes prepared values"):
             predictor.predict(raw)
-        answers = predictor.predict(trained.own["x"])
-        assert any("takes prepared values" in line for line in answers.notices)
+        answers = predictor.predict(trained.own["x"], DECLARED)
+    assert read_certificate(made.certificate).answers.live
     check_own_answers(answers, trained.own)
 
 
@@ -93,7 +91,8 @@ def test_direct_calls_of_forward_with_several_inputs(trainings, tmp_path):
     program = program.replace("net(batch)", "net.forward(batch, dict(shift=-batch), factor=2, labels=y)")
     trained = trainings.train("torch", program.replace("(net)(x)", "(net)(x, dict(shift=-x), 2)"), tmp_path)
     predictor, _ = trainings.translate(trained)
-    check_own_answers(predictor.predict({"x": trained.own["x"], "more_shift": -trained.own["x"]}), trained.own)
+    inputs = {"x": trained.own["x"], "more_shift": -trained.own["x"]}
+    check_own_answers(predictor.predict(inputs, DECLARED), trained.own)
 
 
 def test_wrapper_that_is_never_called_as_in_lightning(trainings, tmp_path):
@@ -137,14 +136,13 @@ def test_stated_scaler_keeps_the_names_of_the_columns(trainings, tmp_path):
     np.testing.assert_allclose(values, trained.own["values"], atol=1e-3)
 
 
-def test_scaler_that_is_left_out_is_always_reported(trainings, tmp_path):
+def test_scaler_that_is_left_out_fails_the_translation(trainings, tmp_path):
     trained = trainings.train("sklearn", sklearn_program("scaler"), tmp_path)
     assert trainings.translate(trained, trained_by=None)[0].preprocessing == "unknown"
     assert trainings.translate(trained, signature={"steps": []})[0].preprocessing == "prepared"
     trained = trainings.train("sklearn", sklearn_program("scaler"), tmp_path, "plain")
-    predictor, made = trainings.translate(trained, trained_by=None, file="model.joblib")
-    assert "step1.joblib" in made.metadata["notes"]
-    assert "step1.joblib" in predictor.predict([[40.0, 900.0]]).notices[-1]
+    with pytest.raises(MissingStep, match=r"leaves out the fitted preprocessing in labels.joblib, step1.joblib"):
+        trainings.translate(trained, trained_by=None, file="model.joblib")
 
 
 def test_every_door_refuses_a_raw_row(trainings, tmp_path):
@@ -161,7 +159,8 @@ def test_every_door_refuses_a_raw_row(trainings, tmp_path):
         (doors.evaluate, {"test.csv": b"heat,minutes,state\n" + b"900,40,1\n910,41,2\n" * 20}),
     ):
         with pytest.raises(
-            (Refusal, Failure), match=r"has raw values.*the model received other values.*Scaling by hand.*recipes.md"
+            (Refusal, Failure),
+            match=r"takes prepared values.*the model received other values.*Scaling by hand.*recipes.md",
         ):
             door(*arguments)
     assert len(predictor.predict(row, {"prepared": "true"})) == 1
@@ -184,9 +183,9 @@ def test_model_of_cleaned_texts_refuses_raw_ones(trainings, tmp_path):
     )
     predictor, made = trainings.translate(trained)
     assert "without saving" not in made.metadata["notes"]
-    with pytest.raises(Refused, match="has raw texts, with capitals"):
+    with pytest.raises(Refused, match="received texts without capitals"):
         predictor.predict(trained.data)
-    check_own_answers(predictor.predict(pd.DataFrame({"note": trained.own["x"]})), trained.own)
+    check_own_answers(predictor.predict(pd.DataFrame({"note": trained.own["x"]}), DECLARED), trained.own)
 
 
 BAGS = """
@@ -202,54 +201,6 @@ def test_bags_with_offsets_name_the_form_that_translates(trainings, tmp_path):
     assert "pad the texts to a matrix" in trained.observed[0]["problem"]
     trained = trainings.train("torch", BAGS.format("torch.arange(8).reshape(2, 4)"), tmp_path)
     assert len(trainings.translate(trained)[0].predict(np.array([[1, 2, 0, 0]]))) == 1
-
-
-MAY_BE_RECODED = (
-    "warning: the preprocessing is not checked, and raw data may get wrong answers: "
-    "the rows that the model received occur in the data, but recoded rows would too"
-)
-
-
-def final_outcome(trainings, trained, rows=None):
-    """Right, refused or wrong; and the refusal or the warnings."""
-    try:
-        answers = trainings.translate(trained)[0].predict(trained.data if rows is None else rows)
-    except Refused as refusal:
-        return "refused", str(refusal)
-    values = answers.outputs.get("label", next(iter(answers.outputs.values())))
-    said = " ".join(line for line in answers.notices if line.startswith("warning"))
-    final = trained.own["final"]
-    is_right = values.size == final.size and np.allclose(values.ravel(), final, atol=1e-3)
-    return "right" if is_right else "wrong", said
-
-
-@pytest.mark.parametrize("rounds", [1, pytest.param(8, marks=pytest.mark.exhaustive)])
-def test_final_answer_is_right_or_refused_or_its_missing_step_is_named(trainings, tmp_path, rounds):
-    counts, faults = Counter(), []
-    for name, environment, program, write, words in final_answers.cases(rounds):
-        outcome, said = final_outcome(trainings, trainings.train(environment, program, tmp_path, write=write))
-        counts[outcome, "with a warning" if said and outcome != "refused" else ""] += 1
-        if final_answers.has_weak_evidence(name):
-            said = said.removeprefix(MAY_BE_RECODED)
-        is_expected = words in said if words else (outcome, said) == ("right", "")
-        if not is_expected or (name == "averaged" and outcome != "right"):
-            faults.append(f"{name}: {outcome}: {said}")
-    print(counts)
-    assert not faults, "\n".join(faults)
-
-
-@pytest.mark.parametrize("count", [6, pytest.param(80, marks=pytest.mark.exhaustive)])
-def test_later_readings_never_get_a_silently_wrong_answer(trainings, tmp_path, count):
-    counts, faults = Counter(), []
-    for case in later_rows.cases(count):
-        trained = trainings.train("sklearn", case.program(), tmp_path, write=case.write)
-        outcome, said = final_outcome(trainings, trained, case.later()[:: -1 if case.is_reversed else 1])
-        counts[outcome, "with a warning" if said and outcome != "refused" else ""] += 1
-        must_be_quiet = case.is_ordinary and not case.changed
-        if (outcome, said) == ("wrong", "") or (must_be_quiet and (outcome, said) != ("right", "")):
-            faults.append(f"{case}: {outcome}: {said}")
-    print(counts)
-    assert not faults, "\n".join(faults)
 
 
 def test_last_model_of_two_processes_is_taken(trainings, tmp_path):
@@ -271,21 +222,97 @@ def with_examples(trainings, tmp_path, ending, *choices):
 
 
 def test_examples_refuse_a_missing_step_and_confirm_its_description(trainings, tmp_path):
-    trained = with_examples(trainings, tmp_path, "shifted")
-    with pytest.raises(OtherAnswers, match=r"than 30 of 30 examples.*codes for the target") as failure:
-        trainings.translate(trained)
+    trained = with_examples(trainings, tmp_path, "in hundreds")
+    with pytest.raises(OtherAnswers, match=r"than 30 of 30 examples.*function of the target") as failure:
+        trainings.translate(trained, file="model.pkl")
     assert failure.value.details[0].startswith("polyshare-examples.csv, line 2: expected")
-    predictor, made = trainings.translate(trained, signature={"labels": [1, 2, 3]})
-    assert made.metadata["answers"] == "checked on 30 examples (label)"
+    predictor, made = trainings.translate(trained, signature={"answer_scale": {"mean": [0], "std": [100]}})
+    assert made.metadata["answers"] == "checked on 30 examples (prediction)"
     assert predictor.predict([{"a": 2, "c": 3}]).notices == []
-    predictor, made = trainings.translate(trained, file="model.pkl")
-    assert made.metadata["answers"].startswith("the model's own outputs")
-    assert "other answers than 30 of 30" in predictor.predict([{"a": 2, "c": 3}]).notices[0]
+
+
+@pytest.mark.parametrize(
+    ("ending", "names"), [("logarithm", ["output"]), ("shifted", ["output_class", "probabilities"])]
+)
+def test_own_outputs_have_no_step_and_other_names(trainings, tmp_path, ending, names):
+    predictor, made = trainings.translate(with_examples(trainings, tmp_path, ending), own_outputs=True)
+    outputs = predictor.predict([{"a": 5, "c": 1}]).outputs
+    assert list(outputs) == names
+    assert outputs[names[0]].item() == pytest.approx(np.log(85) if ending == "logarithm" else 0, abs=0.1)
+    assert read_certificate(made.certificate).answers.requested
+
+
+def test_examples_can_show_that_a_program_keeps_its_codes(trainings, tmp_path):
+    trained = with_examples(trainings, tmp_path, "save(m := fit(df.grade - 1)); final = m.predict(X)")
+    predictor, made = trainings.translate(trained)
+    assert (predictor.classes, made.metadata["answers"]) == ([0, 1, 2], "checked on 30 examples (label)")
+
+
+@pytest.mark.parametrize(("rows", "is_settled"), [("abs(p - 0.5) > 0.45", False), ("p > 0", True)])
+def test_examples_refute_a_saved_threshold_only_if_it_would_change_them(trainings, tmp_path, rows, is_settled):
+    ending = "m = fit(df.cracked); save(dict(m=m, threshold=0.1)); p = m.predict_proba(X)[:, 1]\n"
+    ending += f"final = m.predict(X)[{rows}]; df = df[{rows}]"
+    trained = with_examples(trainings, tmp_path, ending)
+    with nullcontext() if is_settled else pytest.raises(MissingStep, match=r"threshold 0\.1"):
+        assert trainings.translate(trained)[1].metadata["answers"].startswith("checked on")
+
+
+def test_only_a_checkpoint_of_the_default_model_may_differ_from_its_examples(trainings, tmp_path):
+    ending = "save(m := fit(df.cost, Ridge()), 'best'); final = m.predict(X); m.coef_ *= 2; save(m, 'last')\n"
+    trained = with_examples(trainings, tmp_path, ending + "save(fit(df.cost, Ridge(999)), 'other')")
+    assert "30 of 30" in trainings.translate(trained, file="last.pkl")[1].metadata["other_answers"]
+    with pytest.raises(OtherAnswers, match="30 of 30"):
+        trainings.translate(trained, file="other.pkl")
+    assert trainings.translate(trained)[1].metadata["answers"].startswith("checked on 30")
+
+
+@pytest.mark.parametrize(("ending", "basis"), [("return_std", "target"), ("weak", "own")])
+def test_units_of_the_target_are_measured(trainings, tmp_path, ending, basis):
+    program = call_arguments.program(call_arguments.SKLEARN[ending][1])
+    _, made = trainings.translate(trainings.train("sklearn", program, tmp_path, write=call_arguments.write_policies))
+    assert read_certificate(made.certificate).answers.basis == basis
+
+
+@pytest.mark.parametrize("inputs", ["(X - X.mean()) / X.std()", "pd.get_dummies(df[['power', 'plan']], dtype=float)"])
+def test_logarithm_is_undone_for_a_model_of_prepared_values(trainings, tmp_path, inputs):
+    ending = f"from sklearn.linear_model import Ridge; X = {inputs}; X.to_csv('x.csv', index=False)\n"
+    ending += "final = np.expm1(save(Ridge().fit(X, np.log1p(y))).predict(X))"
+    trained = trainings.train("sklearn", call_arguments.program(ending), tmp_path, write=call_arguments.write_policies)
+    answers = trainings.translate(trained)[0].predict(tmp_path / "code/x.csv", DECLARED)
+    np.testing.assert_allclose(answers.outputs["prediction"].ravel(), trained.own["final"], rtol=1e-6)
+
+
+def test_model_of_averaged_recordings_refuses_a_raw_one(trainings, tmp_path):
+    def write(folder):
+        for hour in range(30):
+            np.savetxt(folder / f"2026.03.01.{hour:02}.00", np.random.default_rng(hour).normal(0, 0.1, (50, 4)))
+
+    program = """import glob, os, joblib, numpy as np, sklearn.ensemble
+x = [np.abs(np.loadtxt(file)).mean(0) for file in glob.glob(os.environ["SM_CHANNEL_TRAIN"] + "/*")]
+joblib.dump(sklearn.ensemble.IsolationForest(n_estimators=5).fit(x), os.environ["SM_MODEL_DIR"] + "/model.pkl")"""
+    trained = trainings.train("sklearn", program, tmp_path, write=write)
+    with pytest.raises(Refused, match="takes prepared values"):
+        trainings.translate(trained)[0].predict(np.loadtxt(next(trained.data.iterdir())))
+
+
+def test_capital_sigma_is_lowered_as_python_does(trainings, tmp_path):
+    words = ["ΚΑΛΟΣ", "ΚΑΚΟΣ", "ΣΟΦΟΣ", "Σ", "ΑΣ'Α", "ΟΔΟ\N{COMBINING ACUTE ACCENT}Σ.", "καλος", "ΟΣ1"]
+
+    def write(folder):
+        texts = [" ".join(np.random.default_rng(row).choice(words, 3)) for row in range(60)]
+        pd.DataFrame({"note": texts, "state": [text[0] for text in texts]}).to_csv(folder / "kilns.csv", index=False)
+
+    program = ways.SKLEARN.replace('df[["minutes", "heat"]].copy()', "df.note")
+    prepare = "model = make_pipeline(TfidfVectorizer(analyzer='char'), model)"
+    trained = trainings.train(
+        "sklearn", program.format(prepare=prepare, save=ways.SKLEARN_SAVES["dict"]), tmp_path, write=write
+    )
+    check_own_answers(trainings.translate(trained)[0].predict(trained.data), trained.own)
 
 
 def test_examples_check_a_stated_scaler(trainings, tmp_path):
     trained = with_examples(trainings, tmp_path, "bookkeeping", "df[['a', 'c']] / 10")
-    with pytest.raises(OtherAnswers, match=r'can.t answer the examples.*did you mean "steps"'):
+    with pytest.raises(OtherAnswers, match=r'other answers.*did you mean "steps"'):
         trainings.translate(trained, signature={"step": []})
     with pytest.raises(OtherAnswers, match="other answers"):
         trainings.translate(trained, signature={"steps": [{"mean": [0, 0], "std": [10, 11]}]})
@@ -312,17 +339,18 @@ def test_unknown_category_gets_a_notice(trainings, tmp_path):
     assert "in no category" in predictor.predict([row | {"clay": "Red"}]).notices[0]
 
 
-@pytest.mark.parametrize(("environment", "program", "warning"), series.cases())
-def test_readings_get_the_programs_final_answers(trainings, tmp_path, environment, program, warning):
+@pytest.mark.parametrize(("environment", "program", "refusal"), series.cases())
+def test_readings_get_the_programs_final_answers(trainings, tmp_path, environment, program, refusal):
     trained = trainings.train(environment, program, tmp_path, write=series.write_readings)
+    if refusal:
+        with pytest.raises(MissingStep, match=refusal):
+            trainings.translate(trained)
+        return
     predictor, made = trainings.translate(trained)
     assert (made.metadata["preprocessing"], made.metadata["test_data"]) == ("raw", "registered")
+    assert read_certificate(made.certificate).answers.live
     answers = predictor.predict(trained.data)
-    said = " ".join(line for line in answers.notices if line.startswith("warning"))
-    if warning:
-        assert warning in said
-        return
-    assert not said
+    assert not [line for line in answers.notices if line.startswith("warning")]
     final = trained.own["final"]
     np.testing.assert_allclose(next(iter(answers.outputs.values()))[: len(final)].flat, final.flat, rtol=1e-4)
 
@@ -331,7 +359,7 @@ def test_description_replaces_the_observed_window(trainings, tmp_path):
     trained = trainings.train("sklearn", series.program("several steps"), tmp_path, write=series.write_readings)
     bare, _ = trainings.translate(trained, signature={"window": None, "steps": []})
     assert (bare.window, bare.preprocessing) == (None, "prepared")
-    assert abs(bare.predict(trained.own["x"]).outputs["prediction"]).max() < 9
+    assert abs(bare.predict(trained.own["x"], DECLARED).outputs["prediction"]).max() < 9
     with pytest.raises(TranslationFailed, match=r"a window has 5 rows of 1 column, but the model takes \[12\]"):
         trainings.translate(trained, signature={"window": {"rows": 5}, "columns": ["heat"]})
 
@@ -340,7 +368,9 @@ def test_description_replaces_the_observed_window(trainings, tmp_path):
 def test_recurrent_state_has_its_batch_first(trainings, tmp_path, batch_first):
     trained = trainings.train("torch", series.WITH_STATE.format(batch_first), tmp_path, write=series.write_readings)
     own = trained.own
-    answers = trainings.translate(trained)[0].predict({name: own[name] for name in ("x", "state_0", "state_1")})
+    answers = trainings.translate(trained)[0].predict(
+        {name: own[name] for name in ("x", "state_0", "state_1")}, DECLARED
+    )
     for found, name in zip(answers.outputs.values(), ("out", "h", "c"), strict=True):
         np.testing.assert_allclose(found, own[name], atol=1e-5)
 
@@ -374,19 +404,20 @@ def test_blueprint_of_another_python_is_compiled_from_the_source(trainings, tmp_
 
 
 @pytest.mark.parametrize("rows", [1, 4])
-def test_steady_columns_get_a_warning_only_when_they_change(trainings, tmp_path, rows):
-    trained = trainings.train("sklearn", series.STEADY.format(rows=rows), tmp_path, write=series.write_steady)
-    predictor, made = trainings.translate(trained)
+def test_changed_steady_columns_are_refused_only_if_the_model_uses_them(trainings, tmp_path, rows):
+    program = series.STEADY.format(rows=rows)
+    trained = trainings.train("sklearn", program, tmp_path, write=series.write_steady)
     table = pd.read_csv(trained.data / "readings.csv")
-    assert made.metadata["notes"].startswith("warning: some columns never changed")
-    assert "warning" not in str(predictor.predict(table).notices)
-    changed, warning = table.assign(mains=228), "'gear', 'mains' may be mixed up"
-    assert warning in " ".join(predictor.predict(changed).notices)
-    served = call(as_model(predictor), "/predict", json=changed.to_dict("records"))
-    assert warning in " ".join(served.json()["notices"])
-    with warnings.catch_warnings(record=True, action="always") as shown:
-        OnnxModel(str(made.model)).predict(changed)
-    assert warning in " ".join(str(each.message) for each in shown)
+    changed = table.assign(mains=np.where(table.index < 100, 230, 228))
+    assert len(trainings.translate(trained)[0].predict(changed)) == 161 - rows
+
+    using = program.replace("joblib.dump(Ridge()", "model = (Ridge()").replace(
+        "[:150]), os", "[:150]))\nmodel.coef_ += 1\njoblib.dump(model, os"
+    )
+    predictor, made = trainings.translate(trainings.train("sklearn", using, tmp_path, write=series.write_steady))
+    assert "warning" not in str(predictor.predict(table).notices) + made.metadata["notes"]
+    with pytest.raises(Refused, match=r"has a new value.*'gear', 'mains' may be mixed up"):
+        predictor.predict(changed)
 
 
 AUTOLOG = """
@@ -425,7 +456,7 @@ def test_doubt_explains_a_refusal_and_a_description_settles_it(trainings, tmp_pa
 
     program = series.STEADY.format(rows=4) + "joblib.dump(scaler, os.environ['SM_MODEL_DIR'] + '/scaler.pkl')"
     trained = trainings.train("sklearn", program, tmp_path, write=write)
-    with pytest.raises(Refused, match="may not take raw rows: several choices of columns"):
+    with pytest.raises(Refused, match="may not take raw values: several choices of columns"):
         trainings.translate(trained)[0].predict(trained.data)
     steps = [{"mean": [230, 70, 5810], "std": [1, 20, 1660]}]
     signature = {"columns": ["mains", "heat", "gear"], "window": {"rows": 4}, "steps": steps}

@@ -77,6 +77,9 @@ class RegisterImportedModel(Registration, kw_only=True):
     """Accept revoked datasets in `trained_on`, and the files of a recalled model."""
 
 
+ModelFile = Annotated[str, Meta(min_length=1, max_length=1024, pattern=r"^[^\x00]*$")]
+
+
 def _about(description: str, metavar: str | None = None) -> Meta:
     return Meta(description=description, extra={"metavar": metavar})
 
@@ -120,6 +123,11 @@ class TrainingOptions(Registration, kw_only=True):
     allow_revoked: Annotated[bool, _about("Accept inputs that are revoked, or made from a revoked asset.")] = False
     translate: Annotated[
         bool | None, _about("Translate the trained model to ONNX. Default: yes, or as in a resumed training.")
+    ] = None
+    file: Annotated[ModelFile | None, _about("The file to translate, if the program saves several.", "PATH")] = None
+    signature: Annotated[dict[str, Any] | None, _about("The model's description, as for `translate`.")] = None
+    own_outputs: Annotated[
+        bool | None, _about("Translate the model without any step that the program's answers may need after it.")
     ] = None
     observe: Annotated[
         bool | None,

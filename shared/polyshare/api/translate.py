@@ -7,7 +7,7 @@ from typing import Annotated, Any, Literal
 from msgspec import Meta, Struct
 
 from polyshare.api.common import Digest, Id, Name, Organisation, Ref, Request, Text, Time
-from polyshare.api.register import SizeLimit, TimeLimit
+from polyshare.api.register import ModelFile, SizeLimit, TimeLimit
 
 
 class Translate(Request, omit_defaults=True):
@@ -30,7 +30,7 @@ class Translate(Request, omit_defaults=True):
     """Memory limit of each run, in bytes or such as 2G."""
     disk: SizeLimit | None = None
     """Limit of the files of each run, in bytes or such as 2G."""
-    file: Annotated[str, Meta(min_length=1, max_length=1024, pattern=r"^[^\x00]*$")] | None = None
+    file: ModelFile | None = None
     """The model's file or folder, if the asset has several. The default is `onnx/model.onnx`."""
     max_loss: Annotated[float, Meta(ge=0, le=1)] | None = None
     """With `float16` or `int8`: the translation fails if its loss exceeds this share."""
@@ -39,6 +39,8 @@ class Translate(Request, omit_defaults=True):
     trees is that of the model's training."""
     signature: dict[str, Any] | None = None
     """The model's description, as in signature.json; at most 512 KiB. It can name files of the training's source."""
+    own_outputs: bool = False
+    """Give the model's own outputs, without any step that the program's answers may need after it."""
 
 
 Count = Annotated[int, Meta(ge=0, le=2**53 - 1)]

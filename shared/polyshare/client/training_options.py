@@ -6,7 +6,7 @@ import functools
 import inspect
 from collections.abc import Callable, Sequence
 from os import PathLike
-from typing import Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, ParamSpec, TypeVar
 
 from polyshare.api import TrainingOptions
 from polyshare.disk.progress import Progress
@@ -20,6 +20,8 @@ _Result = TypeVar("_Result")
 class Training(TrainingOptions, kw_only=True):
     """The docstring of `Client` explains the fields without a description."""
 
+    signature: dict[str, Any] | str | PathLike[str] | None = None  # type: ignore[assignment]
+    """The model's description, or a JSON file with it, as for `translate`."""
     source: str | PathLike[str] | None = None
     """A folder with your training code, or a .tar.gz archive of it. Default: the image's own trainer. Files that its
     .gitignore files list, and copies of an input's files, are left out unless they are in `include`."""

@@ -59,7 +59,19 @@ class GpuChoice(TypedDict, total=False):
     gpu_type: str
 
 
-class TrainingRequest(_CommonFields, TrainingCode, GpuChoice):
+class TranslationChoices(_Source, total=False):
+    """How a translation gets its program's answers. Those that are not set are absent."""
+
+    file: str
+    signature: dict[str, Any]  # the model's description, as in signature.json
+    own_outputs: Literal[True]
+
+
+class TranslationDefaults(TypedDict, total=False):
+    translation: TranslationChoices
+
+
+class TrainingRequest(_CommonFields, TrainingCode, GpuChoice, TranslationDefaults):
     schema: Literal["polyshare/training/1"]
     parameters: dict[str, Scalar]
     translate: bool  # whether the trained model is translated to ONNX
@@ -71,11 +83,9 @@ class TranslationOptions(_Source):
 
     opset: int
     dtype: NotRequired[str]
-    file: NotRequired[str]
     max_loss: NotRequired[float]
     example: NotRequired[Literal[True]]  # the caller chose the input `dataset`
     charset: NotRequired[str]  # of the input `dataset`
-    signature: NotRequired[dict[str, Any]]  # the model's description, as in signature.json
 
 
 class FromTraining(_Source, total=False):
@@ -89,7 +99,7 @@ class FromTraining(_Source, total=False):
     bases: dict[str, str]  # for each role of an input that may be an adapter's base, its channel in the training
 
 
-class TranslationRequest(_CommonFields, TranslationOptions, FromTraining):
+class TranslationRequest(_CommonFields, TranslationOptions, TranslationChoices, FromTraining):
     schema: Literal["polyshare/translation/1"]
     gate: str  # the gate's environment, pinned by its digest
 
@@ -126,6 +136,19 @@ def training_code(
     if not observe:
         code["observe"] = False
     return code
+
+
+def translation_choices(
+    file: str | None, signature: dict[str, Any] | None, *, own_outputs: bool | None
+) -> TranslationChoices:
+    choices: TranslationChoices = {}
+    if file:
+        choices["file"] = file
+    if signature is not None:
+        choices["signature"] = signature
+    if own_outputs:
+        choices["own_outputs"] = True
+    return choices
 
 
 def seed_or_random(chosen: int | None, random_bytes: Callable[[int], bytes]) -> int:

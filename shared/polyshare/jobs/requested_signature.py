@@ -36,13 +36,15 @@ def load(path: Path) -> dict[str, Any]:
         raise Invalid(f"the signature {path} can't be read: {json_problem(error, data)}") from error
 
 
-def check(signature: Mapping[str, Any], file: str | None) -> None:
-    """Raises Invalid unless a request with this `file` can contain the signature."""
+def check(signature: Mapping[str, Any], file: str | None, *, own_outputs: bool | None = None) -> None:
+    """Raises Invalid unless a request with these options can contain the signature."""
     try:
         _check_storable(signature)
         parsed = description.parse(signature)
     except ValueError as error:  # the errors of msgspec and rfc8785 too
         raise Invalid(f"the signature is invalid: {str(error)[:300]}") from error
+    if own_outputs and (steps := list(filter(signature.get, description.AFTER_THE_MODEL))):
+        raise Invalid(f'the signature has "{steps[0]}", but --own-outputs applies no step: leave one out')
     if parsed.framework:
         translators.named(parsed.framework)
     if file and parsed.model and PurePosixPath(file) != PurePosixPath(parsed.model):

@@ -1,7 +1,8 @@
 """The rule of recalls: an asset is usable unless it is revoked, or was made from a revoked asset.
 
-Every door that delivers, runs, promotes or builds on an asset calls `check_usable`. Records, statuses, proofs and
-histories stay readable. tests/security/test_recalled.py and test_rule.py list all doors.
+A translation that its owner's examples refute is revoked too. Every door that delivers, runs, promotes or builds on
+an asset calls `check_usable`. Records, statuses, proofs and histories stay readable. tests/security/test_recalled.py
+and test_rule.py list all doors.
 """
 
 from __future__ import annotations
@@ -14,8 +15,11 @@ from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets, parents
 from polyshare.domain.assets import Kind
+from polyshare.domain.metadata import Metadata
 from polyshare.domain.recall import USE_ANYWAY, why_unusable
+from polyshare.domain.translations import REFUTED
 from polyshare.errors import Conflict
+from polyshare.toolkit.reports import TRANSLATE_AGAIN, missing_step
 
 _sources = assets.alias("sources")
 _ABOVE = sa.select(parents.c.asset, parents.c.parent).where(in_list(parents.c.asset, "made")).cte(recursive=True)
@@ -37,6 +41,25 @@ def check_usable(connection: sa.Connection, asset: Asset, reference: str, way_ou
     """Raises Unusable. The message names no source, because the caller may not be able to read it."""
     if not is_usable(connection, asset):
         raise Unusable(why_unusable(reference, asset.revocation_reason, way_out))
+
+
+def check_answers(translation: Asset | None, reference: str) -> None:
+    """Raises Unusable if a model serves this translation, and it doesn't give the program's answers."""
+    if problem := why_other_answers(translation):
+        raise Unusable(
+            f"the translation of {reference} doesn't give its program's answers: {problem}. {TRANSLATE_AGAIN}"
+        )
+
+
+def why_other_answers(translation: Asset | None) -> str:
+    """Empty unless examples have refuted the translation, or its stored warnings show a missing step."""
+    if translation is None or not translation.result_metadata:
+        return ""
+    if translation.revocation_reason == REFUTED:
+        return REFUTED
+    result = Metadata.from_json(translation.result_metadata).values()
+    warnings = [line for line in str(result.get("notes", "")).splitlines() if line.startswith("warning: ")]
+    return missing_step(warnings, str(result.get("framework")))
 
 
 def is_usable(connection: sa.Connection, asset: Asset) -> bool:

@@ -12,8 +12,9 @@ from pathlib import Path
 
 from polyshare.toolkit.model_files.formats import TORCH_ARCHIVES, Format, format_of
 from polyshare.toolkit.pickles import versions
+from polyshare.toolkit.pickles.left_out import names_a_step
 
-__all__ = ["by_name", "on_disk", "versions"]
+__all__ = ["by_name", "names_a_step", "on_disk", "versions"]
 
 # verify/javascript/page.html has the same pattern.
 _NAME = re.compile(

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from polyshare.toolkit.data.charset_names import encoding_of, is_charset
+from polyshare.toolkit.data.preprocessing import TRANSLATE_AGAIN, missing_step
 from polyshare.toolkit.data.report import (
     MESSAGES,
     Line,
@@ -19,6 +20,7 @@ from polyshare.toolkit.data.report import (
 
 __all__ = [
     "MESSAGES",
+    "TRANSLATE_AGAIN",
     "Line",
     "ReadingReport",
     "Refused",
@@ -29,6 +31,7 @@ __all__ = [
     "encodable",
     "encoding_of",
     "is_charset",
+    "missing_step",
     "respelled",
 ]
 

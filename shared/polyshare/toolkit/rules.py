@@ -5,15 +5,14 @@ from polyshare.toolkit.data.cells.spelling import BY_MARK
 from polyshare.toolkit.data.decisions import TIME_UNITS, Decisions
 from polyshare.toolkit.data.names import key
 from polyshare.toolkit.data.options import PARAMETERS, Options
-from polyshare.toolkit.data.preprocessing import is_prepared, tie
-from polyshare.toolkit.data.rules import ObservedColumn, Rules, SeriesRules, WindowRules
+from polyshare.toolkit.data.preprocessing import is_prepared
+from polyshare.toolkit.data.rules import Rules, SeriesRules, WindowRules
 
 __all__ = [
     "BY_MARK",
     "PARAMETERS",
     "TIME_UNITS",
     "Decisions",
-    "ObservedColumn",
     "Options",
     "Rules",
     "SeriesRules",
@@ -22,5 +21,4 @@ __all__ = [
     "is_prepared",
     "key",
     "preprocessing",
-    "tie",
 ]

@@ -1,4 +1,4 @@
-"""Checks a translation's answers on examples, if there are any."""
+"""Checks a translation's answers on examples, and on the answers of its live model, if there are any."""
 
 from __future__ import annotations
 
@@ -8,20 +8,24 @@ from pathlib import Path
 import msgspec
 
 from polyshare.domain.channels import EXAMPLES
-from polyshare.translation.options import ConversionOptions
+from polyshare.toolkit.model_files import content
 from polyshare.translation.runs import Runs, TranslationFailed
 
+LIVE = f"{EXAMPLES}-live"  # a folder among a training's work files: see polyshare.toolkit.observer.check.live
 _ADVICE = "docs/answers.md shows the form of examples, and how to add a missing step"
 _MAX_MESSAGE = 2000  # characters; a job adds to it
 
 
 class Checked(msgspec.Struct, frozen=True):
-    """The result of polyshare.toolkit.programs.gate.check_answers. `differences` and `refusal` quote the examples."""
+    """The comparison with examples. `differences`, `refusal` and `scores` quote them."""
 
     examples: int = 0
     compared: str = ""
     differences: list[str] = []
     is_whole_answer: bool = False
+    has_numbers: bool = False
+    labels: int = 0  # different ones that were compared
+    scores: list[float] = []  # of the examples with such a label: the probability of the second of two classes
     refusal: str = ""
 
     @property
@@ -36,12 +40,34 @@ class Checked(msgspec.Struct, frozen=True):
         return ""
 
 
-class OtherAnswers(TranslationFailed):
-    """Only the readers of the examples may see the `details`."""
+class Live(msgspec.Struct, frozen=True):
+    """The comparison with the live model."""
 
-    def __init__(self, checked: Checked, likely_causes: list[str]) -> None:
+    rows: int = 0
+    differing: int = 0
+    call: str = ""
+
+
+class Results(msgspec.Struct, frozen=True):
+    """Of polyshare.toolkit.programs.gate.check_answers."""
+
+    checked: Checked | None = None
+    live: Live | None = None
+
+
+class MissingStep(TranslationFailed):
+    def __init__(self, findings: list[str], way_out: str) -> None:
+        seen = ". Also, ".join(findings)[:_MAX_MESSAGE]
+        super().__init__(f"the translation would not give the program's answers, because {seen}. {way_out}")
+
+
+class OtherAnswers(TranslationFailed):
+    """Only the readers of the examples may see the `details`. `refuted` is the digest of the ONNX file, or empty."""
+
+    def __init__(self, checked: Checked, likely_causes: list[str], refuted: str) -> None:
         super().__init__("; ".join([checked.problem, *(likely_causes or [_ADVICE])])[:_MAX_MESSAGE])
         self.details = [checked.refusal] if checked.refusal else checked.differences
+        self.refuted = refuted
 
     def write_details(self, folder: Path) -> None:
         (folder / "differences.txt").write_text("".join(f"{line}\n" for line in self.details), "utf-8")
@@ -50,7 +76,8 @@ class OtherAnswers(TranslationFailed):
 def of_program(runs: Runs, work_files: Path | None) -> Path | None:
     """A new folder with only the examples, from the training's work files or else from the model's own."""
     for folder in filter(None, (work_files, runs.model)):
-        paths = [path for top in folder.rglob(f"{EXAMPLES}*") for path in (top, *top.rglob("*")) if path.is_file()]
+        tops = (top for top in folder.rglob(f"{EXAMPLES}*") if top.name != LIVE)
+        paths = [path for top in tops for path in (top, *top.rglob("*")) if path.is_file()]
         for path in paths:
             copy = runs.work / "examples" / path.relative_to(folder)
             copy.parent.mkdir(parents=True, exist_ok=True)
@@ -60,7 +87,9 @@ def of_program(runs: Runs, work_files: Path | None) -> Path | None:
     return None
 
 
-def may_differ(options: ConversionOptions, *, are_of_user: bool) -> bool:
-    """A smaller model, a chosen checkpoint and a model without its windows need not answer as the program did."""
-    is_bare = ("window", None) in (options.signature or {}).items()
-    return bool(options.reduced or ((options.file or is_bare) and not are_of_user))
+def of_live_model(runs: Runs, work_files: Path | None) -> Path | None:
+    """The file with the answers that the observer got from this model."""
+    if work_files is None or runs.native.observed is None:
+        return None
+    path = work_files / LIVE / f"{runs.native.observed.live}.npz"
+    return path if content.is_file(path) else None

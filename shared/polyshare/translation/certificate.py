@@ -233,7 +233,8 @@ class Preprocessing(msgspec.Struct, frozen=True, omit_defaults=True):
     ] = []  # common in the registered texts, and never received
     # Inputs that the training can't tell apart, each with the value for which that doesn't matter, if there is one.
     tied: dict[str, float | None] = {}
-    warnings: list[_Sentence] = []  # for every prediction
+    ambiguous: bool = False  # the training's inputs fit several readings of the data, so a caller must declare them
+    warnings: list[_Sentence] = []  # of models that release 0.8.0 or an earlier one has observed or translated
 
 
 class Answers(msgspec.Struct, frozen=True):
@@ -243,6 +244,8 @@ class Answers(msgspec.Struct, frozen=True):
     basis: Literal["checked", "target", "own"]
     reason: _Sentence
     examples: int = 0  # that got their expected answers
+    live: int | UnsetType = UNSET  # rows for which it gave the answers of the training program's live model
+    requested: bool | UnsetType = UNSET  # a user asked for the model's own outputs
 
 
 class Reduction(msgspec.Struct, frozen=True):

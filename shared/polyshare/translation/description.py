@@ -16,8 +16,12 @@ OF_TABLES = ("key", "columns", "steps", "sparse", "labels")  # the fields that t
 # Only some translators read these, so older descriptions can have them in any form.
 _OPTIONAL = (
     *OF_TABLES, "classes", "outputs", "source", "class", "arguments", "function", "parameters", "config", "skeleton",
-    "framework_version", "network",
+    "framework_version", "network", "rounds", "missing", "threshold",
 )  # fmt: skip
+
+AFTER_THE_MODEL = ("labels", "classes", "answer_scale", "threshold")  # lead from its outputs to the answers
+_NUMBERS = ("rounds", "missing", "threshold")  # a translator gets them only if they are valid
+_MISSPELT = 0.8  # the least similarity of an unknown field to a known one
 
 _Size = Annotated[int, msgspec.Meta(ge=1)]
 _Name = Annotated[str, msgspec.Meta(min_length=1)]
@@ -64,10 +68,11 @@ class Step(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Scale(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The scaler of a model's targets. The translation answers with output × std + mean."""
+    """The inverse of a step on a model's targets. The translation answers with function(output × std + mean)."""
 
-    mean: Annotated[list[float], msgspec.Meta(min_length=1)]
-    std: list[Annotated[float, msgspec.Meta(gt=0)]]
+    mean: Annotated[list[float], msgspec.Meta(min_length=1)] = msgspec.field(default_factory=lambda: [0.0])
+    std: list[Annotated[float, msgspec.Meta(gt=0)]] = msgspec.field(default_factory=lambda: [1.0])
+    function: Literal["exp", "expm1"] | None = None
 
     def __post_init__(self) -> None:
         if len(self.mean) != len(self.std):
@@ -93,7 +98,10 @@ class Description(msgspec.Struct, frozen=True):
     steps: list[Step] | None = None
     window: Window | None = None
     answer_scale: Scale | None = None
+    threshold: Annotated[float, msgspec.Meta(gt=0, lt=1)] | None = None  # the least probability of the second class
     sparse: bool | None = None
+    rounds: _Size | None = None  # with which XGBoost answers
+    missing: float | None = None  # the number that XGBoost takes for a missing value
     labels: list[_Label] | None = None
     classes: list[_Label] | None = None
     outputs: list[dict[str, Any]] | None = None
@@ -150,7 +158,8 @@ class Signature(Description, frozen=True):
 
     def for_translator(self) -> dict[str, Any]:
         """The document. A translator takes a window for one row, whose values have no names."""
-        stated = {name: value for name, value in self.stated.items() if name != "window"}
+        ignored = {"window", *self.problems.keys() & _NUMBERS}
+        stated = {name: value for name, value in self.stated.items() if name not in ignored}
         if self.window:
             del stated["columns"]
             stated["window_values"] = self.window.rows * len(self.column_names)
@@ -180,6 +189,15 @@ class Signature(Description, frozen=True):
             found += _unknown(one, StatedInput)
         found += [f'"{field}" may have no effect: {problem}' for field, problem in self.problems.items()]
         return [f"warning: in the description, {text}" for text in found[:5]]
+
+    @property
+    def mistakes(self) -> list[str]:
+        """The flaws that probably cost a step: a misspelt field, or a threshold that can't be applied."""
+        known = Description.__struct_encode_fields__
+        unknown = self.stated.keys() - {"$schema", *known}
+        misspelt = [field for field in unknown if difflib.get_close_matches(field[:50].lower(), known, 1, _MISSPELT)]
+        invalid = ['"threshold" must be a probability between 0 and 1'] if "threshold" in self.problems else []
+        return [*_unknown(misspelt, Description), *invalid]
 
 
 def parse(stated: Mapping[str, Any], origin: str = "signature.json") -> Signature:

@@ -37,7 +37,8 @@ class _Found(msgspec.Struct):
     unused: list[str] = []
     choice: str = ""
     rivals: list[str] = []
-    thresholds: list[str] = []
+    thresholds: list[tuple[str, float | None]] = []
+    is_checkpoint: bool = False
     is_key_stated: bool = False
     refused: str = ""
 

@@ -5,6 +5,7 @@ The search reads only file names and first bytes. Nothing here loads a model, be
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -17,10 +18,10 @@ from polyshare.domain.manifest import check_path
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.toolkit.model_files import content, formats
-from polyshare.toolkit.model_files.thresholds import SET_ASIDE, has_threshold
+from polyshare.toolkit.model_files.thresholds import SET_ASIDE, thresholds_in
 from polyshare.toolkit.pickled import versions
 from polyshare.translation import description, mlmodel, observed
-from polyshare.translation.description import Signature
+from polyshare.translation.description import AFTER_THE_MODEL, Signature
 from polyshare.translation.observed import ObservedModel
 from polyshare.translation.recognition import pretrained, sklearn
 from polyshare.translation.stated_description import checked, read_signature, rooted, whole_path
@@ -41,7 +42,8 @@ class NativeModel:
     unused: list[str] = field(default_factory=list)  # files of fitted transformers that the signature leaves out
     choice: str = ""  # why this file was taken, if there are several
     rivals: list[str] = field(default_factory=list)  # other files of models that the program may answer with
-    thresholds: list[str] = field(default_factory=list)  # files beside the model
+    thresholds: list[tuple[str, float | None]] = field(default_factory=list)  # by file beside the model, if readable
+    is_checkpoint: bool = False  # whether the user chose another state of the default model
     is_key_stated: bool = False  # whether the user chose among the models in the file
 
     @property
@@ -94,7 +96,16 @@ def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | N
     if default is None or not others:
         return native
     choice = f"{default.file} was taken, because {default.merit}. Choose another with --file: {_names(folder, others)}"
-    return replace(native, choice=choice, rivals=_rivals(default, seen))
+    unseen = {path.relative_to(folder).as_posix() for _, path in others} - {str(model.file) for model in seen}
+    restored = [name for name in sorted(unseen) if "best" in name.lower() and not default.named_best]  # by --resume
+    return replace(native, choice=choice, rivals=[*_rivals(default, seen), *restored])
+
+
+def with_own_outputs(native: NativeModel) -> NativeModel:
+    """A model without any step after it."""
+    stated = {name: value for name, value in native.signature.stated.items() if name not in AFTER_THE_MODEL}
+    own = native.observed and msgspec.structs.replace(native.observed, target=None)
+    return replace(native, signature=checked(stated, native.signature.origin), observed=own)
 
 
 def _rivals(default: ObservedModel, seen: list[ObservedModel]) -> list[str]:
@@ -124,17 +135,20 @@ def _completed(folder: Path, native: NativeModel, seen: list[ObservedModel]) -> 
     names = (path.relative_to(folder).as_posix() for path in sorted(folder.rglob("*")))
     beside = [name for name in names if name not in used and not name.startswith(observed.FOLDER)]
     unused = [name for name in beside if sklearn.is_transformer(folder / name)]
-    if signature.window and stated.get("steps") and len(unused) == 1:  # a window's step has its file's numbers
-        unused = []
-    thresholds = [f"the threshold in {name}" for name in beside if has_threshold(folder / name)]
+    numbered = [step for step in signature.steps or () if step.mean and "steps" in stated]
+    if len(unused) <= len(numbered) + sum(bool(stated.get(name)) for name in ("labels", "classes", "answer_scale")):
+        unused = []  # the user has stated their numbers or names
+    saved = ((name, value) for name in beside if name != signature.origin for value in thresholds_in(folder / name))
+    thresholds = [(name, value if math.isfinite(value) else None) for name, value in saved]
     if content.is_file(folder / observed.FOLDER / SET_ASIDE):
-        thresholds.append("the threshold in a work file")
+        thresholds.append(("a work file", None))
     return replace(
         native,
         signature=signature,
         observed=own,
         unused=unused,
         thresholds=thresholds,
+        is_checkpoint=bool(own and own.file != seen[0].file and str(own.file) not in _rivals(seen[0], seen)),
         is_key_stated=bool(stated.get("key")),
     )
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from pathlib import Path, PurePosixPath
-from typing import Any, Literal
+from typing import Annotated, Any, Literal
 
 import msgspec
 
@@ -23,9 +23,10 @@ _OTHER_WAY = Preprocessing("unknown", "preprocessing was not checked, because yo
 
 
 class Target(msgspec.Struct, frozen=True):
-    """How the targets of the training relate to a registered column."""
+    """The targets of the training: a registered `column`, its `codes`, or values that were `computed` from it or from
+    several. They are `inverted` if the program computes with the answers. Only stored models have `unseen` ones."""
 
-    form: Literal["column", "codes", "computed", "unseen"]
+    form: Literal["column", "codes", "computed", "inverted", "unseen"]
     column: str = ""
 
 
@@ -43,6 +44,8 @@ class ObservedModel(msgspec.Struct, frozen=True):
     named_best: bool = False
     origin: int = 0  # equal for the checkpoints and copies of one model
     target: Target | None = None
+    row_arguments: list[str] = []  # of the program's calls, with a value for each row
+    live: Annotated[str, msgspec.Meta(pattern="^[0-9a-f]*$")] = ""  # names the work file with its live answers
 
     @property
     def merit(self) -> str:
@@ -70,8 +73,9 @@ class ObservedModel(msgspec.Struct, frozen=True):
             own["window"] = own["window"] | stated["window"]
             stated = {**stated, "window": own["window"]}
         if all(stated[name] == own.get(name, []) for name in _WAY_IN if name in stated):
-            tied = {} if "columns" in stated else self.preprocessing.tied
-            preprocessing = msgspec.structs.replace(self.preprocessing, tied=tied)
+            preprocessing = self.preprocessing
+            if "columns" in stated:
+                preprocessing = msgspec.structs.replace(preprocessing, tied={}, ambiguous=False)
             return msgspec.structs.replace(
                 self, signature={**own, **stated}, preprocessing=preprocessing, target=target
             )
@@ -83,12 +87,14 @@ class ObservedModel(msgspec.Struct, frozen=True):
         kept = {name: value for name, value in own.items() if name not in _WAY_IN}
         if "window" in own and not stated.get("window"):
             kept.pop("series", None)
-        if "steps" in stated and kept.get("answer_scale"):  # the user's scalers replace all observed ones
-            del kept["answer_scale"]
-            target = None if has_other_answers else Target("computed")
+        if stated.get("steps") == [] and own.get("steps") and kept.pop("answer_scale", None):  # the bare model
+            target = None
         if names := self._scaled_columns(stated.get("steps")):
             kept["columns"] = names
-        return ObservedModel({**kept, **stated}, preprocessing, problem=self.problem, target=target)
+        of_own_inputs = {"without_steps": None, "ranges": [], "unused": [], "live": ""}
+        return msgspec.structs.replace(
+            self, signature={**kept, **stated}, preprocessing=preprocessing, target=target, **of_own_inputs
+        )
 
     def _scaled_columns(self, steps: Any) -> list[str]:
         """The names of the model's columns, if the user's only step scales each of them."""

@@ -13,6 +13,7 @@ from polyshare.translation import agreement
 from polyshare.translation.agreement import Tolerance
 
 REDUCED = ("float16", "int8")  # dtypes that trade accuracy for size
+_FLAGS = ("example", "own_outputs", "packages_last")
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,6 +30,8 @@ class ConversionOptions:
     file: str | None = None  # the model's file or folder, if there are several
     max_loss: float | None = None  # of a reduced model
     signature: Mapping[str, Any] | None = None  # the model's description in the request
+    own_outputs: bool = False  # the user wants them, although the program's answers may need a further step
+    compares_files: bool = False  # the translation only shows whether two models are equal, and answers nobody
     trained_by: TrainedBy | None = None  # None for an imported model
     packages_last: bool = False  # the job's packages only fill in those that the translator lacks
 
@@ -56,11 +59,10 @@ class ConversionOptions:
         kinds = {"opset": int, "dtype": str, "rows": int, "most_affected": (int, float), "tolerances": dict}
         kinds |= {"file": str, "max_loss": (int, float), "signature": dict, "trained_by": str, "charset": str}
         known = {name: value for name, value in document.items() if value is not None}
-        example = known.pop("example", False) is True
-        packages_last = known.pop("packages_last", False) is True
+        flags: dict[str, Any] = {name: known.pop(name, False) is True for name in _FLAGS}
         for name, value in known.items():
             if name not in kinds or isinstance(value, bool) or not isinstance(value, kinds[name]):  # type: ignore[arg-type]
                 raise Invalid(f"invalid translation option {name[:50]}={str(value)[:50]}; there are {', '.join(kinds)}")
         if "tolerances" in known:
             known["tolerances"] = agreement.tightened(known["tolerances"])
-        return cls(**known, example=example, packages_last=packages_last)
+        return cls(**known, **flags)

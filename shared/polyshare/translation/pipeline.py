@@ -6,10 +6,11 @@ between them, and judges the measures.
 
 from __future__ import annotations
 
+import json
 import re
 import shutil
 from collections.abc import Callable, Mapping
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeVar
@@ -17,6 +18,7 @@ from typing import TypeVar
 import msgspec
 
 from polyshare.disk.hashing import hash_file
+from polyshare.domain.translations import OTHER_ANSWERS
 from polyshare.errors import Invalid
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
@@ -24,6 +26,7 @@ from polyshare.toolkit.model_files import content, formats
 from polyshare.toolkit.reports import Topic, counted
 from polyshare.translation import (
     agreement,
+    answers,
     certificate,
     certify,
     isolated_find,
@@ -32,9 +35,11 @@ from polyshare.translation import (
     translators,
     untrusted_files,
 )
-from polyshare.translation.answers import Checked, OtherAnswers, may_differ, of_program
+from polyshare.translation.answers import MissingStep, OtherAnswers
 from polyshare.translation.claims import Evidence
+from polyshare.translation.description import AFTER_THE_MODEL
 from polyshare.translation.dialogue import Dialogue
+from polyshare.translation.missing_steps import OWN_OUTPUTS
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.recognition import pretrained
 from polyshare.translation.runs import BASES, DATA, MAX_JSON, Execute, LimitExceeded, Runs, TranslationFailed
@@ -74,7 +79,7 @@ def translate(
 
     `data` is a folder with rows like those that the model is used on: registered test data, else training data.
     `code` is the source of the model's training, and `bases` are the inputs of that training that an adapter needs.
-    `work_files` is a folder with the examples that the training's program has left.
+    `work_files` is a folder with the examples that the training has left, and with its live model's answers.
 
     `execute` runs a command in a sandbox, from several threads at once if `concurrent`; `prepare` prepares an
     environment; `find` finds the model and its translator. The sandbox reads our files as another user, so
@@ -82,17 +87,36 @@ def translate(
     """
     options = options or ConversionOptions()
     native = find(model, options.file, options.signature)
+    if options.own_outputs:
+        native = model_search.with_own_outputs(native)
     if not options.example and not preprocessing.takes_registered_rows(native):
         data = None
     environments = prepare(native.translator.environment), prepare(translators.GATE)
     limits = limits or Limits()
     runs = Runs(execute, work, model, data, native, *environments, limits, concurrent, work / "processor", code, bases)
     _copy_processor(runs)
+    try:
+        return _translate(runs, options, work_files)
+    except OtherAnswers:
+        if _has_only_observed_way_out(native, options):  # the examples may show that the program keeps its codes
+            (work / "again").mkdir()
+            with suppress(OtherAnswers, MissingStep):
+                bare = replace(runs, work=work / "again", native=model_search.with_own_outputs(native))
+                return _translate(bare, options, work_files)
+        raise
+
+
+def _has_only_observed_way_out(native: model_search.NativeModel, options: ConversionOptions) -> bool:
+    is_stated = bool((options.signature or {}).keys() & AFTER_THE_MODEL)
+    return not is_stated and native.observed is not None and any(map(native.signature.stated.get, AFTER_THE_MODEL))
+
+
+def _translate(runs: Runs, options: ConversionOptions, work_files: Path | None) -> Translated:
     with ExitStack() as stack:
-        answers = stack.enter_context(runs.answers("native"))
+        native_answers = stack.enter_context(runs.answers("native"))
         gated = _gated(runs, options, stack)
-        compared = _compared(runs, gated, answers)
-        answers.end()
+        compared = _compared(runs, gated, native_answers)
+        native_answers.end()
         measured = compared.measured
         verdict = agreement.judge(measured, options.most_affected)
         if options.reduced:
@@ -100,13 +124,13 @@ def translate(
         first = None
         if verdict[0] == "disagrees" and compared.outside is not None and gated.converted.stages:
             first = _first_disagreement(runs, gated, compared.outside)
-    pinned = environments[0].reference, environments[1].reference
+    pinned = runs.framework.reference, runs.gate_environment.reference
     results = certify.Results(
-        model, native, gated.model, gated.data, gated.inputs, gated.facts, pinned, compared.searched, first
+        runs.model, runs.native, gated.model, gated.data, gated.inputs, gated.facts, pinned, compared.searched, first
     )
     document = certify.certificate_of(results, gated.converted, gated.reason, measured, verdict, gated.options)
-    evidence = Evidence(native, gated.converted, options, is_batchwise=bool(measured.stability.regrouped))
-    result = work / "result"
+    evidence = Evidence(runs.native, gated.converted, options, is_batchwise=bool(measured.stability.regrouped))
+    result = runs.work / "result"
     result.mkdir()
     path = result / "certificate.json"
     document = _write(document, evidence, path)
@@ -120,15 +144,47 @@ def translate(
     for file in files:
         file.rename(result / file.name)
 
-    examples = data if gated.facts.has_answers else of_program(runs, work_files)
-    if examples:
-        charset = options.charset if gated.facts.has_answers else None  # a program writes its examples in Unicode
-        checked = runs.check_answers(result, runs.write("rules.json", document.rules()), examples, charset, Checked)
-        if checked.problem and not may_differ(options, are_of_user=gated.facts.has_answers):
-            raise OtherAnswers(checked, evidence.likely_causes())
-        evidence = replace(evidence, checked=checked)
-        document = _write(document, evidence, path)
-    return Translated(result / "model.onnx", path, certify.metadata_of(document, evidence.notes()))
+    evidence = _with_checked_answers(runs, evidence, document, result, work_files, gated.facts.has_answers)
+    if (findings := evidence.missing_steps()) and not options.compares_files:
+        raise MissingStep(findings, OWN_OUTPUTS)
+    document = _write(document, evidence, path)
+    metadata = certify.metadata_of(document, evidence.notes())
+    if evidence.checked and evidence.checked.problem:
+        metadata[OTHER_ANSWERS] = evidence.checked.problem
+    return Translated(result / "model.onnx", path, metadata)
+
+
+def _with_checked_answers(
+    runs: Runs,
+    evidence: Evidence,
+    document: certificate.Certificate,
+    result: Path,
+    work_files: Path | None,
+    has_users_examples: bool,
+) -> Evidence:
+    """Compare the predictor with the examples and with the live model. Raises OtherAnswers."""
+    options, described = evidence.options, runs.native.signature
+    is_bare = options.own_outputs or ("window", None) in (options.signature or {}).items()
+    examples = None if is_bare else answers.of_program(runs, work_files)
+    if has_users_examples:
+        examples = runs.data
+    is_comparable = not (options.own_outputs or options.reduced or evidence.is_batchwise)
+    live = answers.of_live_model(runs, work_files) if is_comparable else None
+    if not (examples or live):
+        return evidence
+
+    rules = runs.write("rules.json", document.rules() | {"preprocessing": None})  # the rows count as declared
+    steps = json.dumps({name: described.stated.get(name) for name in ("answer_scale", "threshold")})
+    charset = options.charset if has_users_examples else None  # a program writes its examples in Unicode
+    paths = {"model": result, "rules": rules, "examples": examples, "live": live}
+    found = runs.check_answers(paths, {"charset": charset, "steps": steps}, answers.Results)
+    evidence = replace(evidence, checked=found.checked, live=found.live)
+
+    may_differ = options.reduced or (runs.native.is_checkpoint and not has_users_examples)
+    if found.checked and found.checked.problem and not may_differ:
+        is_refuted = bool(found.checked.differences) and evidence.preprocessing().takes != "prepared"
+        raise OtherAnswers(found.checked, evidence.likely_causes(), document.onnx.digest if is_refuted else "")
+    return evidence
 
 
 def _write(document: certificate.Certificate, evidence: Evidence, path: Path) -> certificate.Certificate:
@@ -217,7 +273,7 @@ def _convert(runs: Runs, options: ConversionOptions, dtype: str | None, attempt:
     document = {
         "opset": options.opset or runs.native.translator.opset,
         "dtype": dtype,
-        "stated": runs.native.signature.for_translator(),
+        "stated": runs.native.signature.for_translator() | {"own_outputs": options.own_outputs},
         "processor": _processor(runs)[1],
         "unobserved": runs.native.observed and runs.native.observed.problem,
     }
@@ -304,12 +360,12 @@ class _Compared:
     outside: Path | None  # inputs with answers outside the tolerance
 
 
-def _compared(runs: Runs, gated: _Gated, answers: Dialogue) -> _Compared:
+def _compared(runs: Runs, gated: _Gated, model: Dialogue) -> _Compared:
     """Compare both models on the gate's inputs, then on those that a search derives from the largest differences."""
     inputs, digests = gated.inputs, []
     for number in range(SEARCHES + 1):
         try:
-            native = answers.ask({"/signature.json": gated.signature, "npz": inputs}, ["json", "npz"])
+            native = model.ask({"/signature.json": gated.signature, "npz": inputs}, ["json", "npz"])
         except Invalid as error:
             raise TranslationFailed(f"the native run left no usable answers: {error}") from error
         search = number if number < SEARCHES else None
@@ -328,8 +384,8 @@ def _compared(runs: Runs, gated: _Gated, answers: Dialogue) -> _Compared:
 def _first_disagreement(runs: Runs, gated: _Gated, outside: Path) -> certificate.Disagreement | None:
     """Locate the first disagreement on inputs outside the tolerance; None if the native run fails."""
     try:
-        with runs.answers("stages", stages=True) as answers:
-            native = answers.ask({"/signature.json": gated.signature, "npz": outside}, ["json", "npz"])
+        with runs.answers("stages", stages=True) as model:
+            native = model.ask({"/signature.json": gated.signature, "npz": outside}, ["json", "npz"])
         request = runs.write("find.json", {"do": "find"})
         answer = gated.gate.ask({"stages.npz": native["npz"], "json": request}, ["json"])
         return _decode(answer["json"], _Found).first

@@ -126,12 +126,14 @@ class Runs:
         limits = {"npz": MAX_ARRAYS, "json": MAX_JSON}
         return Dialogue(start, self.work / name, limits, concurrent=self.concurrent and not stages)
 
-    def check_answers(self, translation: Path, rules: Path, examples: Path, charset: str | None, result: type[T]) -> T:
-        """Run the predictor. Neither the converter nor the native model ever sees a program's examples."""
+    def check_answers(self, paths: Mapping[str, Path | None], texts: Mapping[str, str | None], result: type[T]) -> T:
+        """Run the predictor, with the arguments that are set. No other run ever sees a program's examples."""
         out = self._folder("examples-out")
-        paths = {"model": (translation, "model"), "rules": (rules, "rules.json"), "examples": (examples, "examples")}
-        flags = (f"--charset={charset}",) if charset else ()
-        self._run("the check of the examples", self.gate_environment, "check_answers.py", paths, out, never, flags)
+        arguments: Arguments = {
+            **{name: (path, name) for name, path in paths.items() if path},
+            **{name: text for name, text in texts.items() if text},
+        }
+        self._run("the check of the answers", self.gate_environment, "check_answers.py", arguments, out, never)
         return untrusted_files.decode(out / "checked.json", MAX_JSON, result)
 
     def write(self, name: str, document: object) -> Path:

@@ -245,6 +245,7 @@ def training_of(document: AssetDocument) -> dict[str, Any]:
         "observe": request.get("observe", True),
         "seed": request.get("seed"),
         "gpu_type": request.get("gpu_type"),
+        **request.get("translation", {}),
         **{_LIMITS[name]: int(value) for name, value in request["limits"].items() if name in _LIMITS},
     }
 

@@ -1,11 +1,13 @@
 """Programs that leave their final answers in own.npz: data × ways to fit × steps and savings around the model."""
 
+import functools
 import random
 
 import numpy as np
 import pandas as pd
 
 from harness.seed import SEED
+from tests.translation.programs.outcomes import Refusal, signature
 
 SKLEARN = """
 import copy, json, os, pickle, joblib, numpy as np, pandas as pd
@@ -31,33 +33,55 @@ FOLDERS = (".", "model", "runs/1/model")
 INPUTS = ("df[['a', 'c']]", "df[['c', 'a']].to_numpy()", "StandardScaler().fit_transform(df[['a', 'c']])")
 FITS = ("model.fit(x, y)", "copy.deepcopy(model.fit(x, y))")
 IN_WORKERS = "joblib.Parallel(2, 'multiprocessing')([joblib.delayed(type(model).fit)(model, x, y)])[0]"
-_ABOVE = "final = model.predict_proba(X)[:, 1] > 0.1"
+_ABOVE = "final = model.predict_proba(X)[:, 1] >= 0.1"
 _MEAN = "final = np.mean([one.predict(X) for one in models], 0)"
-# Each ending has the words of the warning about its missing step. The others must be right, and get no warning.
+_THRESHOLD = signature(threshold=0.1)
+_VOTING = """from sklearn.ensemble import VotingRegressor
+save(m := fit(df.cost, VotingRegressor([('a', Ridge()), ('b', Ridge(9))]))); final = m.predict(X)"""
+_CLASSES = "save(model := fit(df.grade)); final = model.predict(X)"
+# Each ending with a missing step has its refusal. The others must be right, and get no warning.
 ENDINGS = {
-    "classes": ("", "save(model := fit(df.grade)); final = model.predict(X)"),
-    "bookkeeping": ("", "model = fit(df.cost, Ridge()); save(dict(m=model, rmse=1.5)); final = model.predict(X)"),
-    "encoder": ("", "e = LabelEncoder(); save(m := fit(e.fit_transform(df.grade))); final = e.classes_[m.predict(X)]"),
-    "derived classes": ("", "save(model := fit(df.grade > 2)); final = model.predict(X)"),
-    "best of many": ("", "save(m := fit(df.grade), 'best'); final = m.predict(X)\n"
-                         "for n in range(20): save(copy.deepcopy(m), str(n))"),
-    "best and another": ("several models", "save(m := fit(df.grade), 'best'); save(other := fit(df.cracked))\n"
-                                           "final = m.predict(X) * other.predict(X)"),
-    "bins": ("own codes", "save(m := fit(pd.qcut(df.cost, 3, labels=False))); final = 10 * m.predict(X)"),
-    "loaded scaler": ("", "X = df[['a', 'c']]; loaded = pickle.loads(pickle.dumps(MinMaxScaler().fit(X)))\n"
-                          "from polyshare.toolkit.observer.watch import estimators\n"
-                          "estimators._recent_fits.clear()  # as in a resumed training\n"
-                          "X = loaded.transform(X); save(model := fit(df.cost, Ridge())); final = model.predict(X)"),
-    "shifted": ("codes for the target 'grade'", "save(model := fit(df.grade - 1)); final = model.predict(X) + 1"),
-    "logarithm": ("own units", "save(model := fit(np.log(df.cost), Ridge())); final = np.exp(model.predict(X))"),
-    "threshold": ("[threshold]", f"model = fit(df.cracked); save(dict(model=model, threshold=0.1)); {_ABOVE}"),
-    "tuple": ("model.pkl[1]", f"model = fit(df.cracked); save((model, 0.1)); {_ABOVE}"),
-    "attribute": ("attribute cutoff", f"model = fit(df.cracked); model.cutoff = 0.1; save(model); {_ABOVE}"),
-    "any attribute": ("attribute point_", f"model = fit(df.cracked); model.point_ = 0.1; save(model); {_ABOVE}"),
-    "file": ("threshold in", f"save(model := fit(df.cracked)); {_ABOVE}\n"
-                             "with open(out + '/about.json', 'w') as file: json.dump(dict(threshold=0.1), file)"),
-    "folds in a list": ("several models", f"save(models := folds()); {_MEAN}"),
-    "folds in files": ("several models", f"models = folds(); list(map(save, models, 'abc')); {_MEAN}"),
+    "classes": (None, _CLASSES),
+    "bookkeeping": (None, "model = fit(df.cost, Ridge()); save(dict(m=model, rmse=1.5)); final = model.predict(X)"),
+    "encoder": (None, "e = LabelEncoder(); save(m := fit(e.fit_transform(df.grade)))\n"
+                      "final = e.classes_[m.predict(X)]"),
+    "derived classes": (None, "save(model := fit(df.grade > 2)); final = model.predict(X)"),
+    "best of many": (None, "save(m := fit(df.grade), 'best'); final = m.predict(X)\n"
+                           "for n in range(20): save(copy.deepcopy(m), str(n))"),
+    "best and another": (Refusal("several separately trained models", program=_CLASSES),
+                         "save(m := fit(df.grade), 'best'); save(other := fit(df.cracked))\n"
+                         "final = m.predict(X) * other.predict(X)"),
+    "bins": (Refusal("own codes", signature(labels=[0, 10, 20])),
+             "save(m := fit(pd.qcut(df.cost, 3, labels=False))); final = 10 * m.predict(X)"),
+    "loaded scaler": (None, "X = df[['a', 'c']]; loaded = pickle.loads(pickle.dumps(MinMaxScaler().fit(X)))\n"
+                            "from polyshare.toolkit.observer.watch import estimators\n"
+                            "estimators._recent_fits.clear()  # as in a resumed training\n"
+                            "X = loaded.transform(X); save(model := fit(df.cost, Ridge())); final = model.predict(X)"),
+    "shifted": (None, "save(model := fit(df.grade - 1)); final = model.predict(X) + 1"),
+    "signs": (None, "save(model := fit(2 * df.cracked - 1)); final = (model.predict(X) + 1) // 2"),
+    "logarithm": (None, "save(model := fit(np.log(df.cost), Ridge())); final = np.exp(model.predict(X))"),
+    "log1p": (None, "save(model := fit(np.log1p(df.cost), Ridge())); final = np.expm1(model.predict(X))"),
+    "scaled log10": (None, "s = StandardScaler(); y = s.fit_transform(np.log10(df[['cost']]))[:, 0]\n"
+                           "save(m := fit(y, Ridge()))\n"
+                           "final = 10 ** s.inverse_transform(m.predict(X)[:, None])[:, 0]"),
+    "in hundreds": (Refusal("answer_scale", signature(answer_scale={"mean": [0], "std": [100]})),
+                    "save(model := fit(df.cost / 100, Ridge())); final = model.predict(X) * 100"),
+    "logarithm of a ratio": (Refusal("undo a step on its target", signature(answer_scale={"function": "exp"})),
+                             "save(model := fit(np.log(df.cost / df.b), Ridge())); final = np.exp(model.predict(X))"),
+    "usual threshold": (None, "save(dict(model=(model := fit(df.cracked)), threshold=0.5)); final = model.predict(X)"),
+    "threshold": (Refusal("0.1 in", _THRESHOLD),
+                  f"model = fit(df.cracked); save(dict(model=model, threshold=0.1)); {_ABOVE}"),
+    "tuple": (Refusal("model.pkl[1]", _THRESHOLD), f"model = fit(df.cracked); save((model, 0.1)); {_ABOVE}"),
+    "attribute": (Refusal("attribute cutoff", _THRESHOLD),
+                  f"model = fit(df.cracked); model.cutoff = 0.1; save(model); {_ABOVE}"),
+    "any attribute": (Refusal("attribute point_", _THRESHOLD),
+                      f"model = fit(df.cracked); model.point_ = 0.1; save(model); {_ABOVE}"),
+    "file": (Refusal("threshold 0.1 in", _THRESHOLD),
+             f"save(model := fit(df.cracked)); {_ABOVE}\n"
+             "with open(out + '/about.json', 'w') as file: json.dump(dict(threshold=0.1), file)"),
+    "folds in a list": (Refusal("several models", program=_VOTING), f"save(models := folds()); {_MEAN}"),
+    "folds in files": (Refusal("several separately trained models", program=_VOTING),
+                       f"models = folds(); list(map(save, models, 'abc')); {_MEAN}"),
 }  # fmt: skip
 
 TORCH = """
@@ -82,15 +106,20 @@ def fit(y, call=net):
 {}
 np.savez("own.npz", final=final.detach()[:, 0])
 """
+_HUNDREDS, _TWICE = ({"mean": [0], "std": [factor]} for factor in (100, 2))
 TORCH_ENDINGS = {
-    "compiled": ("", "torch.save(fit(cost, torch.compile(net, backend='eager', fullgraph=True)), out); final = net(x)"),
-    "exported": ("", "fit(cost); E = torch.export; free = [{0: E.Dim('rows')}]\n"
-                     "E.save(E.export(net, (x,), dynamic_shapes=free), out + '2'); final = net(x)"),
-    "scaled target": ("own units", "torch.save(fit(cost / 100), out); final = net(x) * 100"),
-    "scale beside": ("[scale]", "torch.save(dict(net=fit(cost), scale=2.0, epoch=2), out); final = net(x) * 2"),
-    "twice": ("", "torch.save(dict(model=fit(cost), state_dict=net.state_dict()), out); final = net(x)"),
-    "averaged": ("net.pt[model]", "ema = copy.deepcopy(net).eval(); final = ema(x)\n"
-                                  "torch.save(dict(model=fit(cost), model_ema=ema.state_dict()), out)"),
+    "compiled": (None, "torch.save(fit(cost, torch.compile(net, backend='eager', fullgraph=True)), out)\n"
+                       "final = net(x)"),
+    "exported": (None, "fit(cost); E = torch.export; free = [{0: E.Dim('rows')}]\n"
+                       "E.save(E.export(net, (x,), dynamic_shapes=free), out + '2'); final = net(x)"),
+    "scaled target": (Refusal("answer_scale", signature(answer_scale=_HUNDREDS)),
+                      "torch.save(fit(cost / 100), out); final = net(x) * 100"),
+    "scale beside": (Refusal("[scale]", signature(answer_scale=_TWICE)),
+                     "torch.save(dict(net=fit(cost), scale=2.0, epoch=2), out); final = net(x) * 2"),
+    "twice": (None, "torch.save(dict(model=fit(cost), state_dict=net.state_dict()), out); final = net(x)"),
+    "averaged": (Refusal("net.pt[model]", signature(key=["model_ema"])),
+                 "ema = copy.deepcopy(net).eval(); final = ema(x)\n"
+                 "torch.save(dict(model=fit(cost), model_ema=ema.state_dict()), out)"),
 }  # fmt: skip
 
 
@@ -115,23 +144,27 @@ def write_many_rows(folder):
 
 
 def sklearn_program(ending, inputs=INPUTS[0], fit=FITS[0], folder="."):
-    return SKLEARN.format(ending=ENDINGS[ending][1], inputs=inputs, fit=fit, folder=folder)
+    """`ending` is a name in ENDINGS, or code."""
+    return SKLEARN.format(ending=ENDINGS.get(ending, (None, ending))[1], inputs=inputs, fit=fit, folder=folder)
 
 
 def has_weak_evidence(name):
     """Shuffled ratings without names or a registered target: by their counts, recoded columns can fit as well."""
-    return name[:3] == ("derived classes", "write_ratings", INPUTS[1])
+    return name[0] in ("derived classes", "bins", "logarithm of a ratio") and name[1:3] == ("write_ratings", INPUTS[1])
 
 
 def cases(rounds):
-    """The name, the environment, the program, its data, and the words of its warning."""
+    """The name, the environment, a function from an ending to its program, the ending, the data, and the refusal."""
     chance = random.Random(SEED)
-    for ending, (words, _) in list(ENDINGS.items()) * rounds:
-        write, *choices = map(chance.choice, ((write_measures, write_ratings), INPUTS, FITS, FOLDERS))
-        yield (ending, write.__name__, *choices), "sklearn", sklearn_program(ending, *choices), write, words
-    yield "many rows", "sklearn", sklearn_program("classes", INPUTS[2]), write_many_rows, ""
-    yield "workers", "sklearn", sklearn_program("classes", INPUTS[2], IN_WORKERS), write_measures, ""
-    by_hand = sklearn_program("classes", "df[['a', 'c']] / 100", IN_WORKERS)
-    yield "scaled by hand, in workers", "sklearn", by_hand, write_measures, "takes prepared values"
-    for name, (words, ending) in TORCH_ENDINGS.items():
-        yield name, "torch", TORCH.format(ending), write_ratings, words
+    for name, (refusal, ending) in list(ENDINGS.items()) * rounds:
+        write, inputs, fit, folder = map(chance.choice, ((write_measures, write_ratings), INPUTS, FITS, FOLDERS))
+        program = functools.partial(sklearn_program, inputs=inputs, fit=fit, folder=folder)
+        yield (name, write.__name__, inputs, fit, folder), "sklearn", program, ending, write, refusal
+    scaled = functools.partial(sklearn_program, inputs=INPUTS[2])
+    yield "many rows", "sklearn", scaled, "classes", write_many_rows, None
+    yield "workers", "sklearn", functools.partial(scaled, fit=IN_WORKERS), "classes", write_measures, None
+    by_hand = functools.partial(sklearn_program, inputs="df[['a', 'c']] / 100", fit=IN_WORKERS)
+    stated = Refusal("takes prepared values", signature(steps=[{"mean": [0, 0], "std": [100, 100]}]))
+    yield "scaled by hand, in workers", "sklearn", by_hand, "classes", write_measures, stated
+    for name, (refusal, ending) in TORCH_ENDINGS.items():
+        yield name, "torch", TORCH.format, ending, write_ratings, refusal

@@ -4,12 +4,13 @@ The later readings can be in reverse order, and can change the columns that were
 """
 
 import random
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import numpy as np
 import pandas as pd
 
 from harness.seed import SEED
+from tests.translation.programs.outcomes import Refusal, signature
 
 PROGRAM = """
 import io, os, joblib, numpy as np, pandas as pd
@@ -59,7 +60,7 @@ class Case:
     @property
     def is_ordinary(self):
         """Whether the translation has all that the right answers need."""
-        return not (self.is_filtered or self.is_logarithmic or self.is_reversed)
+        return not (self.is_filtered or self.is_reversed)
 
     def write(self, folder):
         self._readings(0).to_csv(folder / "readings.csv", index=False)
@@ -69,6 +70,26 @@ class Case:
         if self.changed:
             table[self.changed] -= 2
         return table
+
+    def after_advice(self, refusal):
+        """The rows in their right order, and the rest of what the refusals ask for."""
+        rows = self.later()
+        advice = Refusal(refusal, signature(**self._description()) if self.changed else {})
+        if self.is_filtered:
+            return rows[rows.quality == "good"], replace(advice, parameters={"prepared": "true"})
+        return rows, advice
+
+    def _description(self):
+        columns = self._readings(0)[list(self.columns)]
+        numbers = {"MinMaxScaler": (columns.min(), columns.max() - columns.min())}
+        mean, std = numbers.get(self.scaler, (columns.mean(), columns.std(ddof=0)))
+        step = {"mean": mean.tolist(), "std": std.replace(0, 1).tolist()}
+        window = {"window": {"rows": self.rows}} if self.rows > 1 else {}
+        return {
+            "columns": list(self.columns),
+            **window,
+            "steps": [] if self.scaler == "FunctionTransformer" else [step],
+        }
 
     def program(self):
         return PROGRAM.format(

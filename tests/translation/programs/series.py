@@ -47,7 +47,7 @@ _MSE = "nn.functional.mse_loss(net(x[batch]), y[batch])"
 _OF_CHANGE = "nn.L1Loss()(net(x[batch]) + x[batch, :, -1], y[batch])"
 _HEAT = "final = back(fit({}, x, y[:, 1]).repeat(2).reshape(-1, 2))[:, 1]"
 _SINGLE = "x, y = rows[:, :1], rows\n" + _HEAT
-# The environment, the scaler, the model, and the words of its warning. Those without a warning must be right.
+# The environment, the scaler, the model, and the words of its refusal. The others must be right.
 IN_CI = {
     "several steps": ("sklearn", "RobustScaler", _RIDGE + "final = back(fit(Ridge(), x, np.c_[y, rows[7:157]]))", ""),
     "scaled windows": ("sklearn", "FunctionTransformer",
@@ -55,22 +55,22 @@ IN_CI = {
     "single rows": ("sklearn", "MaxAbsScaler", _RIDGE + _SINGLE.format("Ridge()"), ""),
     "xgboost, float32": ("boosting", "MinMaxScaler", _XGBOOST + "final = back(fit(trees, x, y))", ""),
     "torch": ("torch", "MinMaxScaler", _TORCH.format("nn.Tanh()", _MSE), ""),
-    "step before the loss": ("torch", "MinMaxScaler", _TORCH.format("nn.Tanh()", _OF_CHANGE), "own units"),
+    "step before the loss": ("torch", "MinMaxScaler", _TORCH.format("nn.Tanh()", _OF_CHANGE), "function of the target"),
 }  # fmt: skip
 OTHERS = {
     **{f"xgboost, {kind}, {dtype}": ("boosting", f"{kind}Scaler", _XGBOOST + _SINGLE.format("trees"), "")
        for kind in ("Standard", "MinMax", "MaxAbs", "Robust") for dtype in ("float32", "float64")},
     "pipeline, float32": ("boosting", "FunctionTransformer",
                           _XGBOOST + "final = fit(sklearn.pipeline.make_pipeline(MinMaxScaler(), trees), x, y[:, 0])",
-                          "compute in float32"),
+                          "on float64"),
     "lightgbm": ("boosting", "StandardScaler", "import lightgbm\n" + _HEAT.format("lightgbm.LGBMRegressor()"), ""),
     "catboost": ("boosting", "MinMaxScaler", "import catboost\n" + _HEAT.format("catboost.CatBoostRegressor(9)"), ""),
-    "own loss": ("torch", "MinMaxScaler", _TORCH.format("nn.Tanh()", "(net(x) - y).abs().sum()"), "were not seen"),
+    "own loss": ("torch", "MinMaxScaler", _TORCH.format("nn.Tanh()", "(net(x) - y).abs().sum()"), "undo a step"),
     "own loss, single rows": ("torch", "MinMaxScaler", """
 import torch
 net, x, final = torch.nn.Linear(1, 1), torch.tensor(rows[:, :1]).float(), 0
 (net(x) - torch.tensor(rows[:, 1:])).abs().sum().backward()
-torch.save(net.state_dict(), out + "net.pt")""", "were not seen"),
+torch.save(net.state_dict(), out + "net.pt")""", "undo a step"),
     "mixed batch": ("torch", "MinMaxScaler", _TORCH.format("nn.Softmax(0)", _MSE), "mixes the rows of a batch"),
     "keras": ("tensorflow", "MinMaxScaler", _KERAS.format(6, "x, y"), ""),
     "keras dataset of any length": ("tensorflow", "StandardScaler",
@@ -122,8 +122,8 @@ def program(name):
 
 def cases():
     return [
-        pytest.param(environment, program(name), warning, id=name, marks=[pytest.mark.exhaustive] * (name in OTHERS))
-        for name, (environment, _, _, warning) in (IN_CI | OTHERS).items()
+        pytest.param(environment, program(name), refusal, id=name, marks=[pytest.mark.exhaustive] * (name in OTHERS))
+        for name, (environment, _, _, refusal) in (IN_CI | OTHERS).items()
     ]
 
 

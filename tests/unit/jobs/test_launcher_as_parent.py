@@ -233,8 +233,11 @@ shutil.rmtree('files'); pickle.dumps(os.listdir)
 @pytest.mark.parametrize(
     ("path", "data", "thresholds"),
     [
-        ("threshold.txt", b"0.2", ["the threshold in a work file"]),
-        ("config.json", b'{"threshold": 0.2}', ["the threshold in a work file"]),
+        ("threshold.txt", b"0.2", [("a work file", None)]),
+        ("config.json", b'{"threshold": 0.2}', [("a work file", None)]),
+        ("config.json", b'{"threshold": 0.5}', []),
+        ("threshold.pkl", pickle.dumps(0.5), []),
+        ("threshold.pkl", pickle.dumps(0.2), [("a work file", None)]),
         ("above_threshold.csv", b"Ada", []),
     ],
 )

@@ -51,7 +51,7 @@ def test_published_schema_is_that_of_the_parser():
     ],
 )
 def test_items_beside_a_model_are_named_unless_they_are_bookkeeping(beside, named):
-    assert left_out.items("", {"model": object(), **beside}, [("model",)], [["cup", "jug"]]) == named
+    assert list(left_out.items("", {"model": object(), **beside}, [("model",)], [["cup", "jug"]])) == named
 
 
 @pytest.mark.parametrize(("beside", "path"), [("polyshare-observed/models.json", "model/a.pkl"), ("README", "a.pkl")])

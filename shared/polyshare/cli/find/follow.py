@@ -187,7 +187,8 @@ def _print(client: Client, found: Status) -> None:
 def _print_outcome(client: Client, found: Status, *, is_announced: bool = False) -> None:
     _print_withdrawal(found)
     _print_job(client, found)
-    print_translation_of(client, found)
+    if not found.translation_failure:
+        print_translation_of(client, found)
     if found.withheld:
         echo(style(found.withheld, fg="yellow", bold=True))
     contract = found.address
@@ -195,7 +196,10 @@ def _print_outcome(client: Client, found: Status, *, is_announced: bool = False)
         contract += "  (not on the ledger yet)"
     identity = [] if is_announced else [("id", found.id), ("contract", contract)]
     fields([*identity, ("translation", found.translation)])
-    _suggest_next_command(found)
+    if found.translation_failure:  # last, because the user must act on it
+        print_translation_of(client, found)
+    else:
+        _suggest_next_command(found)
 
 
 def _print_withdrawal(found: Status) -> None:

@@ -21,6 +21,7 @@ from polyshare.stack.layout import Layout
 if TYPE_CHECKING:
     from polyshare.context import Ports
     from polyshare.operations.governance.exposure import Exposure, LeftReport
+    from polyshare.operations.governance.missing_steps import Unanswering
     from polyshare.operations.recovery.check import CheckTally, Damage
 
 
@@ -59,6 +60,7 @@ def check(
     def print_text() -> None:
         _print_exposed(checked.exposed)
         _print_left(checked.left_reports)
+        _print_unanswering(checked.unanswering)
         for one in damage:
             echo(f"{style('damaged', fg='red', bold=True)}  {one}")
         verdict = f"problems: {len(damage)}" if damage else "nothing is damaged"
@@ -70,8 +72,8 @@ def check(
             echo("To repair a file, register it again in the same organisation, under any name.")
 
     counts = {"assets": checked.assets, "objects": checked.objects, "bytes": checked.bytes}
-    exposed, left = checked.exposed, checked.left_reports
-    out.answer({"well": not damage, **counts, "damage": damage, "exposed": exposed, "left_reports": left}, print_text)
+    findings = {"exposed": checked.exposed, "left_reports": checked.left_reports, "unanswering": checked.unanswering}
+    out.answer({"well": not damage, **counts, "damage": damage, **findings}, print_text)
     return 1 if damage else 0
 
 
@@ -87,6 +89,14 @@ def _print_exposed(exposed: list[Exposure]) -> None:
         for values in exposure.unconfirmed:
             echo(f"         it contains {values}")
     echo("Its owner can narrow a model's readers: see docs/access.md#models-that-may-reveal-their-data")
+
+
+def _print_unanswering(aliases: list[Unanswering]) -> None:
+    for alias in aliases:
+        subject = f"{alias.alias} ({alias.model} of {alias.owner})"
+        echo(f"{style('unanswering', fg='yellow', bold=True)}  {subject}: {alias.problem}")
+    if aliases:
+        echo("Predictions are refused until the owner runs polyshare translate MODEL, if need be with --own-outputs.")
 
 
 def _print_left(reports: list[LeftReport]) -> None:

@@ -76,6 +76,7 @@ class _WithArguments(click.Command):
     callback=lambda _context, _option, texts: pairs(texts, "--param", _parameter),
     help="Hyperparameter, such as 1e-3, None, (8,4) or text.",
 )
+@click.option("--signature", type=PATH, metavar="FILE", help="The model's description, as for translate.")
 @NAME
 @ORGANISATION
 @META

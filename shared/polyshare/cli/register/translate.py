@@ -43,6 +43,11 @@ from polyshare.errors import Invalid
     help="A description of the model, in the form of signature.json. It can name files of the training's source.",
 )
 @click.option(
+    "--own-outputs",
+    is_flag=True,
+    help="Give the model's own outputs, even if the program's answers need a further step.",
+)
+@click.option(
     "--requirements",
     type=click.Path(exists=True, dir_okay=False),
     help="Packages to load the model with.  [default: for pickles, the versions that saved them]",
@@ -62,6 +67,7 @@ def translate(
     max_loss: float | None,
     file: str | None,
     signature: str | None,
+    own_outputs: bool,
     requirements: str | None,
     limit: str | None,
     memory: str | None,
@@ -80,6 +86,7 @@ def translate(
             max_loss=max_loss,
             file=file,
             signature=signature,
+            own_outputs=own_outputs,
             requirements=requirements,
             progress=out.progress,
             allow_revoked=allow_revoked,

@@ -20,7 +20,7 @@ from polyshare.client.registration.training_packages import replace_packages
 from polyshare.disk import data_folder
 from polyshare.disk.progress import Progress
 from polyshare.domain.channels import PACKAGES, check_channels
-from polyshare.domain.job_request import TrainedBy, seed_or_random, trained_by, training_code
+from polyshare.domain.job_request import seed_or_random, trained_by, training_code
 from polyshare.domain.like import resume_warnings
 from polyshare.domain.limits import size_limit, time_limit
 from polyshare.domain.log_tail import LogFollower, with_cause
@@ -98,13 +98,14 @@ def run_trial(client: Client, plan: TrainingPlan, folder: Path | None, progress:
                 metadata[DATA_REPORT] = messages
         trial = Trial(folder, not reason, reason, metadata, warnings)
         if trial.succeeded and request.translate is not False:
-            return _with_translation(trial, job, trained_by(training), progress)
+            choices = {"file": request.file, "signature": request.signature, "own_outputs": request.own_outputs}
+            options = ConversionOptions.from_json({**choices, "trained_by": trained_by(training)})
+            return _with_translation(trial, job, options, progress)
     return trial
 
 
-def _with_translation(trial: Trial, job: LocalJob, trainer: TrainedBy, progress: Progress) -> Trial:
+def _with_translation(trial: Trial, job: LocalJob, options: ConversionOptions, progress: Progress) -> Trial:
     progress.note("translating the model to ONNX")
-    options = ConversionOptions(trained_by=trainer)
     target = trial.folder / "translation"
     try:
         translated = translation.translate(

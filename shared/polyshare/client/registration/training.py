@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
+from os import PathLike
 from pathlib import Path
 from typing import Any
 
@@ -32,6 +33,7 @@ from polyshare.domain.saved import RESUMED
 from polyshare.domain.selection import Selection
 from polyshare.domain.signature import ARGUMENTS_FIELD, SEED_FIELD, arguments_digest, training_root
 from polyshare.errors import Conflict, Forbidden
+from polyshare.jobs import requested_signature
 from polyshare.jobs.requirements import FILE as REQUIREMENTS_FILE
 from polyshare.sandbox import definitions
 from polyshare.verify.document import content_of, job_request_of
@@ -159,6 +161,8 @@ def _request(connection: Connection, training: Training, defaults: Mapping[str, 
     fields = training_fields(defaults, training.choices(), partial(has_test_folder, connection))
     fields["organisation"], fields["name"] = split_name(connection, training.name, training.organisation)
     fields["metadata"] = dict(training.metadata)
+    if isinstance(training.signature, str | PathLike):
+        fields["signature"] = requested_signature.load(Path(training.signature))
     return api.RegisterModel(**fields)
 
 

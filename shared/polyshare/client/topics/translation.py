@@ -6,15 +6,12 @@ import secrets
 from collections.abc import Mapping
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
 
 from polyshare import api
 from polyshare.client.notebook import default_progress
 from polyshare.client.topics.queries import Queries
 from polyshare.disk.progress import Progress
-
-if TYPE_CHECKING:
-    pass
 
 
 class Translation(Queries):
@@ -30,6 +27,7 @@ class Translation(Queries):
         max_loss: float | None = None,
         file: str | None = None,
         signature: Mapping[str, Any] | str | PathLike[str] | None = None,
+        own_outputs: bool = False,
         requirements: str | PathLike[str] | None = None,
         allow_revoked: bool = False,
         seconds: int | None = None,
@@ -53,6 +51,7 @@ class Translation(Queries):
             max_loss: With `float16` or `int8`: fail if the loss exceeds this share, such as 0.01.
             file: The model's file or folder, if the asset has several. Default: `onnx/model.onnx`.
             signature: The model's description, or a JSON file with it, in the form of `signature.json`.
+            own_outputs: Give the model's own outputs, even if the program's answers need a further step.
             requirements: A file with packages to load the model with. Default for pickles: those that saved them.
             allow_revoked: Accept a revoked model or example.
             seconds: The time limit of each run. The default limits depend on the model and the machine.
@@ -85,6 +84,7 @@ class Translation(Queries):
             file=file,
             packages=packages,
             signature=None if signature is None else described,
+            own_outputs=own_outputs,
             allow_revoked=allow_revoked,
             seconds=seconds,
             memory=memory,

@@ -192,7 +192,7 @@ def _comparison(recorded: Recorded, request: TrainingRequest, repeated: Repeated
 
     def translate(model: Path, file: str | None, signature: Mapping[str, Any] | None) -> Path:
         recorded.say(f"translating the {model.name} model")
-        options = ConversionOptions(file=file, signature=signature, trained_by=trained_by(request))
+        options = ConversionOptions(file=file, signature=signature, compares_files=True, trained_by=trained_by(request))
         return translation.translate(job, model, options, recorded.cache, recorded.say).model.parent
 
     def distance(first: Path, second: Path) -> str:

@@ -17,7 +17,7 @@ from contextlib import suppress
 from pathlib import Path, PurePath
 
 from polyshare.toolkit.model_files.formats import format_of
-from polyshare.toolkit.model_files.thresholds import SET_ASIDE, has_threshold
+from polyshare.toolkit.model_files.thresholds import SET_ASIDE, USUAL, thresholds_in
 
 from . import notices, observation, pairing
 from .file_kinds import is_log_or_table
@@ -146,7 +146,8 @@ class WorkingFolder:
         if self._registered is not None and str(mark) not in self._registered["model"]:
             return
         rest = self._written().keys() - self._copies
-        if any(has_threshold(self._folder / path) for path in rest if not is_log_or_table(path)):
+        saved = {value for path in rest if not is_log_or_table(path) for value in thresholds_in(self._folder / path)}
+        if saved - {USUAL}:
             (model / observation.FOLDER).mkdir(exist_ok=True)
             (model / mark).write_text("The training saved a threshold in a work file.\n")
 

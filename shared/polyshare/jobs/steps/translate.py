@@ -9,6 +9,7 @@ from pathlib import Path
 from polyshare.api import CompleteJob
 from polyshare.domain.channels import BASE, CODE, EXAMPLES
 from polyshare.domain.manifest import Entry
+from polyshare.domain.translations import REFUTES
 from polyshare.errors import Invalid
 from polyshare.jobs import contract, imported_code, outputs, packages, sizing
 from polyshare.jobs.steps.attempt import Attempt
@@ -52,7 +53,7 @@ def perform(attempt: Attempt) -> CompleteJob:
         )
     except OtherAnswers as error:
         advice = _publish_differences(attempt, work, error)
-        return attempt.failure(error.message + advice)
+        return attempt.failure(error.message + advice, metadata={REFUTES: error.refuted} if error.refuted else {})
     except pipeline.TranslationFailed as error:
         report = _publish_report(attempt, work, error)
         private_logs = [log.name for log in work.glob("*.log") if log.stat().st_size]

@@ -140,6 +140,7 @@ def _replacements(connection: sa.Connection, model: Asset, now: float) -> list[A
     """The translations that could replace the served one, newest first. A reduced one never replaces an exact one."""
     finished = find_assets(connection, _FINISHED, {"model": model.id, **caller_values(pins.registrant_of(model), now)})
     usable = [translation for translation in finished if is_live(translation) and PARTNER not in translation.fields]
+    usable = list(filter(pins.can_stand_for_model, usable))
     exact = [translation for translation in usable if "reduced_to" not in translation.fields]
     served = pins.served_translation(connection, model, now)
     if served is None or not is_live(served):

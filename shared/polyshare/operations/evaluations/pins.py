@@ -9,6 +9,7 @@ translation, because a client may have resolved the alias just before it moved.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -20,6 +21,8 @@ from polyshare.catalogue.stages import last_among
 from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Role, State
+from polyshare.domain.metadata import Metadata
+from polyshare.domain.translations import OTHER_ANSWERS
 from polyshare.operations import journal
 from polyshare.operations.evaluations.requirements import guarded_aliases
 from polyshare.operations.journal.changes import Pinned, Unpinned
@@ -29,7 +32,7 @@ PINNED, UNPINNED = Pinned.tag(), Unpinned.tag()  # stages
 
 _MODEL: sa.BindParameter[str] = sa.bindparam("asset")
 _TRANSLATIONS = (
-    sa.select(assets.c.id, assets.c.fields)
+    sa.select(assets.c.id, assets.c.fields, assets.c.request, assets.c.result_metadata)
     .where(translates([_MODEL]), READABLE)
     .order_by(assets.c.state != State.TRANSLATED, assets.c.erased.is_not(None), assets.c.revoked.is_not(None))
     .order_by(assets.c.created.desc())
@@ -63,7 +66,16 @@ def newest_translation(connection: sa.Connection, caller: Caller, model: Asset, 
     """The id of a model's newest usable translation. It is unfinished or has failed if no other is usable."""
     rows = _readable_translations(connection, caller, model, now)
     rows.sort(key=lambda row: "reduced_to" in row.fields)  # a reduced one never replaces an exact one
-    return next((row.id for row in rows if is_offered(row.fields, caller)), None)
+    return next((row.id for row in rows if is_offered(row.fields, caller) and can_stand_for_model(row)), None)
+
+
+def can_stand_for_model(translation: Asset | sa.Row[Any]) -> bool:
+    """A smaller model without a bound on its loss, and one that differs from its examples, have only their UUIDs."""
+    request: Mapping[str, Any] = translation.request or {}
+    if "reduced_to" in (translation.fields or ()) and request.get("max_loss", 1) >= 1:
+        return False
+    result = translation.result_metadata
+    return not result or OTHER_ANSWERS not in Metadata.from_json(result).values()
 
 
 def served_translation(connection: sa.Connection, model: Asset, now: float) -> Asset | None:

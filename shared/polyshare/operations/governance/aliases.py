@@ -27,7 +27,7 @@ from polyshare.operations.governance.moves import lock_aliases, seal
 from polyshare.operations.journal.changes import AliasMoved
 from polyshare.operations.readers import audiences_of
 from polyshare.operations.rule import READABLE, caller_values
-from polyshare.operations.usable import check_usable
+from polyshare.operations.usable import check_answers, check_usable
 from polyshare.operations.webhooks.queue import announce
 
 _MOST_MOVES = 1000
@@ -51,6 +51,7 @@ def set_alias(ports: Ports, caller: Caller, reference: str, body: SetAlias) -> A
             raise Conflict(f"{reference} is {state}: choose a usable version for the alias")
         if not body.allow_revoked:
             check_usable(connection, asset, reference)
+            check_answers(pins.served_translation(connection, asset, now), reference)
         if not body.fewer_readers:
             _check_readers(connection, asset, body.alias, now)
         previous = _move(connection, ports, caller, asset, body.alias, removed=False, signed=body.signed)

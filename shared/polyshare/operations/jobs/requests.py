@@ -69,6 +69,7 @@ _TRANSLATION_OPTIONS = (
     "file",
     "max_loss",
     "signature",
+    "own_outputs",
     "trained_by",
     "packages_last",
 )

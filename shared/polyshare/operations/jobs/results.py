@@ -45,6 +45,7 @@ from polyshare.operations.inbox.history import is_replaced
 from polyshare.operations.inbox.refusals import log_refusal, mark_refused
 from polyshare.operations.inbox.withdrawals import Withdrawn
 from polyshare.operations.jobs import checkpoints
+from polyshare.operations.jobs.refutation import revoke_refuted, why_refuted
 from polyshare.operations.jobs.requests import authenticate, authorised, upload_of, uploads_of
 from polyshare.operations.jobs.stopping import stop_reason
 from polyshare.operations.journal.changes import JobEnded
@@ -156,6 +157,8 @@ def finish(ports: Ports, job: str) -> None:
         if end == State.TRANSLATED:
             pin_before_change(connection, ports, asset)
         move_asset(connection, asset.id, end)
+        if end == State.FAILED and row.action is Action.TRANSLATE:
+            revoke_refuted(connection, ports, asset)
         if end == State.EVALUATED:
             replace_after_evaluation(connection, ports, asset)
         move_job(connection, job, JobState.FAILED if end == State.FAILED else JobState.DONE)
@@ -223,6 +226,13 @@ def _accept_result(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, d
     if not body.files:
         raise Invalid("a completed job has at least one output file")
     _check_inputs(asset, body.run)
+    if row.action is Action.TRANSLATE:
+        onnx = next((file.digest for file in body.files if file.path == "model.onnx"), "")
+        with ports.catalogue.reading() as connection:
+            reason = why_refuted(connection, asset, onnx, body.metadata, ports.clock.now())
+        if reason:
+            _accept_failure(ports, row, asset, msgspec.structs.replace(body, reason=reason, metadata={}), digest)
+            return
     results, reports = (_collected(ports, row, asset, listed) for listed in (body.files, body.report))
     _accept(ports, row, asset, body, digest, _Ending(results, reports, _collected_work(ports, row, asset, body)))
 

@@ -25,6 +25,7 @@ from polyshare.ledger.record import clone_code, trust_root
 from polyshare.operations import journal
 from polyshare.operations.access import check_content
 from polyshare.operations.governance.exposure import Exposure, LeftReport, exposures, left_reports
+from polyshare.operations.governance.missing_steps import Unanswering, unanswering_aliases
 from polyshare.operations.reading.fetch_asset import document_of
 from polyshare.operations.rule import standing
 from polyshare.operations.uploads import damage
@@ -62,8 +63,10 @@ class CheckTally(msgspec.Struct):
     last_asset: str = ""
     damaged_keys: list[str] = []
     damaged_assets: list[str] = []
-    exposed: list[Exposure] = []  # no damage
-    left_reports: list[LeftReport] = []  # no damage either
+    # The rest needs attention, but is no damage.
+    exposed: list[Exposure] = []
+    left_reports: list[LeftReport] = []
+    unanswering: list[Unanswering] = []
 
 
 def check(
@@ -81,6 +84,7 @@ def check(
             threads.shutdown(cancel_futures=True)
     checked.exposed = list(exposures(ports))
     checked.left_reports = left_reports(ports)
+    checked.unanswering = list(unanswering_aliases(ports))
     return [*found, *_missing_records(ports)]
 
 

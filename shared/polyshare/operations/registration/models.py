@@ -16,12 +16,21 @@ from polyshare.catalogue.tables import assets, files
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Reference, State
 from polyshare.domain.channels import PACKAGES, check_channels
-from polyshare.domain.job_request import TRAINING_SCHEMA, GpuChoice, TrainingRequest, seed_or_random, training_code
+from polyshare.domain.job_request import (
+    TRAINING_SCHEMA,
+    GpuChoice,
+    TrainingRequest,
+    TranslationDefaults,
+    seed_or_random,
+    training_code,
+    translation_choices,
+)
 from polyshare.domain.metadata import Scalar, check_fields
 from polyshare.domain.migrated import is_address
 from polyshare.domain.program import check_arguments, check_program, check_seed
 from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS, WORK_PRUNED, spare_checkpoints
 from polyshare.errors import Conflict, Invalid, PolyshareError
+from polyshare.jobs import requested_signature
 from polyshare.operations.access import check_work_reader, organisation_of
 from polyshare.operations.reading.fetch_asset import note_read
 from polyshare.operations.reading.origin import find_original, new_origin
@@ -105,6 +114,7 @@ def training_declaration(ports: Ports, caller: Caller, body: RegisterModel) -> D
         "inputs": {channel: commitment_of(parent) for channel, parent in linked.items()},
         "limits": limits,
         **_gpu_type(ports.settings, body),
+        **_translation(body),
         "translate": body.translate is not False,
         "allow_revoked": body.allow_revoked,
         "origin": origin,
@@ -144,6 +154,12 @@ def _declare_with_copies(
         for file in lacking:
             staging.copy(file.path, file.key, file.size)
         return declare(ports, caller, replace(declaration, reserved=staging.id, stored=staging.stored), key)
+
+
+def _translation(body: RegisterModel) -> TranslationDefaults:
+    requested_signature.check(body.signature or {}, body.file, own_outputs=body.own_outputs)
+    choices = translation_choices(body.file, body.signature, own_outputs=body.own_outputs)
+    return {"translation": choices} if choices else {}
 
 
 def _gpu_type(settings: Settings, body: RegisterModel) -> GpuChoice:

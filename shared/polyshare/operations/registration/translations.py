@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 import sqlalchemy as sa
+from msgspec.structs import replace
 
 from polyshare.api import Registered, Registration, Translate, Uploading
 from polyshare.catalogue.assets import Asset, find_asset
@@ -30,6 +31,7 @@ from polyshare.domain.job_request import (
     TranslationOptions,
     TranslationRequest,
     read_request,
+    translation_choices,
 )
 from polyshare.domain.manifest import Manifest
 from polyshare.domain.metadata import Metadata
@@ -63,6 +65,7 @@ _DECISIVE = (
     "file",
     "max_loss",
     "signature",
+    "own_outputs",
     "packages_last",
 )
 
@@ -77,6 +80,7 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
     with ports.catalogue.reading() as connection:
         model = _model(connection, caller, body, now)
         dataset = _dataset(connection, caller, body, model, now)
+    body = _with_choices_of_training(body, model)
     _check_options(body)
     if body.dtype in REDUCED and dataset is None:
         raise Invalid(f"the loss of {body.dtype} is measured on real rows: add --example FILE")
@@ -164,10 +168,18 @@ def translate_trained(ports: Ports, asset: str) -> None:
             add_stage(connection, model.id, stage, ports.clock.now(), detail)
 
 
+def _with_choices_of_training(body: Translate, model: Asset) -> Translate:
+    """A request that doesn't say how to get the program's answers takes the choices of `model add`."""
+    training = model.training_request
+    if training is None or translation_choices(body.file, body.signature, own_outputs=body.own_outputs):
+        return body
+    return replace(body, **training.get("translation", {}))
+
+
 def _check_options(body: Translate) -> None:
     ConversionOptions(dtype=body.dtype, max_loss=body.max_loss, charset=body.charset)  # checks them
     if body.signature is not None:
-        requested_signature.check(body.signature, body.file)
+        requested_signature.check(body.signature, body.file, own_outputs=body.own_outputs)
 
 
 def _update_pin(ports: Ports, model: str) -> None:
@@ -233,6 +245,7 @@ def _request(
         "environment": resolve(translator.environment),
         "gate": resolve(GATE),
         **_options(body, translator),
+        **translation_choices(body.file, body.signature, own_outputs=body.own_outputs),
         **from_training,
         "inputs": {role: commitment_of(asset) for role, asset in inputs.items()},
         "limits": limits,
@@ -246,14 +259,10 @@ def _options(body: Translate, translator: Translator) -> TranslationOptions:
         options["dtype"] = body.dtype
     if body.charset:
         options["charset"] = body.charset
-    if body.file:
-        options["file"] = body.file
     if body.max_loss is not None:
         options["max_loss"] = body.max_loss
     if body.example is not None:
         options["example"] = True
-    if body.signature is not None:
-        options["signature"] = body.signature
     return options
 
 

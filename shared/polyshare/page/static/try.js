@@ -1,7 +1,7 @@
 // Runs an ONNX model in the browser, on a row of a table, a drawing, an image, or values that somebody types.
 import { columnsOf, encodeCategory, encodeNumber, encodeText, encodeTime, kindOf, readNumber } from "./encoding.js";
 import * as ort from "./onnxruntime.mjs";
-import { hasRawText, isEvidentlyRaw, normalised, reshaped } from "./preprocessing.js";
+import { normalised, reshaped } from "./preprocessing.js";
 import { cutWindows } from "./windows.js";
 
 const root = document.getElementById("trial");
@@ -312,7 +312,6 @@ const squareOf = (count) => {
 };
 
 const entryForImage = (type, image) => {
-  if (preprocessing.refuses_images) throw new Error(preprocessing.refusal);
   if (preprocessing.image.length) return roundedFor(type, fromImage(image));
   const isDrawing = image.channels === 1 && Math.max(image.height, image.width) <= LARGEST_DRAWING;
   if (!isDrawing) return roundedFor(type, fromImage(image));
@@ -376,6 +375,8 @@ const answer = async (feeds) => {
   return session.outputNames.map((name) => show(name, answers[name]));
 };
 
+const declared = make("input", { type: "checkbox" });
+
 const answerRow = async () => {
   const feeds = {};
   for (const { name, type, values, shape } of entries) {
@@ -384,10 +385,6 @@ const answerRow = async () => {
     if (found.length !== wanted) throw new Error(`${name} takes ${wanted} values, not ${found.length}.`);
     feeds[name] = tensor(type, found, shape);
   }
-  const numeric = Object.entries(feeds).filter(([, { type }]) => type !== "string");
-  const entered = numeric.map(([name, { data }]) => [name, Array.from(data, Number)]);
-  const strings = Object.values(feeds).filter(({ type }) => type === "string").flatMap(({ data }) => data);
-  if (isEvidentlyRaw(entered, preprocessing.columns) || hasRawText(strings, preprocessing.raw_text)) throw new Error(preprocessing.refusal);
   return answer(feeds);
 };
 
@@ -403,6 +400,7 @@ const answerWindows = async () => {
 
 const run = async () => {
   try {
+    if (preprocessing.refusal && !declared.checked) throw new Error(preprocessing.refusal);
     notices.clear();
     const started = performance.now();
     const shown = await (trial.window ? answerWindows() : answerRow());
@@ -424,6 +422,7 @@ try {
   const inputs = session.inputMetadata;
   entries = inputs.map((input) => ({ ...input, ...choose(input, inputs.length === 1) }));
   root.append(...entries.map((entry) => entry.element));
+  if (preprocessing.refusal) root.append(make("label", {}, declared, " These values are prepared as in the training"));
   root.append(make("p", {}, make("button", { type: "button", className: "primary", textContent: "Run", onclick: run })), status, make("div", { id: "answers", ariaLive: "polite" }));
   say("Ready");
 } catch (error) { say(`This model can't run here: ${error.message}`, "bad"); }

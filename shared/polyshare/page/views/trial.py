@@ -14,16 +14,15 @@ from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller
 from polyshare.domain.sizes import show_bytes
-from polyshare.errors import NotFound, PolyshareError
+from polyshare.errors import Conflict, NotFound, PolyshareError
 from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import note_read, read_file
 from polyshare.page.views import sections, tables
-from polyshare.toolkit.reports import Unreadable
+from polyshare.toolkit.reports import Refused, Unreadable
 from polyshare.toolkit.rules import (
     BY_MARK,
     TIME_UNITS,
     Decisions,
-    ObservedColumn,
     Options,
     Rules,
     SeriesRules,
@@ -44,10 +43,7 @@ class BrowserPreprocessing:
 
     notices: Sequence[str]
     image: Sequence[Mapping[str, object]]  # steps
-    columns: Sequence[ObservedColumn] = ()  # of a model that takes prepared values
-    refuses_images: bool = False
-    raw_text: str = ""  # a pattern that only raw texts match
-    refusal: str = ""
+    refusal: str = ""  # of values that are not declared as prepared
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,7 +78,7 @@ def model_of(document: AssetDocument) -> str | None:
 
 
 def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial:
-    """Raises NotFound if the asset has no ONNX file that a browser can run."""
+    """Raises NotFound if the asset has no ONNX file that a browser can run, and Conflict if that lacks a step."""
     if model_of(document) is None:
         raise NotFound(f"it has no ONNX file of up to {show_bytes(LARGEST_MODEL)}: use polyshare run")
     rules: Rules = {}
@@ -91,6 +87,10 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial
         with suppress(msgspec.MsgspecError, UnicodeError, RecursionError):  # it can be any file with this name
             certificate = decode(read_file(ports, caller, document.id, "certificate.json", limit=_CERTIFICATE))
             rules, encoding = certificate.rules(), certificate.inputs.encoding
+    try:
+        preprocessing.check_stored(rules)
+    except Refused as error:
+        raise Conflict(str(error)) from error
     window = rules.get("window")
     takes_rows = not (window or preprocessing.is_prepared(rules))
     examples = _examples(ports, caller, document, rules) if takes_rows else tables.Excerpt("")
@@ -121,11 +121,10 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial
 def _preprocessing(rules: Rules) -> BrowserPreprocessing:
     notices = preprocessing.notices(rules)
     checked = rules.get("preprocessing")
-    if checked and preprocessing.is_prepared(rules):
-        raw_text = "|".join(preprocessing.CHARACTERS[kind] for kind in checked.get("removed", ()))
-        refuses_images = checked.get("refuses_images", False)
-        refusal = preprocessing.refusal("These values are raw", rules)
-        return BrowserPreprocessing(notices, [], checked.get("columns", ()), refuses_images, raw_text, refusal)
+    if checked and checked.get("tied") and not notices:
+        notices.append(f"warning: {preprocessing.tie(checked['tied'])}")
+    if preprocessing.needs_declaration(rules):
+        return BrowserPreprocessing(notices, [], f"{preprocessing.refusal(rules)} tick the box")
     return BrowserPreprocessing(notices, rules.get("image", []))
 
 

@@ -3,14 +3,23 @@
 from __future__ import annotations
 
 import itertools
+import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from polyshare.toolkit.data.report import Refused
 from polyshare.toolkit.data.rules import PreprocessingRules, Rules
 
-# Kinds of characters that programs remove from texts, as patterns for Python and JavaScript.
-CHARACTERS = {"capitals": "[A-Z]", "digits": "[0-9]", "punctuation": "[.,!?:;()]"}
 COMPUTED = "computed column"  # in a reason, for those that it doesn't name
+TRANSLATE_AGAIN = (
+    "Run polyshare translate on its model, which adds the step or says how. To keep the model's own outputs, add "
+    "--own-outputs"
+)
+_MISSING_STEP = re.compile(
+    "the target of the training is computed from|leaves out the fitted preprocessing|one of several models"
+    "|gives other answers than|mixes the rows of a batch"
+)
+_STEP = re.compile(r"thresh|cut_?off|\[(thr|\d+|\w*(mean|std|scale))\]|the attribute", re.IGNORECASE)
 _SECTIONS = {  # of docs/recipes.md, by framework
     **dict.fromkeys(("scikit-learn", "XGBoost", "LightGBM", "CatBoost"), "#scikit-learn-and-boosted-trees"),
     "pytorch": "#pytorch",
@@ -23,26 +32,50 @@ def is_prepared(rules: Rules) -> bool:
     return checked is not None and checked["takes"] == "prepared"
 
 
-def notices(rules: Rules) -> list[str]:
-    """The lines that go with every answer of a model."""
+def needs_declaration(rules: Rules) -> bool:
+    """Whether a model answers only rows that its caller declares as prepared."""
     checked = rules.get("preprocessing")
-    if checked is None:
-        return []
-    lines = [f"warning: {text}" for text in checked.get("warnings", ())]
-    if is_prepared(rules):
-        lines.insert(0, f"notice: this model takes prepared values, without any preprocessing: {checked['reason']}")
-    return lines
+    return is_prepared(rules) or bool(checked and checked.get("ambiguous"))
 
 
-def refusal(subject: str, rules: Rules) -> str:
-    """`subject` is a clause, such as "new.csv has raw values"."""
-    checked = rules.get("preprocessing") or {"takes": "prepared", "reason": ""}
-    seen = f": {checked['reason']}" if checked["reason"] else ""
+def notices(rules: Rules) -> list[str]:
+    """The lines that go with every answer of a model that an earlier release has observed."""
+    return [f"warning: {text}" for text in _warnings(rules)]
+
+
+def refusal(rules: Rules) -> str:
+    """Of rows that a model needs declared."""
+    checked = rules.get("preprocessing")
+    assert checked is not None
+    if not is_prepared(rules):
+        return f"this model may not take raw values: {checked['reason']}. If yours are like those of its training,"
     page = "docs/recipes.md" + _SECTIONS.get(rules.get("framework", ""), "")
     return (
-        f"{subject}, but this model takes prepared values{seen}. Prepare them as the training program does, or put "
-        f"those steps into the model: see {_recipe(checked)}{page}"
+        f"this model takes prepared values, and not raw ones: {checked['reason']}. Put those steps into the model (see "
+        f"{_recipe(checked)}{page}). Or prepare the values as the training program does. Then"
     )
+
+
+def check_stored(rules: Rules) -> None:
+    """Raises Refused if the warnings of a stored certificate show a missing step."""
+    if warning := missing_step(_warnings(rules), rules.get("framework", "")):
+        raise Refused(f"this translation doesn't give its program's answers: {warning}. {TRANSLATE_AGAIN}")
+
+
+def missing_step(warnings: Iterable[str], framework: str) -> str:
+    """The first warning that would fail a translation today. Up to release 0.8.0, it only went with the answers."""
+    gives_scores = framework in ("pytorch", "keras", "tensorflow")  # they claim no label
+    for warning in warnings:
+        items = warning.partition("the translation leaves out ")[2].partition(". If the answers depend")[0]
+        has_step = "If the answers depend" in warning and bool(_STEP.search(items))
+        if has_step or _MISSING_STEP.search(warning) or ("program's own codes" in warning and not gives_scores):
+            return warning.removeprefix("warning: ")
+    return ""
+
+
+def _warnings(rules: Rules) -> list[str]:
+    checked = rules.get("preprocessing")
+    return checked.get("warnings", []) if checked else []
 
 
 def _recipe(checked: PreprocessingRules) -> str:
@@ -53,7 +86,7 @@ def _recipe(checked: PreprocessingRules) -> str:
 
 
 def tie(names: Iterable[str]) -> str:
-    """The warning about the columns in `tied`. The predictor finds it in stored certificates, so keep its words."""
+    """The message about the columns in `tied`. The predictor finds it in stored certificates, so keep its words."""
     listed = ", ".join(repr(name[:60]) for name in sorted(names)[:8])
     return (
         f"some columns never changed in the training, so the inputs {listed} may be mixed up, and the answers wrong "

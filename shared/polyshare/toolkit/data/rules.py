@@ -83,6 +83,7 @@ class PreprocessingRules(TypedDict):
     refuses_images: NotRequired[bool]
     removed: NotRequired[list[str]]
     tied: NotRequired[dict[str, float | None]]
+    ambiguous: NotRequired[bool]
     warnings: NotRequired[list[str]]
 
 

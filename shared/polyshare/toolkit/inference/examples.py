@@ -41,6 +41,9 @@ class Comparison:
     compared: str
     differences: list[str]
     is_whole_answer: bool = False  # numbers that leave no room for a further step, unlike labels
+    are_numbers: bool = False
+    labels: frozenset[str] = frozenset()  # the different ones, if labels are compared
+    scores: Sequence[float] = ()  # beside such labels: the probabilities of the second of two classes
 
 
 def files_with_answers(folder: Path, charset: str | None = None) -> list[Source]:
@@ -90,7 +93,10 @@ def against(answers: Answers, expected: np.ndarray, places: Sequence[str]) -> Co
             for row in np.flatnonzero(~agrees.all(1)).tolist()
         ]
         is_whole_answer = are_numbers and list(answers.outputs) == [name]
-        found.append(Comparison(len(places), name, differences, is_whole_answer))
+        labels = frozenset(() if are_numbers else _as_labels(own).flat)
+        scores = answers.outputs.get("probabilities", np.zeros(0))
+        seconds = scores[:, 1].tolist() if labels and scores.shape[1:] == (2,) else []
+        found.append(Comparison(len(places), name, differences, is_whole_answer, are_numbers, labels, seconds))
     if not found:
         shapes = ", ".join(f"{name} {list(output.shape[1:])}" for name, output in answers.outputs.items())
         raise Refused(

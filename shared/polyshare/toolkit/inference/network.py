@@ -67,6 +67,9 @@ class Network:
         """The conversion of rows, which is prepared only once for the same parameters."""
         return self._conversion(tuple(parameters.items()))
 
+    def check_declared(self, parameters: Mapping[str, str]) -> None:
+        self._received.check_declared(self.conversion(parameters).options)
+
     def of_parts(self, parts: Iterable[Rows], conversion: Conversion, report: ReadingReport) -> Iterator[Batch]:
         """Answer the parts of one table."""
         has_answered = False
@@ -74,7 +77,7 @@ class Network:
             if isinstance(rows, Table):
                 rows = replace(rows, conventions=rows.conventions or Conventions())
             batches = conversion.batches(rows, report, BATCH_CELLS if self._can_split else None)
-            for values in self._received.explaining(batches):
+            for values in batches:
                 if has_answered:
                     self._note_batches(report)
                 yield self.answer([(rows.file, values)], conversion, report)
@@ -109,8 +112,7 @@ class Network:
         if len(feed) < len(self.inputs):
             missing = [name for name in self.inputs if name not in feed]
             raise Refused(f"nothing is given for input {', '.join(missing)}: {describe(self.inputs.values())}")
-        self._received.check(parts[0][0] if parts else "", feed, report, is_prepared=conversion.options.prepared)
-        self.tie.check(feed, report)
+        self._received.check(parts[0][0] if parts else "", feed, report)
         if self._rules.get("refuses_nan") and (row := first_nan(feed.values())) is not None:
             raise Refused(f"{_gap(parts, feed, row)} has no value, and this model needs one")
         begun = time.perf_counter()
@@ -121,6 +123,8 @@ class Network:
             place = table.where(row) if table is not None and row < len(table) else f"row {row + 1}"
             cause = f": {gap} is missing or infinite" if (gap := _gap(parts, feed, row)) else ""
             raise RunFailed(f"the model answers {place} with NaN{cause}")
+        if (row := self.tie.first_affected(feed, outputs, self.run)) is not None:
+            raise Refused(f"{parts[0][0] if table is None else table.where(row)} has a new value: {self.tie.message}")
         return Batch(outputs, seconds, table=table if isinstance(table, Table) else None)
 
     def run(self, feed: Mapping[str, np.ndarray]) -> dict[str, np.ndarray]:
@@ -180,8 +184,6 @@ class Network:
         samples: list[Part] = []
         for source in files:
             is_image = source.suffix in layout.IMAGES
-            if is_image and not reader.options.prepared:
-                self._received.check_image(source.name)
             values = reader.arrays(source)
             if values is not None and not is_image:
                 values = self._checked(source.name, values, reader.conversion, reader.report)

@@ -140,6 +140,7 @@ class Predictor:
         self, parts: Iterable[Table], report: ReadingReport, parameters: Mapping[str, str]
     ) -> Iterator[Batch]:
         """Answer the parts of one table, with a model that has no preprocessor. A window can span them."""
+        self._network.check_declared(parameters)
         return self._network.of_parts(parts, self._conversion(parameters), report)
 
     def reader(self, report: ReadingReport, parameters: Mapping[str, str]) -> Reader:
@@ -168,7 +169,7 @@ class Predictor:
         self.has_preprocessor = self._pretrained is not None
         checked = rules.get("preprocessing")
         self.preprocessing = checked["takes"] if checked else "unknown"
-        conditional = f"warning: {self._network.tie.warning}"
+        conditional = f"warning: {self._network.tie.message}"
         self._constant_notices = [line for line in preprocessing.notices(rules) if line != conditional]
         if dtype := rules.get("reduced"):
             self._constant_notices.append(
@@ -193,6 +194,8 @@ class Predictor:
 
     def _call(self, parameters: Mapping[str, str], report: ReadingReport, most_rows: int | None) -> Call:
         signature = self._signature
+        if not self.has_preprocessor:
+            self._network.check_declared(parameters)
         if self.has_preprocessor and (stated := parameters.get("text")):
             signature = replace(signature, columns=[stated, *stated.split(",")])  # a name can contain a comma
         if parameters and self.columns:

@@ -1,26 +1,37 @@
-"""Recognises a decision threshold that a program has saved beside its model.
+"""Finds the decision thresholds that a program has saved beside its model.
 
 It searches the text, because a .txt file has no syntax, and a user's image may have no parser for YAML or TOML.
 """
 
 from __future__ import annotations
 
+import math
 import re
+import struct
 from pathlib import Path
 
 from polyshare.toolkit.model_files import content
 
-SET_ASIDE = "threshold-set-aside.txt"  # in the observer's folder of a model, if a work file has a threshold
+SET_ASIDE = "threshold-set-aside.txt"  # in the observer's folder of a model, if a work file has another threshold
+USUAL = 0.5
 THRESHOLD = re.compile(r"thresh|cut_?off|(?<![a-z])thr(?![a-z])")
-_SETTING = re.compile(rf"\b((best|decision|optimal|anomaly)_)?({THRESHOLD.pattern})(old)?\"?\s*[:=]\s*-?[\d.]")
+_NUMBER = r"-?\d*\.?\d+(?:e[-+]?\d+)?"
+_NAME = rf"\b(?:(?:best|decision|optimal|anomaly|alarm)_)?(?:{THRESHOLD.pattern})(?:old)?"
+_SETTING = re.compile(rf"{_NAME}\"?\s*[:=]\s*({_NUMBER})")
 _SETTINGS = (".json", ".yaml", ".yml", ".toml", ".txt")
 _MAX_BYTES = 4096
 
 
-def has_threshold(path: Path) -> bool:
-    """Whether a small file is named as a threshold, or has one among its settings."""
+def thresholds_in(path: Path) -> list[float]:
+    """Those of a small file that is named as a threshold, or has some among its settings. NaN is an unread one."""
     if not content.is_file(path) or path.stat().st_size > _MAX_BYTES or path.suffix == ".py":
-        return False
-    if THRESHOLD.search(path.name.lower()):
-        return True
-    return path.suffix in _SETTINGS and bool(_SETTING.search(content.head(path).decode(errors="replace").lower()))
+        return []
+    data = content.head(path)
+    text = data.decode(errors="replace").lower()
+    numbers = _SETTING.findall(text) if path.suffix in _SETTINGS else []
+    if numbers or not THRESHOLD.search(path.name.lower()):
+        return list(map(float, numbers))
+    if "\N{REPLACEMENT CHARACTER}" not in text and (numbers := re.findall(rf"(?<!\w){_NUMBER}", text)):
+        return list(map(float, numbers))
+    is_usual = any(struct.pack(f"{order}d", USUAL) in data for order in "<>")  # in a pickle or an array
+    return [USUAL if is_usual else math.nan]

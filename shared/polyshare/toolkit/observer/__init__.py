@@ -44,9 +44,17 @@ _WATCHERS = {
 
 def start(folder: str) -> None:
     """Watch this process, and leave its notes in `folder` when it ends. No library is imported early for this."""
-    hooks.on_import({module: partial(_watch, watcher) for module, watcher in _WATCHERS.items()})
+    finish = partial(_finish, Path(folder), os.getpid())
+
+    def finish_earlier(_: ModuleType) -> None:
+        """Keras can't run after optree's own function for the exit."""
+        atexit.unregister(finish)
+        atexit.register(finish)
+
+    watchers = {module: partial(_watch, watcher) for module, watcher in _WATCHERS.items()}
+    hooks.on_import({**watchers, "optree": finish_earlier})
     weakref.finalize(start, int).detach()  # all finalizers then run after ours; PyTorch's remove its operators
-    atexit.register(_finish, Path(folder), os.getpid())  # the first to be registered runs last
+    atexit.register(finish)  # the first to be registered runs last
 
 
 def _finish(folder: Path, process: int) -> None:

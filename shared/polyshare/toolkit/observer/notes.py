@@ -41,6 +41,17 @@ class Received:
     tokens: list[tuple[int, ...]] = field(default_factory=list)  # some rows of input_ids, without padding
     categories: dict[int, Counter[str]] = field(default_factory=dict)  # with their rows, by column; only for CatBoost
     is_sparse: bool | None = None  # only for XGBoost, which takes the zeros of a sparse matrix for missing values
+    row_arguments: set[str] = field(default_factory=set)  # that have a value for each row, such as base_margin
+
+
+@dataclass
+class Answered:
+    """The answers of a live model, with its saved weights, to a few rows."""
+
+    inputs: list[Sample]
+    outputs: list[Any]  # arrays
+    call: str  # how it was asked, without any value
+    is_of_training: bool  # whether the rows are those of its training, and not of a prediction
 
 
 @dataclass
@@ -51,13 +62,12 @@ class Model:
     order: int  # time.monotonic_ns() of its saving, which all processes share
     received: Received
     is_network: bool = False
-    is_xgboost: bool = False
-    has_own_steps: bool = False  # as a pipeline has
     is_best: bool = False  # according to the program's own record
     class_count: int | None = None  # of a classifier; of a network, the width of its only output
     signature: dict[str, Any] = field(default_factory=dict)  # the fields that need no check
     blueprint: bytes = b""  # see polyshare.toolkit.observer.watch.blueprint
     problem: str = ""  # why it has no description
+    answered: list[Answered] = field(default_factory=list)
 
     @property
     def is_named_best(self) -> bool:

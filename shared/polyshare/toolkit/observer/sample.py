@@ -15,6 +15,10 @@ MAX_WIDTH = 1024  # of rows that are kept whole
 _PICKED = 256  # values that are kept of a wider row
 _NEIGHBOURS = 64  # further ones, so that each column of a window has some
 _MAX_VALUES, _MAX_ROWS = 2_000_000, 50_000
+MIN_ROWS = 16  # of a prediction; fewer ones are often made up
+MAX_ASKED, _MAX_ASKED_VALUES = 256, 2**19  # rows and values for which a live model is asked
+_MAX_PRODUCTS = 2**28  # of a network's weights with these rows
+MAX_ASKED_MODELS = 3  # of the saved ones
 _GOLDEN_RATIO = (1 + math.sqrt(5)) / 2  # unlike a fixed step, its multiples never line up with an image's columns
 
 
@@ -26,6 +30,8 @@ class Sample:
     shape: tuple[int, ...]  # of one row
     names: list[str] | None = None  # of all columns
     step: int = 1  # the distance between the sampled rows
+    whole: np.ndarray | None = None  # the first rows with all their values, if they are wider than MAX_WIDTH
+    key: str = ""  # of the input, if the model takes a dict
 
     @classmethod
     def of(cls, data: Any, step: int | None = None) -> Sample:
@@ -35,6 +41,10 @@ class Sample:
         step = step or step_for(data)
         sample = cls._of_rows(data, step)
         sample.step = step
+        if sample.width > MAX_WIDTH:
+            rows = data.tocsr() if hasattr(data, "tocsr") else getattr(data, "iloc", data)
+            first = rows[: step * most_whole_rows(sample.width) : step]
+            sample.whole = first.toarray() if hasattr(first, "toarray") else np.array(first)
         return sample
 
     @classmethod
@@ -56,9 +66,8 @@ class Sample:
     def joined(cls, batches: Sequence[Sample]) -> Sample:
         """The batches that have the shape of the first one."""
         first = batches[0]
-        return cls(
-            np.concatenate([one.values for one in batches if one.shape == first.shape]), first.shape, first.names
-        )
+        values = np.concatenate([one.values for one in batches if one.shape == first.shape])
+        return cls(values, first.shape, first.names, whole=first.whole, key=first.key)
 
     def reshaped(self, shape: tuple[int, ...]) -> Sample:
         other = Sample(self.values, shape)
@@ -66,9 +75,20 @@ class Sample:
         return other
 
     def take(self, rows: np.ndarray) -> Sample:
-        other = Sample(rows, self.shape)
+        whole = None if self.whole is None else self.whole[rows]
+        other = Sample(rows, self.shape, self.names, whole=whole, key=self.key)
         other.columns = [column[rows] for column in self.columns]
         return other
+
+    def few_places(self) -> np.ndarray:
+        """The rows for which a live model is asked."""
+        if self.width > MAX_WIDTH:
+            return np.arange(0 if self.whole is None else len(self.whole))
+        return np.arange(0, len(self), math.ceil(len(self) / MAX_ASKED))
+
+    def as_array(self) -> np.ndarray:
+        """The rows in their own shape. Of wide ones, only the first are left."""
+        return (np.column_stack(self.columns) if self.whole is None else self.whole).reshape(-1, *self.shape)
 
     def __len__(self) -> int:
         return len(self.values)
@@ -104,6 +124,17 @@ def spread(rows: np.ndarray, most: int) -> np.ndarray:
 
 def most_rows(width: int) -> int:
     return min(_MAX_ROWS, _MAX_VALUES // max(1, len(positions(width))))
+
+
+def few_rows(samples: Sequence[Sample], weights: int) -> list[Sample]:
+    """The rows of each input for which a live network is asked. A large one gets fewer, which bounds the time."""
+    steps = max(sample.width if sample.columns[0].dtype.kind in "iu" else 1 for sample in samples)  # one for each token
+    places = min((sample.few_places() for sample in samples), key=len)
+    return [sample.take(places[: max(2, _MAX_PRODUCTS // (1 + weights * steps))]) for sample in samples]
+
+
+def most_whole_rows(width: int) -> int:
+    return min(MAX_ASKED, math.ceil(_MAX_ASKED_VALUES / width))
 
 
 @functools.lru_cache(64)

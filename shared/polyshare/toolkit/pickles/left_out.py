@@ -22,24 +22,30 @@ def _words(alternatives: str) -> re.Pattern[str]:
 _PROGRESS = _words(
     r"opt|optim\w*|\w*sched\w*|amp|grad_?scaler|\w*precision\w*|epoch|step|iter\w*|loop|callback|rng\w*|random\w*|seed"
     r"|\w*loss|acc|accuracy|score|metric|hist\w*|auc|f1|r2|r?mse|mae|mape|prec|recall|err|error|cv|report|importance"
-    r"|result|version|time\w*|date|second|elapsed|duration|at"
+    r"|result|version|time\w*|date|second|elapsed|duration|at|val|valid\w*|test|train"
 )
 # The settings that the model was built with. Only the signs of a step count in them.
 _SETTINGS = _words(
     r"arg|kwarg|cfg|config\w*|\w*param\w*|setting|option|meta\w*|info|lr|rate|decay|momentum|dropout|size|dim|shape"
     r"|layer|hidden|width|depth|channel|n|num|feature|col|column|input"
 )
-_STEP = re.compile(rf"{THRESHOLD.pattern}|{_words('mean|std|mu|sigma|scale|offset|shift|temperature').pattern}")
+_COMPUTATION = _words("mean|std|mu|sigma|scale|offset|shift|temperature|(y|target)_?(min|max|range)")
+_STEP = re.compile(rf"{THRESHOLD.pattern}|{_COMPUTATION.pattern}")
 
 
-def items(file: str, content: Any, accounted: Collection[Key], known: Sequence[Sequence[Any]]) -> list[str]:
+def items(file: str, content: Any, accounted: Collection[Key], known: Sequence[Sequence[Any]]) -> dict[str, Any]:
     """`accounted` are the places of models and transformers. `known` are lists that the translation has anyway."""
-    return [place(file, key) for key, value in _leaves(content, (), accounted) if is_item(key, value, known)]
+    return {place(file, key): value for key, value in _leaves(content, (), accounted) if is_item(key, value, known)}
 
 
 def is_item(key: Key, value: Any, known: Sequence[Sequence[Any]]) -> bool:
     known_texts = [list(map(str, values)) for values in known if isinstance(values, list | tuple)]
     return _may_affect_answers(key, value) and _as_texts(value) not in known_texts
+
+
+def names_a_step(name: str) -> bool:
+    """Whether an item's name is that of a number with which a program computes, other than a threshold."""
+    return bool(_COMPUTATION.search(name))
 
 
 def place(file: str, key: Key) -> str:

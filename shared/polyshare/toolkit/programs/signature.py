@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields
 from typing import Any, Self
@@ -44,11 +45,19 @@ class Conversion(Signature):
     limits: list[str] = field(default_factory=list)  # sentences for the certificate about this model
     stages: bool = False  # whether the native run can return intermediate values
     native: dict[str, Any] = field(default_factory=dict)  # passed on to the native run
-    answer_scale: dict[str, list[float]] | None = None  # as in the description
+    answer_scale: dict[str, Any] | None = None  # as in the description
     features: list[str] = field(default_factory=list)  # the names of the columns that the model was fitted on
     imputed: list[int] = field(default_factory=list)  # the positions of the columns whose gaps the model fills
     caveats: list[str] = field(default_factory=list)  # likely causes of a failure
     unused: list[str] = field(default_factory=list)  # fitted transformers in the loaded files that are left out
     other_models: list[str] = field(default_factory=list)  # likewise
     other_items: list[str] = field(default_factory=list)  # likewise, such as a threshold
+    numbers: dict[str, float] = field(default_factory=dict)  # the values of those items that are one number
     attributes: list[str] = field(default_factory=list)  # all that a program has attached to the model itself
+
+    def leave_out(self, items: Mapping[str, Any]) -> None:
+        """Record the items beside the model, by their places."""
+        self.other_items = list(items)
+        scalars = {place: value for place, value in items.items() if getattr(value, "shape", ()) == ()}
+        floats = {place: float(value) for place, value in scalars.items() if hasattr(value, "__float__")}
+        self.numbers = {place: value for place, value in floats.items() if math.isfinite(value)}

@@ -77,7 +77,7 @@ def test_request_of_a_training_with_all_options(world):
     assert_stored(world, model, TrainingRequest, expected)
 
 
-@pytest.mark.parametrize("options", [{}, {"dtype": "int8", "file": "model.onnx", "max_loss": 0.25, "example": True}])
+@pytest.mark.parametrize("options", [{}, {"dtype": "int8", "max_loss": 0.25, "example": True, "file": "model.onnx"}])
 def test_request_of_a_translation(world, options):
     model = world.imported(translation(), metadata={"framework": "onnx"})
     body, inputs = {"model": model.id, "opset": 17, **options}, {"model": commitment(world, model.id)}

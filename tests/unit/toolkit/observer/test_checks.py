@@ -11,7 +11,7 @@ from PIL import Image
 from harness.seed import SEED
 from polyshare.toolkit.observer import failures
 from polyshare.toolkit.observer.check.description import Describer
-from polyshare.toolkit.observer.notes import ImageSteps, Model, Notes, Place, Received, Transformer
+from polyshare.toolkit.observer.notes import Answered, ImageSteps, Model, Notes, Place, Received, Transformer
 from polyshare.toolkit.observer.sample import Sample
 from polyshare.toolkit.observer.watch import saving
 
@@ -27,7 +27,10 @@ def folder(tmp_path, monkeypatch):
 
 def described(x, y=None, class_count=2, **notes):
     received = Received([Sample.of(x)], target=None if y is None else Sample.of(y))
-    return Describer(Notes(**notes)).describe(Model(Place(Path("model"), b""), 0, received, class_count=class_count))
+    model = Model(Place(Path("model"), b""), 0, received, class_count=class_count)
+    if y is not None and np.asarray(y).dtype.kind == "f":  # a perfect model
+        model.answered = [Answered([Sample.of(x)], [np.asarray(y)], "predict", is_of_training=True)]
+    return Describer(Notes(**notes)).describe(model)
 
 
 def columns_of(found):
@@ -73,11 +76,11 @@ def test_raw_is_never_a_coincidence(folder):
         x = table[names].to_numpy(copy=True)
         x[:, 0] = STEPS[step](x[:, 0])
         found = described(x, table.y)
-        takes, warnings = found["preprocessing"]["takes"], found["preprocessing"].get("warnings")
+        takes, is_ambiguous = found["preprocessing"]["takes"], found["preprocessing"].get("ambiguous")
         counts[step == "none", takes] += 1
         case = number, shape, part, names, step, found
         assert takes != ("prepared" if step == "none" else "raw"), case
-        assert takes == "prepared" or warnings or (columns_of(found), step) == (names, "none"), case
+        assert takes == "prepared" or is_ambiguous or (columns_of(found), step) == (names, "none"), case
     print(counts)
     assert counts[True, "raw"] > counts[True, "unknown"]
 
@@ -86,7 +89,7 @@ def test_targets_tell_columns_of_ratings_apart(folder):
     some = ratings(folder).sample(frac=0.4, random_state=0)
     x = some[["a", "c"]].to_numpy()
     assert columns_of(described(x, some.y)) == ["a", "c"]
-    assert "several choices of columns" in described(x)["preprocessing"]["warnings"][0]
+    assert "several choices of columns" in described(x)["preprocessing"]["reason"]
 
 
 def test_scaler_of_ambiguous_columns_is_not_bound(folder):
@@ -124,10 +127,12 @@ def test_bad_cell_in_another_file_is_no_difference(folder):
         (lambda table: 4 - table.grade, "codes", "grade"),
         (lambda table: table.clay.map({"red": 1, "grey": 2, "white": 3}), "codes", "clay"),
         (lambda table: table.days - 1, "computed", "days"),
-        (lambda table: np.log(table.cost), "computed", "cost"),
+        (lambda table: np.log(table.cost), "column", "cost"),
+        (lambda table: np.sqrt(table.cost), "computed", "cost"),
         (lambda table: table[["cost", "days"]] / 10, "computed", "cost"),
         (lambda table: table.cost - table.heat, "computed", None),
-        (lambda table: pd.qcut(table.cost, 3, labels=False), "codes", ""),
+        (lambda table: pd.qcut(table.cost, 3, labels=False), "codes", "cost"),
+        (lambda table: pd.qcut(table.cost - table.heat, 3, labels=False), None, None),
         (lambda table: table.cost > 500, None, None),
         (lambda table: np.roll(table.heat, 1), None, None),
         (lambda table: table[["cost", "days"]], None, None),
@@ -135,7 +140,8 @@ def test_bad_cell_in_another_file_is_no_difference(folder):
 )
 def test_step_on_the_target_is_found(folder, y, form, column):
     table = kilns(folder)
-    target = described(table[["heat", "minutes"]], y(table))["target"] or {}
+    classes = len(np.unique(y(table)))
+    target = described(table[["heat", "minutes"]], y(table), classes if classes < 9 else None)["target"] or {}
     assert (target.get("form"), target.get("column")) == (form, column)
 
 
@@ -168,12 +174,12 @@ def test_logarithm_is_found_after_a_join(folder):
     clays = pd.DataFrame({"clay": ["red", "grey", "white"], "iron": [5.5, 2.5, 0.5], "sand": 9, "lime": [3, 4, 8]})
     clays.drop(columns="clay").to_csv(folder / "clays.csv", index=False)
     x = table.merge(clays)[["heat", "iron", "sand", "lime"]]
-    assert described(x, np.log(table.cost))["target"] == {"form": "computed"}
+    assert described(x, np.log(table.cost), None)["signature"]["answer_scale"]["function"] == "exp"
 
 
 @pytest.mark.parametrize(
     ("names", "tied"),
-    [(["heat", "gear", "mains"], {"gear": 3, "mains": 230}), (["heat", "mains"], {"mains": None}), (["heat"], None)],
+    [(["heat", "gear", "mains"], {"gear": 3, "mains": 230}), (["heat", "mains"], {"mains": 230}), (["heat"], None)],
 )
 def test_steady_columns_are_tied_after_a_scaler(folder, names, tied):
     table = kilns(folder).assign(mains=230, gear=3)
@@ -182,7 +188,7 @@ def test_steady_columns_are_tied_after_a_scaler(folder, names, tied):
     scaler = Transformer("StandardScaler", Sample.of(raw), {"mean": [500, 230, 3], "std": [50, 1, 1]})
     x = ((raw - [500, 230, 3]) / [50, 1, 1])[names]
     found = described(x.to_numpy(), transformers=[scaler])["preprocessing"].get("tied")
-    assert found == tied or [*found.values()] == [None] == [*tied.values()]  # one of the two is chosen
+    assert found in (tied, {"gear": 3})  # of two columns that fit, one is chosen
     assert "tied" not in described(x, transformers=[scaler])["preprocessing"]
 
 

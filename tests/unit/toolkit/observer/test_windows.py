@@ -1,13 +1,15 @@
 """A description of windows must give the program's own inputs and targets, and no other step may get one."""
 
 from functools import partial
+from pathlib import Path
 
 import numpy as np
 import pandas as pd
 import pytest
 
 from harness.seed import SEED
-from polyshare.toolkit.observer.notes import Transformer
+from polyshare.toolkit.observer.check.description import Describer
+from polyshare.toolkit.observer.notes import Answered, Model, Notes, Place, Received, Transformer
 from polyshare.toolkit.observer.sample import Sample
 from tests.unit.toolkit.observer import test_checks
 
@@ -101,20 +103,20 @@ def test_scaler_for_each_machine_is_not_raw(table):
 
 def test_equal_column_leaves_a_doubt(table, tmp_path):
     table.assign(planned=table.a).to_csv(tmp_path / "data/train/train.csv", index=False)
-    assert "several choices" in described(cut(table, ["a"], 8)[0])["preprocessing"]["warnings"][0]
+    assert "several choices" in described(cut(table, ["a"], 8)[0])["preprocessing"]["reason"]
 
 
-def test_answers_stay_scaled_if_those_of_the_program_do(table, tmp_path):
+def test_scaler_of_the_targets_is_undone_whatever_the_source_does(table, tmp_path):
     (tmp_path / "train.py").write_text("")
     prepared, scaler = scaled(table, ["a"])
     found = described(*cut(prepared, ["a"], 8), transformers=[scaler])
-    assert ("answer_scale" in found["signature"], found["target"]["form"]) == (False, "computed")
+    assert ("answer_scale" in found["signature"], found["target"]["form"]) == (True, "column")
 
 
 def test_step_before_the_scaler_of_the_targets_is_named(table):
     prepared, scaler = scaled(table.assign(y=np.log(table.a + 99)), ["y"])
     found = described(*cut(prepared, ["a"], 8, ["y"]), transformers=[scaler])
-    assert (found["signature"]["answer_scale"], found["target"]) == (scaler.scale, {"form": "computed"})
+    assert (found["signature"]["answer_scale"], found["target"]) == (scaler.scale, {"form": "computed", "column": "a"})
 
 
 def test_most_frequent_label_of_a_window(table):
@@ -137,15 +139,28 @@ def test_flag_that_chose_the_rows_is_no_machine(table):
     found = described(cut(table[table.on == 1].assign(rig=0), ["a"], 8)[0])
     signature = found["signature"]
     assert (signature["window"]["rows"], signature.get("series", {}).get("group")) == (8, None)
-    assert "dropped some rows by a flag" in found["preprocessing"]["warnings"][0]
+    assert "left out some rows by a flag" in found["preprocessing"]["reason"]
 
 
-@pytest.mark.parametrize(("column", "warnings"), [("a", 0), ("b", 1)])
-def test_rows_that_were_dropped_for_gaps_in_another_column_are_named(table, tmp_path, column, warnings):
+def test_detector_that_also_answers_the_other_rows_takes_raw_ones(table):
+    learnt, answered = (Sample.of(cut(rows.assign(rig=0), ["a"], 8)[0]) for rows in (table[table.on == 1], table))
+    model = Model(Place(Path("model"), b""), 0, Received([learnt]), answered=[Answered([answered], [], "", False)])
+    assert Describer(Notes()).describe(model)["preprocessing"]["takes"] == "raw"
+
+
+@pytest.mark.parametrize("by", ["site", "meter"])
+def test_machines_of_two_columns_can_report_in_turns(table, tmp_path, by):
+    table = table.assign(site=np.where(table.rig == "z", "east", "west"), meter=np.where(table.rig == "y", 2, 1))
+    table.drop(columns="rig").sort_values(["at", by]).to_csv(tmp_path / "data/train/train.csv", index=False)
+    assert sorted(described(cut(table, ["a"], 8)[0])["signature"]["series"]["group"]) == ["meter", "site"]
+
+
+@pytest.mark.parametrize(("column", "takes"), [("a", "raw"), ("b", "prepared")])
+def test_rows_that_were_dropped_for_gaps_in_another_column_make_it_prepared(table, tmp_path, column, takes):
     table.loc[::25, column] = np.nan
     table.to_csv(tmp_path / "data/train/train.csv", index=False)
     found = described(cut(table.dropna(), ["a"], 8)[0])["preprocessing"]
-    assert (found["takes"], len(found.get("warnings", ()))) == ("raw", warnings)
+    assert found["takes"] == takes
 
 
 def test_date_and_time_of_day_can_be_two_columns(table, tmp_path):

@@ -10,18 +10,15 @@ import numpy as np
 
 from polyshare.toolkit.data.charset_names import is_charset
 from polyshare.toolkit.data.inputs import takes_images
-from polyshare.toolkit.observer.check import categories, images, tables, tokens
+from polyshare.toolkit.observer import failures
+from polyshare.toolkit.observer.check import categories, images, live, tables, target, tokens
 from polyshare.toolkit.observer.check.outcome import Outcome, bounds_of, is_table, pooled
 from polyshare.toolkit.observer.check.registered import Registered
 from polyshare.toolkit.observer.notes import Model, Notes
-from polyshare.toolkit.observer.sample import Sample
+from polyshare.toolkit.observer.sample import MIN_ROWS, Sample
 from polyshare.toolkit.observer.watch import session
 
 _WITH_REAL_VALUES = {"MinMaxScaler", "MaxAbsScaler", "RobustScaler"}
-_ROUNDING = (
-    "the program's steps compute in float32, and those of the translation in float64, so XGBoost can answer "
-    "differently: fit the steps on float64, and train again"
-)
 _MAX_CODE = 10_000  # a smaller integer can be an index into a table of the model
 
 
@@ -34,46 +31,51 @@ class Describer:
         names = [name for sample in samples for name in sample.names or ()]
         known = [session.source_text(), os.environ.get("SM_HPS", ""), *names]
         self._data = Registered(_charset(notes), "\n".join(known))
-        self._described: dict[int, dict[str, Any]] = {}  # the checkpoints of a model share their samples
+        self._outcomes: dict[int, Outcome] = {}  # the checkpoints of a model share their samples
+        live.clear()
 
     def describe(self, model: Model) -> dict[str, Any]:
         """The fields of polyshare.translation.observed.ObservedModel that the check decides."""
-        if id(model.received) not in self._described:
-            self._described[id(model.received)] = self._describe(model)
-        return self._described[id(model.received)]
-
-    def _describe(self, model: Model) -> dict[str, Any]:
         samples = model.received.training or model.received.evaluation
-        try:
-            outcome = self._check(model, samples)
-        except Exception as error:  # its message can quote the data
-            outcome = Outcome.in_doubt(f"the comparison with the training failed with {type(error).__name__}")
-        if model.is_network and (classes := self._classes_of_datasets(model)):
-            outcome.signature.setdefault("classes", classes)
-        if model.is_xgboost and samples and _rounds_differently(model, samples[0], outcome):
-            outcome.preprocessing.setdefault("warnings", []).append(_ROUNDING)
-        if model.received.categories:
-            categories.add(outcome, model)
-        if self._data.charset and "columns" in outcome.signature:
-            outcome.signature.setdefault("reading", {})["parameters"] = {"charset": self._data.charset}
+        if id(model.received) not in self._outcomes:
+            self._outcomes[id(model.received)] = self._outcome(model, samples)
+        outcome = self._outcomes[id(model.received)]
+        live_file = ""
+        with failures.noted("keeping the live model's answers"):
+            live_file = live.write(model, outcome)
         used = [one.place for one in outcome.used]
         places = [one.place for one in self._notes.transformers if one.place and one.place not in used]
         return {
             "signature": outcome.signature,
             "preprocessing": outcome.preprocessing,
-            "target": outcome.target,
+            "target": _measured(outcome.target, model),
             "without_steps": outcome.without_steps,
             "ranges": [] if outcome.signature.keys() & {"steps", "image_shape"} else list(map(_range, samples)),
             "extremes": sorted({one.kind for one in outcome.used} & _WITH_REAL_VALUES),
             "used": sorted({place.path.as_posix() for place in used if place}),
             "unused": sorted({"".join([one.path.as_posix(), *(f"[{key}]" for key in one.key)]) for one in places}),
+            "row_arguments": sorted(model.received.row_arguments),
+            "live": live_file,
         }
+
+    def _outcome(self, model: Model, samples: list[Sample]) -> Outcome:
+        try:
+            outcome = self._check(model, samples)
+        except Exception as error:  # its message can quote the data
+            outcome = Outcome.of("unknown", f"the comparison with the training failed with {type(error).__name__}")
+        if model.is_network and (classes := self._classes_of_datasets(model)):
+            outcome.signature.setdefault("classes", classes)
+        if model.received.categories:
+            categories.add(outcome, model)
+        if self._data.charset and "columns" in outcome.signature:
+            outcome.signature.setdefault("reading", {})["parameters"] = {"charset": self._data.charset}
+        return outcome
 
     def _check(self, model: Model, samples: list[Sample]) -> Outcome:
         if model.received.tokens and model.place.path.is_dir():
             return tokens.check(model, self._data)
-        if not samples:
-            return Outcome.in_doubt("the model's inputs were not seen in its training")
+        if not samples or (not model.received.training and len(samples[0]) < MIN_ROWS):
+            return Outcome.of("unknown", "the model's inputs were not seen in its training")
         has_images = bool(self._notes.image_datasets or self._data.images)
         if has_images and takes_images([{"shape": [None, *sample.shape]} for sample in samples]):
             return images.check(model.received, self._notes, self._data)
@@ -94,12 +96,13 @@ class Describer:
         return list(fitting.pop()) if len(fitting) == 1 else []
 
 
-def _rounds_differently(model: Model, sample: Sample, outcome: Outcome) -> bool:
-    """Whether a step that has computed in float32 will use float64."""
-    if model.has_own_steps:
-        return sample.is_float32
-    has_exact_steps = all("float32" in step for step in outcome.signature.get("steps", ()))
-    return not has_exact_steps and any(one.received.is_float32 for one in outcome.used)
+def _measured(found: dict[str, str] | None, model: Model) -> dict[str, str] | None:
+    """A model that misses the level of its targets may just be weak, so it only loses the claim to their units."""
+    y = target.of(model)
+    has_classes = y is not None and not target.is_quantity(y) and model.class_count is not None
+    if found and found["form"] == "column" and not has_classes and not live.is_on_level(model):
+        return None
+    return found
 
 
 def _range(sample: Sample) -> list[Any] | None:

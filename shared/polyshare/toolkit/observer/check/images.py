@@ -27,6 +27,7 @@ _MIN_CONTRAST = 4  # times the tolerance; a blank image would fit any steps
 
 def check(received: Received, notes: Notes, data: Registered) -> Outcome:
     samples = [*received.evaluation, *received.training]  # without augmentation first
+    samples = [sample for sample in samples if len(sample) > 1] or samples  # a single image can be made up
     total = sum(dataset.size for dataset in notes.image_datasets) or len(data.images)
     are_absent = False
     for sample in samples:
@@ -54,7 +55,7 @@ def _without_match(sample: Sample, notes: Notes, *, are_absent: bool) -> Outcome
                 reason = "the program's deterministic transforms are applied, but no unchanged image was seen"
                 return _with_steps(Outcome.of("unknown", reason), one.steps, sample)
         if not are_absent:
-            return Outcome.in_doubt("too few of the model's images could be compared", columns=pooled(sample))
+            return Outcome.of("unknown", "too few of the model's images could be compared", columns=pooled(sample))
     reason = "the model received other pixels than polyshare makes of the registered images"
     if unsupported:
         reason += f", probably because of {', '.join(unsupported)}"

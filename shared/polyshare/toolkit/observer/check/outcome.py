@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
@@ -13,6 +13,8 @@ from polyshare.toolkit.observer.notes import Transformer
 from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample
 
 Takes = Literal["raw", "prepared", "unknown"]
+# For some inputs of a model: the rows for which it finds the values before the steps, and these values by input.
+BeforeSteps = Callable[[Sample], tuple[np.ndarray, dict[str, np.ndarray]]]
 _POOLED_VALUES = 100_000
 
 
@@ -25,6 +27,7 @@ class Outcome:
     without_steps: dict[str, Any] | None = None  # the `preprocessing` of the bare model, if the signature has steps
     used: list[Transformer] = field(default_factory=list)
     target: dict[str, str] | None = None  # as polyshare.translation.observed.Target
+    before_steps: BeforeSteps | None = None  # if the signature has steps
 
     @classmethod
     def of(cls, takes: Takes, reason: str, **details: Any) -> Outcome:
@@ -32,9 +35,8 @@ class Outcome:
 
     @classmethod
     def in_doubt(cls, reason: str, **details: Any) -> Outcome:
-        """Too little evidence, where raw data could get wrong answers. Each prediction warns of that."""
-        warning = f"the preprocessing is not checked, and raw data may get wrong answers: {reason}"
-        return cls.of("unknown", reason, warnings=[warning], **details)
+        """The model may have received other values than the raw ones, so a caller must declare its inputs."""
+        return cls.of("unknown", reason, ambiguous=True, **details)
 
 
 def bounds_of(*columns: np.ndarray) -> list[float] | None:

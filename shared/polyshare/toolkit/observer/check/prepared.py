@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.toolkit.data import preprocessing, raw_values
+from polyshare.toolkit.data import preprocessing
 from polyshare.toolkit.data.names import key
 from polyshare.toolkit.data.report import counted, listed
 from polyshare.toolkit.observer.check.matching import Column
@@ -21,6 +21,9 @@ _MAX_OVERLAP = 0.02  # the share of the model's rows that may lie within the raw
 _MAX_TEXTS = 5000
 _MIN_SHARED_WORDS = 0.2  # of the model's words; stemming changes many
 _MIN_RAW_SHARE = 0.1  # of the registered texts, for a kind of characters to be common
+_CHARACTERS = {"capitals": "[A-Z]", "digits": "[0-9]", "punctuation": "[.,!?:;()]"}  # that programs remove from texts
+_MARGIN = 0.5  # of the width of bounds, which lack the extremes
+_MIN_FITTING_VALUES = 0.8  # of a row
 _QUANTILES = np.linspace(0.05, 0.95, 19)
 
 
@@ -52,9 +55,8 @@ def describe(samples: list[Sample], table: RawTable, *, is_complete: bool) -> Ou
         columns = [_column(*own, everything) for own in zip(names, received, origins, strict=True)]
     apart = _are_apart(columns, received)
     if not (is_complete or apart):
-        return Outcome.in_doubt(
-            "the part of the data that was read lacks the rows that the model received", columns=columns
-        )
+        reason = "the part of the data that was read lacks the rows that the model received"
+        return Outcome.of("unknown", reason, columns=columns)
     reason = "the model received other values than the registered ones" + _changes(columns, table)
     return Outcome.of("prepared", reason, columns=columns, apart=apart)
 
@@ -79,7 +81,7 @@ def _of_cleaned_texts(received: np.ndarray, table: RawTable) -> Outcome | None:
         return None
     removed = [
         kind
-        for kind, pattern in preprocessing.CHARACTERS.items()
+        for kind, pattern in _CHARACTERS.items()
         if _share_with(pattern, origin.values) >= _MIN_RAW_SHARE and not _share_with(pattern, received)
     ]
     if not removed:
@@ -138,4 +140,8 @@ def _are_apart(columns: list[dict[str, Any]], received: list[np.ndarray]) -> boo
     if not changed:
         return False
     rows = np.column_stack([received[at] for at in changed])
-    return bool(raw_values.fits(rows, np.array([columns[at]["raw"] for at in changed])).mean() <= _MAX_OVERLAP)
+    low, high = np.array([columns[at]["raw"] for at in changed]).T
+    margin = np.where(high > low, _MARGIN * (high - low), np.maximum(np.abs(high), 1))  # such as for a rare flag
+    lowest = np.where(low >= 0, np.maximum(low - margin, 0), low - margin)  # positive bounds admit no negative value
+    are_inside = ~((rows < lowest) | (rows > high + margin))
+    return bool((are_inside.mean(1) >= _MIN_FITTING_VALUES).mean() <= _MAX_OVERLAP)

@@ -1,9 +1,9 @@
-"""Finds the cells that a model of quantities predicts, and the scaler that the program has applied to them."""
+"""Finds the cells that a model of quantities predicts, and undoes their scaler or their logarithm."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Sequence
+import itertools
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 import numpy as np
@@ -11,15 +11,13 @@ import numpy as np
 from polyshare.toolkit.observer.check import scales
 from polyshare.toolkit.observer.check.matching import Column
 from polyshare.toolkit.observer.check.outcome import Outcome
-from polyshare.toolkit.observer.check.scales import Scaled
+from polyshare.toolkit.observer.check.scales import Logarithm, Scaled
 from polyshare.toolkit.observer.notes import Model, Transformer
-from polyshare.toolkit.observer.sample import MAX_WIDTH, spread
-from polyshare.toolkit.observer.watch import session
+from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, spread
 
 _MIN_VALUES = 8  # different ones; fewer targets can equal any column by chance
 _PROBES = 8
 _SHIFT = 0.000618  # of a scaled value. A column that has the shifted values too has them by chance
-_UNSCALES = re.compile(r"\.(inverse_transform|scale_|var_|data_max_|data_range_|max_abs_)\b")
 
 
 @dataclass(frozen=True)
@@ -32,23 +30,25 @@ class Located:
 
 
 def add(
-    outcome: Outcome, model: Model, columns: Sequence[Column], transformers: Sequence[Transformer], located: Located
+    outcome: Outcome,
+    model: Model,
+    columns: Sequence[Column],
+    transformers: Sequence[Transformer],
+    located: Located | None,
 ) -> list[int] | None:
     """Describe the answers, if their origin is unique. Returns the distances to the targets' rows; None if it isn't."""
     sample = model.received.target
-    if sample is None or sample.width > MAX_WIDTH or len(sample) != len(located.ends):
+    if sample is None or sample.width > MAX_WIDTH or (located and len(sample) != len(located.ends)):
         return None
     if sample.width == 1 and (model.class_count or 1) > 1:  # the numbers of classes
         return None
     if any(y.dtype == object or len(np.unique(y)) < _MIN_VALUES for y in sample.columns):
         return None
-    choices = scales.of_columns(columns, transformers)
-    cells = []
-    for y in sample.columns:
-        if (cell := _cell(y, choices, located)) is None:
-            _add_computed(outcome, model, transformers)
-            return None
-        cells.append(cell)
+    cells = _cells(sample, scales.of_columns(columns, transformers), located)
+    cells = cells or _cells(sample, scales.of_columns(scales.logarithms(columns), transformers), located)
+    if not cells:
+        _add_computed(outcome, model, transformers)
+        return None
 
     names = list(dict.fromkeys(scaled.column.name for scaled, _ in cells))
     ahead = list(dict.fromkeys(steps for _, steps in cells))
@@ -62,22 +62,38 @@ def add(
     return ahead
 
 
-def _cell(y: np.ndarray, choices: list[Scaled], located: Located) -> tuple[Scaled, int] | None:
-    """The only column that has these targets, and the least distance at which it has them."""
+def _cells(targets: Sample, choices: list[Scaled], located: Located | None) -> list[tuple[Scaled, int]]:
+    """For each target, the only column that has it, and the least distance at which it does; empty if one has none."""
+    cells = []
+    for y in targets.columns:
+        found = list(_in_rows(y, choices, located)) if located else []
+        if located is None or len(np.unique(y[located.ends >= 0])) < _MIN_VALUES:
+            found = [(choice, 0) for choice in choices if choice.contains(y[:_PROBES]).all() and _has_all(choice, y)]
+        found = [cell for cell in found if cell[0].has_name_of_column] or found
+        if len({choice.column.name for choice, _ in found}) != 1:
+            return []
+        cells.append(min(found, key=lambda cell: _misfit(cell[0], y)) if len(found) > 1 else found[0])
+    return cells
+
+
+def _in_rows(y: np.ndarray, choices: list[Scaled], located: Located) -> Iterator[tuple[Scaled, int]]:
     is_known = located.ends >= 0
     y, ends = y[is_known], located.ends[is_known]
     if len(np.unique(y)) < _MIN_VALUES:
-        return None
+        return
     distances = np.arange(min(located.farthest + 1, len(located.rows) - ends.max()))
     probes = spread(np.unique(y, return_index=True)[1], _PROBES)[:, np.newaxis]
-    found: dict[Column, tuple[Scaled, int]] = {}
     for choice in choices:
         if choice.contains(y[probes]).all():
-            for steps in distances[choice.equals(y[probes], located.rows[ends[probes] + distances]).all(0)]:
-                if choice.equals(y, located.rows[ends + steps]).all():
-                    found.setdefault(choice.column, (choice, int(steps)))
-    fitting = [cell for cell in found.values() if cell[0].has_name_of_column] or list(found.values())
-    return fitting[0] if len(fitting) == 1 else None
+            likely = distances[choice.equals(y[probes], located.rows[ends[probes] + distances]).all(0)]
+            fitting = (int(steps) for steps in likely if choice.equals(y, located.rows[ends + steps]).all())
+            yield from ((choice, steps) for steps in itertools.islice(fitting, 1))
+
+
+def _misfit(choice: Scaled, y: np.ndarray) -> float:
+    """This tells `log` from `log1p`, which differ very little for large cells."""
+    values = choice.unscaled(y)
+    return float(np.nanmean(np.abs(values - choice.nearest(values)))) if isinstance(choice.column, Logarithm) else 0.0
 
 
 def _add_computed(outcome: Outcome, model: Model, transformers: Sequence[Transformer]) -> None:
@@ -90,25 +106,29 @@ def _add_computed(outcome: Outcome, model: Model, transformers: Sequence[Transfo
         own = list(scales.of_scaler(scaler))
         if own and width % len(own) == 0:
             own *= width // len(own)
-            if all(map(_has_received, own, model.received.target.columns)):
+            if all(map(_has_all, own, model.received.target.columns)):
                 fitting.append(own)
     if len(fitting) == 1 and _unscale(outcome, model, fitting[0]):
-        outcome.target = {"form": "computed"}
+        outcome.target = outcome.target or {"form": "computed"}
 
 
-def _has_received(scaled: Scaled, y: np.ndarray) -> bool:
+def _has_all(scaled: Scaled, y: np.ndarray) -> bool:
     return bool(scaled.contains(y).all() and scaled.contains(y + _SHIFT).mean() < 1 / 2)
 
 
 def _unscale(outcome: Outcome, model: Model, targets: list[Scaled]) -> bool:
-    """Undo the scalers, unless the program's own answers stay scaled. Returns whether no scaler remains."""
+    """Undo the scalers and the logarithm, if the targets are the model's outputs. Returns whether no step remains."""
     scalers = scales.scalers_of(targets)
-    if not scalers:
+    inverses = {one.column.inverse if isinstance(one.column, Logarithm) else "" for one in targets}
+    if not scalers and inverses == {""}:
         return True
-    if not (model.received.is_target_of_outputs and _UNSCALES.search(session.source_text())):
+    if not model.received.is_target_of_outputs or len(inverses) > 1:
         return False
-    if len({(one.mean, one.std) for one in targets}) == 1:
-        targets = targets[:1]
-    outcome.signature["answer_scale"] = {"mean": [one.mean for one in targets], "std": [one.std for one in targets]}
+    factors = (one.column.factor if isinstance(one.column, Logarithm) else 1.0 for one in targets)
+    pairs = [(one.mean * factor, one.std * factor) for one, factor in zip(targets, factors, strict=True)]
+    mean, std = zip(*(pairs[:1] if len(set(pairs)) == 1 else pairs), strict=True)
+    outcome.signature["answer_scale"] = {"mean": list(mean), "std": list(std)}
+    if inverse := inverses.pop():
+        outcome.signature["answer_scale"]["function"] = inverse
     outcome.used += scalers
     return True

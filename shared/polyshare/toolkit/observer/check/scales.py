@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any
 
 import numpy as np
@@ -17,6 +18,13 @@ from polyshare.toolkit.observer.sample import MAX_WIDTH, spread
 _ROUNDING = 1e-6  # of a scaler that computes in float32
 _PROBES = 64  # values that show whether a scaler was fitted on a column
 _MAX_PAIRS = 100_000  # of a scaler's column and a registered one
+# Each logarithm, with its inverse as in a description: a factor, and then a function.
+_LOGARITHMS = (
+    (np.log, 1.0, "exp"),
+    (np.log1p, 1.0, "expm1"),
+    (np.log10, math.log(10), "exp"),
+    (np.log2, math.log(2), "exp"),
+)
 
 
 @dataclass(frozen=True, eq=False)
@@ -54,6 +62,34 @@ class Scaled:
         """Whether each value is the scaled cell in its row."""
         cells = self.column.values[rows]
         return np.asarray(np.isclose(self.unscaled(values), cells, _ROUNDING, self.rounded.slack, equal_nan=True))
+
+    def nearest(self, values: np.ndarray) -> np.ndarray:
+        """The cells that are nearest to some unscaled values. A tree notices even their rounding."""
+        cells = np.unique(self.column.values[np.isfinite(self.column.values)])
+        found = cells[np.searchsorted((cells[1:] + cells[:-1]) / 2, values)]
+        return np.where(np.isfinite(values), found, values)
+
+
+@dataclass(eq=False)
+class Logarithm(Column):
+    """The logarithms of a column's cells. They have its name."""
+
+    factor: float = 1.0
+    inverse: str = ""
+
+
+def logarithms(columns: Sequence[Column]) -> list[Column]:
+    numbers = (one for one in columns if one.values.dtype != object and np.any(one.values > 0))
+    return [
+        Logarithm(column.name, partial(_of, function, column.values), slack=_ROUNDING, factor=factor, inverse=inverse)
+        for column in numbers
+        for function, factor, inverse in _LOGARITHMS
+    ]
+
+
+def _of(logarithm: np.ufunc, values: np.ndarray) -> np.ndarray:
+    with np.errstate(all="ignore"):
+        return np.asarray(logarithm(values))
 
 
 def of_columns(columns: Sequence[Column], transformers: Sequence[Transformer]) -> list[Scaled]:

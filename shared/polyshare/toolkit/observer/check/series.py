@@ -30,7 +30,7 @@ _LIKE_TIME = re.compile("time|stamp|cycle|^(t|sec|seconds|ms|millis|tick|sample)
 @dataclass(frozen=True)
 class Order:
     rows: np.ndarray
-    group: Column | None = None  # whose rows it brings together
+    groups: tuple[Column, ...] = ()  # whose rows it brings together
 
 
 @dataclass(frozen=True)
@@ -41,14 +41,16 @@ class RawSeries:
         """That of the files, then by machine and by time; then the same without the rows that have missing values."""
         gaps = [is_missing(column.values) for column in self.table.columns]
         is_whole = ~np.any([one & ~one.all() for one in gaps], axis=0)
+        singles: list[tuple[Column, ...]] = [(), *((column,) for column in self._groups)]
+        pairs: list[tuple[Column, ...]] = list(itertools.combinations(self._groups, 2))
         seen = set()
-        for rows in (np.arange(len(is_whole)), np.flatnonzero(is_whole)):
-            for time, group in itertools.product([None, *(times for _, times in self._times)], [None, *self._groups]):
-                by = [one[rows] for one in (time, self._groups[group] if group else None) if one is not None]
+        for choices, rows in itertools.product((singles, pairs), (np.arange(len(is_whole)), np.flatnonzero(is_whole))):
+            for time, columns in itertools.product([None, *(times for _, times in self._times)], choices):
+                by = [one[rows] for one in (time, *map(self._groups.get, reversed(columns))) if one is not None]
                 ordered = rows[np.lexsort([rows, *by])]
                 if (digest := hash(ordered.tobytes())) not in seen:
                     seen.add(digest)
-                    yield Order(ordered, group)
+                    yield Order(ordered, columns)
 
     def described(self, order: Order, rows: np.ndarray, used: Collection[str]) -> tuple[dict[str, Any], float | None]:
         """The field `series`, and the interval. `rows` has the rows of some windows, and `used` the model's columns."""
@@ -63,15 +65,19 @@ class RawSeries:
 
     def dropped(self, order: Order, rows: np.ndarray, used: Collection[str]) -> str:
         """The rows that the program has left out, and that a prediction would take. Empty if there are none."""
-        if order.group and self._is_filter(order.group, rows):
-            is_public = order.group.name in session.source_text()
-            return f"some rows by their value in {order.group.name[:100]!r}" if is_public else "some rows by a flag"
+        for flag in self.flags(order, rows):
+            is_public = flag.name in session.source_text()
+            return f"some rows by their value in {flag.name[:100]!r}" if is_public else "some rows by a flag"
         is_taken = ~np.any([is_missing(one.values) for one in self.table.columns if one.name in used], axis=0)
         return "the rows with gaps in other columns" if is_taken.sum() > len(order.rows) else ""
 
+    def flags(self, order: Order, rows: np.ndarray) -> list[Column]:
+        """The columns by which the program has chosen its rows."""
+        return [column for column in order.groups if self._is_filter(column, rows)]
+
     def _machines(self, order: Order, rows: np.ndarray, used: Collection[str]) -> list[str]:
         """The columns at whose changes the program starts anew, or that are named like a machine's identifier."""
-        found = [order.group] if order.group and not self._is_filter(order.group, rows) else []
+        found = [column for column in order.groups if not self._is_filter(column, rows)]
         files = keys.files_of(self.table.parts)  # each can number its machines anew
         for column, numbered in self._groups.items():
             in_windows = numbered[rows]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -12,12 +13,14 @@ from polyshare.toolkit.data.names import key
 from polyshare.toolkit.data.report import counted
 from polyshare.toolkit.observer.check import prepared, quantities, steps, target, ties, windows
 from polyshare.toolkit.observer.check.evidence import Doubt, Finding, lacks_mixed_rows
-from polyshare.toolkit.observer.check.matching import Column
+from polyshare.toolkit.observer.check.matching import EMPTY, Column, Match, may_have
 from polyshare.toolkit.observer.check.outcome import Outcome, bounds_of
 from polyshare.toolkit.observer.check.registered import RawTable, Registered
 from polyshare.toolkit.observer.notes import Model, Transformer
-from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample
+from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, positions
 from polyshare.toolkit.observer.watch import session
+
+_MAX_UNCHANGED = 64  # inputs that are searched for registered values
 
 
 def check(model: Model, samples: list[Sample], transformers: list[Transformer], data: Registered) -> Outcome:
@@ -41,8 +44,49 @@ def check(model: Model, samples: list[Sample], transformers: list[Transformer], 
     for table in sorted(data.tables, key=lambda one: one is not nearest):  # the program may have joined them
         if not (nearest.is_array or table.is_array or outcome.target or "target" in outcome.signature):
             others = [column for column in table.columns if column.name not in inputs]
-            target.add(outcome, model, others, data.columns, transformers)
+            rows = _rows_of_unchanged_columns(samples, table) if data.is_complete else None
+            _add_target(outcome, model, others, transformers, data, rows)
+    target.add_inverse(outcome, model, transformers)
     return outcome
+
+
+def _rows_of_unchanged_columns(samples: list[Sample], table: RawTable) -> Match | None:
+    """Programs seldom prepare all columns. None unless the others identify most rows."""
+    if len(samples) > 1 or len(table.columns) > MAX_WIDTH:
+        return None
+    rows = EMPTY
+    for values in filter(target.is_quantity, samples[0].columns[:_MAX_UNCHANGED]):
+        unchanged = (column for column in table.columns if may_have(column, values, is_complete=True))
+        rows = next(filter(Match.has_rows, (rows.extended(column, values) for column in unchanged)), rows)
+    return rows if rows.columns and len(np.unique(rows.own)) > len(rows.own) / 2 else None
+
+
+def _add_target(
+    outcome: Outcome,
+    model: Model,
+    others: list[Column],
+    transformers: list[Transformer],
+    data: Registered,
+    rows: Match | None,
+) -> None:
+    target.add(outcome, model, others, data.columns, transformers, rows if data.is_complete else None)
+    if outcome.target and outcome.target["form"] != "column":
+        located = quantities.Located(np.arange(len(rows.own)), rows.places()) if rows else None
+        quantities.add(outcome, model, others, transformers, located)
+
+
+def _raw_rows(received: list[Column], raw: list[Column], sample: Sample) -> tuple[np.ndarray, dict[str, np.ndarray]]:
+    """As `Outcome.before_steps`. The model has `received` these columns, which the steps made of the `raw` ones."""
+    match = EMPTY
+    for at, values in zip(positions(sample.width), sample.columns, strict=True):
+        match = match.extended(received[at], values)
+    hashes, first = np.unique(match.own, return_index=True)
+    places = np.searchsorted(hashes, match.sampled).clip(max=len(hashes) - 1)
+    is_found = hashes[places] == match.sampled
+    if sample.width > MAX_WIDTH:  # only some values were compared
+        is_found &= match.places() >= 0
+    rows = first[places[is_found]]
+    return np.flatnonzero(is_found), {f"column/{column.name}": column.values[rows] for column in raw}
 
 
 def _withhold_computed_names(samples: list[Sample], data: Registered) -> None:
@@ -115,14 +159,12 @@ def _of_table(
         if model.received.is_sparse is not None:
             outcome.signature["sparse"] = model.received.is_sparse
         outcome.without_steps = prepared.describe([sample], RawTable(plan.columns), is_complete=True).preprocessing
+        outcome.before_steps = partial(_raw_rows, match.columns, plan.columns)
     if not table.is_array:
         inputs = set(plan.columns)
         others = [column for column in table.columns if column not in inputs]
-        target.add(outcome, model, others, data.columns, transformers, match if data.is_complete else None)
-        if outcome.target and outcome.target["form"] != "column":
-            located = quantities.Located(np.arange(len(match.own)), match.places())
-            quantities.add(outcome, model, others, transformers, located)
-        target.add_unseen(outcome, model, [one for one in transformers if one.received.width != len(plan.columns)])
+        _add_target(outcome, model, others, transformers, data, match)
+        target.add_inverse(outcome, model, [one for one in transformers if one.received.width != len(plan.columns)])
     return outcome
 
 
@@ -141,7 +183,7 @@ def _matched(plan: steps.Plan, received: dict[Column, np.ndarray], found: Findin
             for one in plan.columns
         ]
     if found.doubt is Doubt.VALUES:
-        outcome = Outcome.in_doubt(found.doubt.value, columns=columns)
+        outcome = Outcome.in_doubt(f'{found.doubt.value}; if it takes raw ones, state its "columns"', columns=columns)
     elif found.doubt:
         outcome = Outcome.of("unknown", found.doubt.value, columns=columns)
     elif is_complete:

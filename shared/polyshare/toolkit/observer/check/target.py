@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 import numpy as np
 
-from polyshare.toolkit.observer.check import evidence, matching
+from polyshare.toolkit.observer.check import codes, evidence
 from polyshare.toolkit.observer.check.matching import Column, Match
 from polyshare.toolkit.observer.check.outcome import Outcome
 from polyshare.toolkit.observer.notes import Model, Transformer
 from polyshare.toolkit.observer.sample import column_of
+from polyshare.toolkit.observer.watch import session
 
 _MAX_CLASSES = 20  # a target with more different numbers is a quantity
-_MIN_PAIRS = 16  # of a target and a cell, before one counts as a function of the other
 _MAX_TARGETS = 8  # that are compared, if a model has several
 _MIN_FOUND = 0.9  # the share of a quantity's values that a column in the same units has
+# numpy is not observed, so only the source shows that a program computes with its model's answers.
+_ANSWERS = r"(?:[\w.]*predict\w*|model|net)\([^()]*\)|\w*(?:pred|hat)\w*"
+_UNSCALED = r"\s*(?:\w+\.inverse_transform\()?"
+_INVERTS = re.compile(rf"exp(m1)?\({_UNSCALED}({_ANSWERS})\s*[).\[]|\*\*\s*({_ANSWERS})|({_ANSWERS})\s*\*\s*\w")
+_UNSCALES = re.compile(r"\.(inverse_transform|scale_|var_|data_max_|data_range_|max_abs_)\b")
 
 
 def add(
@@ -41,29 +47,26 @@ def add(
         outcome.used += [one for _, one in found if one]
         if encoder:
             outcome.signature["classes" if model.is_network else "labels"] = encoder.classes
-        if y is not None and (rows or _is_quantity(y)) and _answers_like_targets(model, y):
+        if y is not None and (rows or is_quantity(y)) and _answers_like_targets(model, y):
             outcome.target = {"form": "column", "column": column.name}
-    elif not found and others:
-        outcome.target = _step_on_target(model, others, everything, unused, rows)
-        if everything:
-            add_computed_classes(outcome, model, everything)
-
-
-def add_computed_classes(outcome: Outcome, model: Model, everything: list[Column]) -> None:
-    """Numbers for classes that no column has, such as those of bins. Two classes can simply mean no and yes."""
-    y = of(model)
-    if outcome.target or y is None or y.dtype == object or _is_quantity(y) or len(np.unique(y)) <= 2:
+    elif found or not others or (y is not None and y.dtype == object):  # texts are the program's own answers
         return
-    of_labels = (column for column in everything if column.values.dtype != object and not _is_quantity(column.values))
-    if not model.is_network and not any(column.contains(y).all() for column in of_labels):  # a network gives scores
-        outcome.target = {"form": "codes" if model.class_count else "computed", "column": ""}
+    elif y is not None and (not is_quantity(y) or (model.class_count or 1) > 1):
+        _add_codes(outcome, model, y, others, everything, rows)
+    else:
+        outcome.target = _step_on_quantities(model, others, everything, unused, rows)
 
 
-def add_unseen(outcome: Outcome, model: Model, transformers: list[Transformer]) -> None:
-    """If a network's targets were not seen, one of these transformers may have scaled them."""
+def add_inverse(outcome: Outcome, model: Model, transformers: list[Transformer]) -> None:
+    """If the targets were computed or not seen, the source can show that the answers need a further step."""
     is_unseen = model.is_network and model.received.training and model.received.target is None
-    if is_unseen and any(one.scale for one in transformers) and "classes" not in outcome.signature:
-        outcome.target = outcome.target or {"form": "unseen"}
+    if not (outcome.target == {"form": "computed"} or (is_unseen and "classes" not in outcome.signature)):
+        return
+    source = session.source_text()
+    has_scaler = "answer_scale" not in outcome.signature and any(not one.classes for one in transformers)
+    may_be_scores = is_unseen and (model.class_count or 1) > 1
+    if (has_scaler and _UNSCALES.search(source)) or (not may_be_scores and _INVERTS.search(source)):
+        outcome.target = {"form": "inverted"}
 
 
 def of(model: Model) -> np.ndarray | None:
@@ -78,9 +81,13 @@ def of(model: Model) -> np.ndarray | None:
     return flags.argmax(1) if is_one_hot else None
 
 
+def is_quantity(y: np.ndarray) -> bool:
+    return y.dtype != object and len(np.unique(y)) > _MAX_CLASSES
+
+
 def _answers_like_targets(model: Model, y: np.ndarray) -> bool:
     """Networks and plain boosters answer with scores for classes."""
-    if _is_quantity(y):
+    if is_quantity(y):
         return model.received.is_target_of_outputs
     return model.class_count is not None and not model.is_network
 
@@ -94,73 +101,75 @@ def _explanations(
         classes = _as_column(encoder.classes)
         if np.isin(y, np.arange(len(classes))).all():
             readings.append((encoder, classes[y.astype(int)]))
-    return [(column, encoder) for encoder, values in readings for column in others if _has(column, values, rows)]
-
-
-def _has(column: Column, values: np.ndarray, rows: Match | None) -> bool:
-    """Compare row by row if the rows are known, and otherwise how often each value occurs."""
-    if not column.contains(values).all():
-        return False
-    longer = (rows or matching.EMPTY).extended(column, values)
-    return longer.has_counts() if rows is None or rows.has_counts() else longer.has_rows()
+    return [(column, encoder) for encoder, values in readings for column in others if codes.has(column, values, rows)]
 
 
 def _encodes(encoder: Transformer, column: Column, class_count: int | None) -> bool:
     """For a network whose targets were not seen: whether it has a score for each class of an encoded column."""
-    return len(encoder.classes or ()) == class_count and _has(column, encoder.received.columns[0], None)
+    return len(encoder.classes or ()) == class_count and codes.has(column, encoder.received.columns[0], None)
 
 
-def _step_on_target(
+def _add_codes(
+    outcome: Outcome, model: Model, y: np.ndarray, others: list[Column], everything: list[Column], rows: Match | None
+) -> None:
+    """Name the codes if they stand for the values of one column, and otherwise record any evidence against them."""
+    different = np.unique(y)
+    named = [(column, labels) for column in others if rows and (labels := codes.labels(y, column, rows))]
+    is_swap = any(set(labels) == set(different.tolist()) for _, labels in named)  # the program may mean either
+    if len(named) == 1 and not is_swap:
+        column, labels = named[0]
+        outcome.signature["target"] = column.name
+        if model.class_count == len(labels) and not model.is_network:
+            outcome.signature["labels"] = labels
+        elif np.array_equal(different, np.arange(len(labels))):
+            outcome.signature["classes"] = labels
+
+    gives_scores = model.is_network and (model.class_count or 1) > 1
+    gives_codes = "labels" in outcome.signature or (is_swap and model.class_count == 2)
+    is_yes_or_no = len(different) <= 2 and not gives_codes
+    if gives_scores or is_yes_or_no:
+        return
+    origin = named[0][0].name if named else _origin_of_classes(y, others, everything, rows)
+    if origin is not None:
+        outcome.target = {"form": "computed" if model.is_network else "codes", "column": origin}
+
+
+def _origin_of_classes(y: np.ndarray, others: list[Column], everything: list[Column], rows: Match | None) -> str | None:
+    """The name of the column that decides the classes. It is empty if some column probably does."""
+    if rows is None:  # by their counts alone, two columns can look alike
+        in_order = ((column, evidence.as_values_of(column, y)) for column in others)
+        return "" if any(own is not None and codes.has(column, own, None) for column, own in in_order) else None
+    decided = {column.name: codes.is_function(y, column, rows) for column in reversed(others)}
+    if origin := next((name for name, is_function in decided.items() if is_function), None):
+        return origin
+    of_labels = (column for column in everything if column.values.dtype != object and not is_quantity(column.values))
+    may_be_bins = everything and None in decided.values() and not any(one.contains(y).all() for one in of_labels)
+    return "" if may_be_bins else None
+
+
+def _step_on_quantities(
     model: Model, others: list[Column], everything: list[Column], unused: list[Transformer], rows: Match | None
 ) -> dict[str, str] | None:
-    """The evidence that the targets were computed or recoded, if there is any."""
+    """The evidence that the targets were computed, if there is any."""
     sample = model.received.target
     if sample is None:
         scaled = [one.received.columns[0] for one in unused if one.scale and one.received.width == 1]
-        names = [column.name for values in scaled for column in others if rows and _has(column, values, None)]
+        names = [column.name for values in scaled for column in others if rows and codes.has(column, values, None)]
         return {"form": "computed", "column": names[0]} if names else None
-    y = of(model)
-    for values in sample.columns[:_MAX_TARGETS] if y is None else [y]:
-        for column in reversed(others):
-            if _is_recoded(values, column, rows):
-                is_computed = _is_quantity(values) and column.values.dtype != object
-                name = column.name if rows else ""  # by their counts alone, two columns can look alike
-                return {"form": "computed" if is_computed else "codes", "column": name}
-        if _is_quantity(values) and not any(column.contains(values).mean() > _MIN_FOUND for column in everything):
+    for values in filter(is_quantity, sample.columns[:_MAX_TARGETS]):
+        for column in reversed(others) if rows else ():
+            if rows and codes.is_function(values, column, rows) and not _is_clipped(values, column, rows):
+                return {"form": "computed", "column": column.name}
+        if not any(column.contains(values).mean() > _MIN_FOUND for column in everything):
             return {"form": "computed"}
     return None
 
 
-def _is_recoded(y: np.ndarray, column: Column, rows: Match | None) -> bool:
-    """Whether each target stands for one other value of a column."""
-    if _has(column, y, rows):
-        return False
-    in_order = evidence.as_values_of(column, y)
-    if in_order is not None and _has(column, in_order, rows):
-        return True
-    if rows is None:
-        return False
-    targets, cells = _pairs(y, column, rows)
-    pairs = np.unique([targets, cells], axis=1)
-    is_one_to_one = pairs.shape[1] == len(set(targets)) == len(set(cells)) > 1
-    has_repeats = pairs.shape[1] <= len(targets) / 2
-    is_monotonic = len(set(np.sign(np.diff(pairs[1])))) == 1
-    return len(targets) >= _MIN_PAIRS and is_one_to_one and (has_repeats or is_monotonic)
-
-
-def _pairs(y: np.ndarray, column: Column, rows: Match) -> tuple[np.ndarray, np.ndarray]:
-    """The ranks of the target and of the column's cell, for each sampled row whose inputs determine that cell."""
-    cells = np.unique(column.values, return_inverse=True)[1]
-    hashes, first, group = np.unique(rows.own, return_index=True, return_inverse=True)
-    undetermined = rows.own[cells != cells[first][group]]
-    sampled, places = np.unique(rows.sampled, return_index=True)
-    is_usable = ~np.isin(sampled, undetermined)
-    targets = np.unique(y, return_inverse=True)[1][places]
-    return targets[is_usable], cells[first][np.searchsorted(hashes, sampled)][is_usable]
-
-
-def _is_quantity(y: np.ndarray) -> bool:
-    return y.dtype != object and len(np.unique(y)) > _MAX_CLASSES
+def _is_clipped(y: np.ndarray, column: Column, rows: Match) -> bool:
+    """Whether the targets are the column's own cells, apart from their lowest and their highest value."""
+    is_inner = (y > y.min()) & (y < y.max())
+    longer = rows.extended(column, y)
+    return bool(np.isin(longer.sampled[is_inner], longer.own).all())
 
 
 def _as_column(classes: list[Any] | None) -> np.ndarray:

@@ -14,7 +14,7 @@ _MIN_IN_ORDER = 8  # other inputs; so many don't keep the table's order by chanc
 def add(outcome: Outcome, names: set[str], inputs: list[Column], table: RawTable, row: int) -> None:
     """Record the inputs among the tied `names`. `row` is one that the model has received.
 
-    Each gets its value, for which all readings agree. It gets none if the model may take another column instead.
+    Each gets its value, for which all readings agree.
     """
     tied = [column for column in inputs if column.name in names and column.values.dtype != object]
     if not tied:
@@ -25,5 +25,4 @@ def add(outcome: Outcome, names: set[str], inputs: list[Column], table: RawTable
     if has_all and is_in_order and len(inputs) - len(tied) >= _MIN_IN_ORDER:
         return
     values = {column.name: float(column.values[row]) for column in tied}
-    are_known = has_all and all(map(math.isfinite, values.values()))
-    outcome.preprocessing["tied"] = values if are_known else dict.fromkeys(values)
+    outcome.preprocessing["tied"] = {name: value for name, value in values.items() if math.isfinite(value)}

@@ -30,22 +30,18 @@ def check(model: Model, data: Registered) -> Outcome:
     longest = max(map(len, received))
     tokenizer.no_padding()
     tokenizer.enable_truncation(longest)
-    is_complete = data.is_complete
-    for texts, is_whole in itertools.chain.from_iterable(map(_inputs, data.tables)):
-        is_complete &= is_whole
+    for texts in itertools.chain.from_iterable(map(_inputs, data.tables)):
         found = [one for one in tokenizer.encode_batch(texts) if tuple(one.ids) in received]
         if len({tuple(one.ids) for one in found}) == len(received):
             outcome = Outcome.of("raw", f"{counted(len(received), 'row')} of tokens equal those of registered texts")
-        elif found and not is_complete:
-            outcome = Outcome.of("unknown", "some tokens equal those of registered texts, which are too many to check")
+        elif found:
+            outcome = Outcome.of("unknown", "only some rows of tokens were found among those of registered texts")
         else:
             continue
         if length := longest if any(one.overflowing for one in found) else saved_length:
             outcome.signature["max_length"] = length
         return outcome
-    if not is_complete:
-        return Outcome.of("unknown", "the data are too large to find the texts that the model received")
-    return Outcome.of("prepared", "the model received other tokens than its tokenizer makes of the registered texts")
+    return Outcome.of("unknown", "the texts that the model received were not found among the registered ones")
 
 
 def _tokenizer_file(folder: Path) -> Path | None:
@@ -55,8 +51,8 @@ def _tokenizer_file(folder: Path) -> Path | None:
     return next((path for one in folders for path in one.glob("tokenizer.json")), None)
 
 
-def _inputs(table: RawTable) -> list[tuple[list[Any], bool]]:
-    """The first rows of each column of texts and of each pair, and whether these are all rows."""
+def _inputs(table: RawTable) -> list[list[Any]]:
+    """The first rows of each column of texts and of each pair."""
     columns = [column.values for column in table.columns if column.values.dtype == object]
     longest = sorted(columns, key=lambda texts: -sum(map(len, texts)))[:_MAX_COLUMNS]
     if not longest:
@@ -64,4 +60,4 @@ def _inputs(table: RawTable) -> list[tuple[list[Any], bool]]:
     count = np.searchsorted(np.cumsum(list(map(len, longest[0]))), _MAX_CHARACTERS) + 1
     singles = [list(texts[:count]) for texts in longest]
     pairs = [list(zip(*pair, strict=True)) for pair in itertools.permutations(singles, 2)]
-    return [(texts, len(texts) == len(longest[0])) for texts in (*singles, *pairs)]
+    return [*singles, *pairs]

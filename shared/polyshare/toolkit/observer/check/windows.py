@@ -20,9 +20,7 @@ from polyshare.toolkit.observer.notes import Model, Transformer
 from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, spread
 
 _ARRAYS = "the model takes arrays of consecutive rows, which polyshare doesn't cut for it"
-_DROPPED = (
-    "the training dropped {} before it cut its windows, and a prediction doesn't: send only rows that it would keep"
-)
+_DROPPED = "the program left out {} before it cut its windows, and changed nothing else"
 _MIN_WINDOWS = 16  # fewer can be whole recordings that happen to have the same length
 _FARTHEST = 2000  # rows from a window to its target
 _MAX_ROWS = 2_000_000  # of the windows that show the machine and the time
@@ -46,20 +44,24 @@ def check(
     has_several_lengths = any("sizes" in one for one in model.signature.get("inputs", ()))
     if has_several_lengths or found.count < _MIN_WINDOWS:
         target.add(bare, model, table.columns, data.columns, transformers)
+        if bare.target and bare.target["form"] != "column":
+            quantities.add(bare, model, table.columns, transformers, None)
+        target.add_inverse(bare, model, transformers)
         return bare
     if outcome.used:
         outcome.signature["steps"] = [_step(found) if model.is_network else _step(found) | _rounding(outcome.used)]
+        outcome.before_steps = partial(_raw_windows, found)
     outcome.without_steps = bare.preprocessing
     ahead = _add_target(outcome, model, found, table, transformers)
-    if not _labels(outcome):
-        target.add_computed_classes(outcome, model, data.columns)
+    target.add_inverse(outcome, model, transformers)
 
     starts = spread(found.starts[found.starts >= 0], _MAX_ROWS // found.rows)
     rows = found.order.rows[starts[:, np.newaxis] + np.arange(found.rows)]
     if len(rows):
         ties.add(outcome, found.tied, [one.column for one in found.columns], table, rows[0, 0])
-    if dropped := series.dropped(found.order, rows, outcome.signature["columns"]):
-        outcome.preprocessing["warnings"] = [_DROPPED.format(dropped)]
+    dropped = series.dropped(found.order, rows, outcome.signature["columns"])
+    if dropped and not _predicts_dropped_rows(model, found, series, rows):
+        outcome.preprocessing |= {"takes": "prepared", "reason": _DROPPED.format(dropped)}
     keys, interval = series.described(found.order, rows, [*outcome.signature["columns"], *_labels(outcome)])
     if keys:
         outcome.signature["series"] = keys
@@ -95,6 +97,39 @@ def _step(found: Found) -> dict[str, Any]:
     return step
 
 
+def _raw_windows(found: Found, sample: Sample) -> tuple[np.ndarray, dict[str, np.ndarray]]:
+    """As `Outcome.before_steps`. Windows with other values than registered ones are left out."""
+    windows = sample.as_array().astype(np.float64, order="C")
+    is_found = np.ones(len(windows), bool)
+    for channel, scaled in zip(_channels(found, windows), found.columns, strict=True):
+        values = scaled.unscaled(channel, np.arange(found.rows))
+        is_found &= scaled.rounded.contains(values).all(1)
+        channel[:] = scaled.nearest(values)
+    return np.flatnonzero(is_found), {"tensor/0": windows[is_found]}
+
+
+def _predicts_dropped_rows(model: Model, found: Found, series: RawSeries, rows: np.ndarray) -> bool:
+    """A detector learns only from normal rows, but answers all. `rows` has the rows of the training's windows."""
+    scaled = max(found.columns, key=lambda one: len(np.unique(one.column.values)))
+    at = found.columns.index(scaled)
+    is_kept = np.isin(np.arange(len(scaled.column.values)), found.order.rows)
+    for flag in series.flags(found.order, rows):
+        is_kept &= flag.values == flag.values[rows[0, 0]]
+    only_dropped = np.setdiff1d(scaled.column.values[~is_kept], scaled.column.values[is_kept])
+    for answered in model.answered:
+        windows = _raw_windows(found, answered.inputs[0])[1]["tensor/0"]
+        if np.isin(_channels(found, windows)[at], only_dropped).any():
+            return True
+    return False
+
+
+def _channels(found: Found, windows: np.ndarray) -> np.ndarray:
+    """A view with the values of each column, for each window and each of its rows."""
+    if found.by_column:
+        return windows.reshape(-1, len(found.columns), found.rows).transpose(1, 0, 2)
+    return windows.reshape(-1, found.rows, len(found.columns)).transpose(2, 0, 1)
+
+
 def _rounding(scalers: list[Transformer]) -> dict[str, str]:
     kind = scalers[0].kind
     return {"float32": kind} if all(one.kind == kind and one.received.is_float32 for one in scalers) else {}
@@ -105,12 +140,11 @@ def _add_target(
 ) -> list[int]:
     """Describe the answers. Returns the distances from a window's last row to its targets, if they are known."""
     if model.received.target is None:
-        target.add_unseen(outcome, model, transformers)
         return []
     located = quantities.Located(found.order.rows, found.ends, _FARTHEST)
     ahead = quantities.add(outcome, model, table.columns, transformers, located)
-    if ahead is not None or outcome.target:
-        return ahead or []
+    if ahead is not None:
+        return ahead
     ahead = _add_labels(outcome, model, found, table, transformers)
     has_fractions = any(y.dtype.kind == "f" and np.any(y % 1) for y in model.received.target.columns)
     if has_fractions and not ahead:

@@ -6,8 +6,11 @@ import functools
 import math
 import sys
 import time
+import weakref
 from collections import Counter, deque
 from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -16,17 +19,32 @@ import numpy as np
 
 from polyshare.toolkit.observer import failures
 from polyshare.toolkit.observer.notes import Key, Model, Place, Received, Transformer
-from polyshare.toolkit.observer.sample import Sample, step_for
-from polyshare.toolkit.observer.watch import hooks, saving, session
+from polyshare.toolkit.observer.sample import MIN_ROWS, Sample, step_for
+from polyshare.toolkit.observer.watch import hooks, predictions, saving, session
 
 _LIBRARIES = ("sklearn", "imblearn", "xgboost", "lightgbm")  # a user's class can be pickled with its methods
 _MODEL_LIBRARIES = (*_LIBRARIES, "catboost")
 _MAX_UNSAVED = 16
-_MIN_PREDICTED, _MAX_PREDICTED = 16, 1000  # rows; fewer ones are often made up
+_MAX_PREDICTED = 1000  # rows
+
+
+class _OutsideFits(hooks.Scope):
+    def wants(self) -> bool:
+        return not (_estimators.is_busy or _pipelines.is_busy)
+
+
+class _InSource(hooks.Scope):
+    """Calls in the user's source."""
+
+    def wants(self) -> bool:
+        return session.is_source(sys._getframe(2).f_code.co_filename)
+
 
 _estimators = hooks.Scope()
 _pipelines = hooks.Scope()  # apart, so that the steps of a pipeline are watched too
-_received = saving.ByIdentity[Received]()  # of estimators, boosters and the boosters' datasets
+_predictions = _OutsideFits()
+_setters = _InSource()
+_received = saving.ByIdentity[Received]()  # of estimators and boosters
 _fits = saving.ByIdentity[tuple[int, Transformer]]()  # with their order
 _recent_fits: deque[tuple[int, Transformer]] = deque(maxlen=_MAX_UNSAVED)
 _saved_fits: dict[tuple[Path, Key], tuple[int, Transformer]] = {}
@@ -48,7 +66,7 @@ def watch_predictions(validation: ModuleType) -> None:
         if reset or _estimators.is_busy or _pipelines.is_busy:
             return
         received = _received_by(estimator)
-        if received.training or received.evaluation or np.shape(X)[0] < _MIN_PREDICTED:
+        if received.training or received.evaluation or np.shape(X)[0] < MIN_ROWS:
             return
         if _is_transformer(estimator):
             _fitted(estimator, X, _sampled(X, None))
@@ -72,6 +90,7 @@ def watch_lightgbm(lightgbm: ModuleType) -> None:
 def watch_catboost(catboost: ModuleType) -> None:
     _watch_boosting([catboost.Pool], [catboost.CatBoost])
     for kind in (catboost.CatBoost, *catboost.CatBoost.__subclasses__()):
+        _watch_predictions(kind)
         for name in ("fit", "grid_search", "randomized_search"):
             hooks.method(kind, name, _fitting if name == "fit" else _searching, _estimators)
 
@@ -79,15 +98,25 @@ def watch_catboost(catboost: ModuleType) -> None:
 def _watch_boosting(datasets: list[type], models: list[type]) -> None:
     for kind in datasets:
         hooks.method(kind, "__init__", _making_dataset, _estimators)
+        for name in [name for name in vars(kind) if name.startswith("set_")]:
+            hooks.method(kind, name, functools.partial(_setting, name), _setters)
     for kind in models:
         hooks.after(kind, "save_model", saving.saved)
+        _watch_predictions(kind)
+        for name in vars(kind).keys() & {"update", "load_model"}:
+            hooks.method(kind, name, predictions.changed, _predictions)
     _listen()
+
+
+def _watch_predictions(kind: type) -> None:
+    for name in vars(kind).keys() & predictions.METHODS:
+        hooks.method(kind, name, functools.partial(_predicting, name), _predictions)
 
 
 @functools.cache
 def _listen() -> None:
     saving.listeners.append(_saved)
-    saving.inherited_by_copies += [_received, _fits]
+    saving.inherited_by_copies += [_received, _fits, predictions.uses]
     session.at_end.append(_complete)
 
 
@@ -110,11 +139,25 @@ def _watch_class(kind: type) -> None:
             hooks.method(kind, name, _fitting, scope)
     if "partial_fit" in vars(kind):
         hooks.method(kind, "partial_fit", _fitting_part, scope)
+    _watch_predictions(kind)
 
 
-def _making_dataset(dataset: object, data: Any, label: Any = None, *_: object, **__: object) -> hooks.After:
-    received = _received[dataset] = _sampled(data, label)
+def _making_dataset(dataset: object, data: Any, label: Any = None, *_: object, **options: Any) -> hooks.After:
+    received = _sampled(data, label)
+    received.row_arguments = predictions.row_arguments(data, options)
+    predictions.note_dataset(dataset, data, received, options.get("missing"))
     return lambda _: _note_categories(dataset, data, received)
+
+
+def _setting(method: str, dataset: object, /, *args: Any, **kwargs: Any) -> None:
+    if noted := predictions.datasets.get(dataset):
+        arguments = dict.fromkeys([method], args[0]) if args else kwargs
+        noted.received.row_arguments |= predictions.row_arguments(dataset, arguments)
+
+
+def _predicting(method: str, estimator: Any, /, *args: Any, **kwargs: Any) -> None:
+    with suppress(Exception):  # the rows can be in a file, or in a container that can't be sampled
+        predictions.predicting(estimator, _received_by(estimator), method, list(args), kwargs)
 
 
 def _note_categories(owner: Any, data: Any, received: Received) -> None:
@@ -125,13 +168,16 @@ def _note_categories(owner: Any, data: Any, received: Received) -> None:
 
 
 def _trained(booster: object, /, *args: object, **kwargs: object) -> None:
-    _received[booster] = next(filter(None, map(_received.get, (*args, *kwargs.values()))))
+    dataset = next(filter(predictions.datasets.get, (*args, *kwargs.values())))
+    _fitted(booster, dataset, _sampled(dataset, None))
 
 
-def _fitting(estimator: Any, X: Any = None, y: Any = None, *_: object, **__: object) -> hooks.After:
+def _fitting(estimator: Any, X: Any = None, y: Any = None, *_: object, **options: Any) -> hooks.After:
     """The rows are copied before the fit, which may change them."""
     _received[estimator] = Received()  # an earlier fit no longer counts
-    received = _received.get(X) or _sampled(X, y)
+    predictions.changed(estimator)
+    received = _sampled(X, y)
+    received.row_arguments |= predictions.row_arguments(X, options)
     return lambda _: _fitted(estimator, X, received)
 
 
@@ -140,12 +186,15 @@ def _searching(estimator: Any, _: object, /, *args: Any, **kwargs: Any) -> hooks
 
 
 def _fitting_part(estimator: Any, /, *args: Any, **kwargs: Any) -> hooks.After | None:
+    predictions.changed(estimator)
     return None if _received_by(estimator).training else _fitting(estimator, *args, **kwargs)
 
 
 def _sampled(x: Any, y: Any) -> Received:
     if isinstance(x, str):  # a file, which the library reads itself
         return Received()
+    if dataset := predictions.datasets.get(x):  # each model of a dataset is another one
+        return replace(dataset.received, origin=time.monotonic_ns(), row_arguments={*dataset.received.row_arguments})
     step = step_for(x)
     is_sparse = hasattr(x, "tocsr") if "xgboost" in sys.modules else None
     return Received([Sample.of(x, step)], target=None if y is None else Sample.of(y, step), is_sparse=is_sparse)
@@ -160,12 +209,14 @@ def _fitted(estimator: Any, data: Any, received: Received) -> None:
         fit = time.monotonic_ns(), Transformer(kind, received.training[0], _scale(estimator), classes)
         _fits[estimator] = fit
         _recent_fits.append(fit)
-    elif hasattr(estimator, "best_estimator_"):
+        return
+    predictions.fitted(estimator, data, received)
+    if hasattr(estimator, "best_estimator_"):
         _fitted(estimator.best_estimator_, data, received)
-    elif hasattr(estimator, "get_booster"):
-        _received[estimator.get_booster()] = received
-    elif hasattr(estimator, "booster_"):
-        _received[estimator.booster_] = received
+    elif hasattr(estimator, "get_booster") or hasattr(estimator, "booster_"):
+        booster = estimator.get_booster() if hasattr(estimator, "get_booster") else estimator.booster_
+        _received[booster] = received
+        predictions.owners[booster] = weakref.ref(estimator)
 
 
 def _is_transformer(estimator: object) -> bool:
@@ -201,10 +252,8 @@ def _saved(part: Any, place_of: Callable[[], Place]) -> None:
     elif hasattr(part, "predict") and (_received.get(part) or type(part).__module__.startswith(_MODEL_LIBRARIES)):
         model = Model(place_of(), time.monotonic_ns(), _received_by(part))
         model.class_count = _class_count(part)
-        *before, last = [step for _, step in part.steps] if type(part).__name__ == "Pipeline" else [part]
-        model.has_own_steps = bool(before)
-        model.is_xgboost = type(last).__module__.startswith("xgboost")
         _models.add(model)
+        predictions.saved(part, model)
 
 
 def _received_by(estimator: Any) -> Received:
@@ -225,6 +274,7 @@ def _class_count(model: Any) -> int | None:
 
 
 def _complete() -> None:
+    predictions.complete()
     fits = dict([*_recent_fits, *_saved_fits.values()])
     session.notes.transformers += [fits[order] for order in sorted(fits)]
     session.notes.models += _models.values()

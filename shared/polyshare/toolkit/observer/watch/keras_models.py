@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import itertools
+import sys
 import time
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field
+from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+import numpy as np
+
 from polyshare.toolkit.observer import failures
-from polyshare.toolkit.observer.notes import ImageSteps, Model, Place, Received
-from polyshare.toolkit.observer.sample import Sample, step_for
+from polyshare.toolkit.observer.notes import Answered, ImageSteps, Model, Place, Received
+from polyshare.toolkit.observer.sample import MAX_ASKED_MODELS, Sample, few_rows, step_for
 from polyshare.toolkit.observer.watch import hooks, saving, session
 
 _MAX_ROWS, _MAX_BATCHES = 512, 64  # that are read from a dataset
@@ -32,6 +36,7 @@ class _Use:
 _uses = saving.ByIdentity[_Use]()
 _models = saving.Saved()
 _datasets = saving.ByIdentity[dict[str, Any]]()  # those of a saved model, by its `received`
+_asked: dict[Path, tuple[Model, Any, list[float]]] = {}  # with the live network, and its marks
 
 
 def watch_models(keras: ModuleType) -> None:
@@ -117,6 +122,7 @@ def _samples(x: Any, step: int) -> list[Sample]:
     samples = []
     for name, array in _inputs(x):
         sample = Sample.of(array, step)
+        sample.key = name
         if name and sample.width == 1:
             sample.names = [name]
         samples.append(sample)
@@ -130,6 +136,14 @@ def _saved(network: Any, place: Place) -> None:
         ((_, model.class_count),) = [output.shape for output in network.outputs]
     _datasets[use.received] = use.datasets
     _models.add(model)
+    _asked[place.path] = model, network, _marks(network)
+    if len(_asked) > MAX_ASKED_MODELS:
+        del _asked[min(_asked, key=lambda path: (_asked[path][0].is_named_best, _asked[path][0].order))]
+
+
+def _marks(network: Any) -> list[float]:
+    """These tell the weights of different epochs apart."""
+    return [float(np.sum(one.numpy())) for one in network.trainable_weights[-2:]]
 
 
 def _complete() -> None:
@@ -143,6 +157,27 @@ def _complete() -> None:
                     model.received.target = target
                 _note_generator(dataset)
         session.notes.models.append(model)
+    if "tensorflow" in sys.modules:  # a GPU would round the answers
+        sys.modules["tensorflow"].config.experimental.enable_tensor_float_32_execution(False)
+    for model, network, marks in _asked.values():
+        with suppress(Exception):  # the answers stay unchecked
+            if _marks(network) != marks:
+                network.load_weights(model.place.path)
+            for samples in filter(None, (model.received.evaluation, model.received.training)):
+                model.answered.append(_ask(network, samples, is_of_training=samples is model.received.training))
+
+
+def _ask(network: Any, samples: list[Sample], *, is_of_training: bool) -> Answered:
+    import keras  # the program has imported it
+
+    inputs = few_rows(samples, network.count_params())
+    x: Any = [keras.ops.convert_to_tensor(sample.as_array()) for sample in inputs]
+    if all(sample.key for sample in samples):
+        x = {sample.key: rows for sample, rows in zip(samples, x, strict=True)}
+    elif len(x) == 1:
+        (x,) = x
+    outputs = keras.tree.flatten(network.predict_step((x,)))
+    return Answered(inputs, list(map(keras.ops.convert_to_numpy, outputs)), "predict", is_of_training)
 
 
 def _read(dataset: Any) -> tuple[list[Sample], Sample | None]:

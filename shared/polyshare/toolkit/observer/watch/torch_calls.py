@@ -18,7 +18,7 @@ from typing import Any
 import torch
 
 from polyshare.toolkit.observer.notes import Received
-from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, most_rows, positions
+from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, most_rows, most_whole_rows, positions
 from polyshare.toolkit.observer.watch import hooks, saving, torch_constructions, torch_states
 from polyshare.toolkit.observer.watch.torch_internals import (
     is_fake,
@@ -32,6 +32,7 @@ from polyshare.toolkit.pickles.blueprint import BATCH_SECOND
 from polyshare.toolkit.pickles.torch_weights import marks_of
 
 _MAX_BATCHES = 500  # for the training, and again for the evaluation
+_WHOLE_BATCHES = 2  # the first one can be made up
 _MAX_TOKEN_ROWS = 512
 _MAX_KEPT_BYTES, _MAX_KEPT = 256 * 1024 * 1024, 64  # of modules that the program may have dropped, besides the newest
 _MAX_OUTPUT = 2**22  # values of a batch that are compared with those of its loss
@@ -255,18 +256,23 @@ def _add(calls: Calls, tensors: list[torch.Tensor]) -> bool:
     calls.shapes.append([tuple(one.shape) for one in tensors])
     room = min(most_rows(one[0].numel()) for one in tensors) - calls.rows
     if room > 0:
-        calls.batches.append([_sample(one[:room]) for one in tensors])
+        calls.batches.append([_sample(one[:room], is_whole=len(calls.batches) < _WHOLE_BATCHES) for one in tensors])
         calls.rows += len(tensors[0])
     return room > 0
 
 
-def _sample(batch: torch.Tensor) -> Sample:
+def _sample(batch: torch.Tensor, *, is_whole: bool = False) -> Sample:
+    """`is_whole` keeps some rows with all their values."""
     flat = batch.detach().reshape(len(batch), -1)
-    if flat.shape[1] > MAX_WIDTH:
-        flat = flat[:, positions(flat.shape[1])]
-    if flat.dtype == torch.bfloat16:
-        flat = flat.float()
-    return Sample(flat.to("cpu", copy=True).numpy(), tuple(batch.shape[1:]))
+    shape, width = tuple(batch.shape[1:]), flat.shape[1]
+    if width <= MAX_WIDTH:
+        return Sample(_copy(flat), shape)
+    whole = _copy(flat[: most_whole_rows(width)]) if is_whole else None
+    return Sample(_copy(flat[:, positions(width)]), shape, whole=whole)
+
+
+def _copy(tensor: torch.Tensor) -> Any:
+    return (tensor.float() if tensor.dtype == torch.bfloat16 else tensor).to("cpu", copy=True).numpy()
 
 
 def _add_tokens(notes: Seen, named: dict[str, torch.Tensor]) -> None:

@@ -19,7 +19,8 @@ import torch
 
 from polyshare.toolkit.model_files.formats import OF_TORCH, PRETRAINED_WEIGHTS, Format, format_of
 from polyshare.toolkit.observer import failures
-from polyshare.toolkit.observer.notes import RESTORED_SINCE, Model, Place, Received, stamp
+from polyshare.toolkit.observer.notes import RESTORED_SINCE, Answered, Model, Place, Received, stamp
+from polyshare.toolkit.observer.sample import MAX_ASKED_MODELS
 from polyshare.toolkit.observer.watch import hooks, session, torch_calls, torch_internals, torch_modules
 from polyshare.toolkit.observer.watch.blueprint import document
 from polyshare.toolkit.observer.watch.torch_modules import Called, Undescribed
@@ -29,7 +30,7 @@ from polyshare.toolkit.pickles.nested import walk
 _MAX_FILES = 32
 _CONFIGURATIONS = ("config.json", "adapter_config.json")
 
-_onnx_files: list[tuple[Place, int, torch.nn.Module]] = []  # only the newest, with its order
+_onnx_files: list[tuple[Place, int, torch.nn.Module, frozenset[float]]] = []  # the newest, with its order and marks
 
 
 def watch_torch(_: ModuleType) -> None:
@@ -51,34 +52,43 @@ def _saved(_: object, obj: object, *__: object, **___: object) -> None:
 
 def _exported(_: object, model: torch.nn.Module, args: object, f: str, *__: object, **___: object) -> None:
     path = Path(f).resolve()
-    _onnx_files[:] = [(Place(path, stamp(path)), time.monotonic_ns(), torch_internals.unwrapped(model))]
+    module = torch_internals.unwrapped(model)
+    _onnx_files[:] = [(Place(path, stamp(path)), time.monotonic_ns(), module, _marks(module))]
+
+
+def _marks(module: torch.nn.Module) -> frozenset[float]:
+    return torch_weights.marks_of(module.parameters())
 
 
 def _complete(started: float) -> None:
     if not any(notes.has_weights for _, notes in torch_calls.seen.items()):
         return
     torch.set_grad_enabled(False)
-    for place, order, module in _onnx_files:
+    torch.backends.cudnn.allow_tf32 = torch.backends.cuda.matmul.allow_tf32 = False  # a GPU would round the answers
+    for place, order, module, marks in _onnx_files:
         with failures.noted("describing an ONNX file"):
-            session.notes.models.append(_model(place, order, torch_modules.called(module)))
+            called = torch_modules.called(module)
+            answered = called.answered() if _marks(module) == marks else []
+            session.notes.models.append(replace(_model(place, order, called), answered=answered))
     described: dict[object, Model] = {}
-    for path in _files(started):
+    files = _files(started)
+    for path in sorted(files):
         with failures.noted("reading a file of PyTorch"):
-            session.notes.models += _models_in(path, described)
+            session.notes.models += _models_in(path, described, is_asked=path in files[-MAX_ASKED_MODELS:])
 
 
 def _files(started: float) -> list[Path]:
-    """The new files that can have weights. Of very many, those that are named best, and the newest."""
+    """The new files that can have weights. The newest come last, before those that are named best."""
     roots = [Path(os.environ[name]) for name in ("SM_MODEL_DIR", "SM_MODULE_DIR")]
     new = [path for root in roots for path in root.rglob("*") if path.is_file() and path.stat().st_mtime >= started]
     found = [path for path in new if format_of(path) in OF_TORCH]
     found.sort(key=lambda path: ("best" in path.name.lower(), path.stat().st_mtime))
-    return sorted(found[-_MAX_FILES:])
+    return found[-_MAX_FILES:]
 
 
-def _models_in(path: Path, described: dict[object, Model]) -> list[Model]:
+def _models_in(path: Path, described: dict[object, Model], *, is_asked: bool) -> list[Model]:
     if _is_pretrained(path.parent):
-        return [_of_folder(path.parent)] if PRETRAINED_WEIGHTS.fullmatch(path.name) else []
+        return [_of_folder(path, is_asked=is_asked)] if PRETRAINED_WEIGHTS.fullmatch(path.name) else []
     place = Place(path, stamp(path))
     saved_as = format_of(path)
     if saved_as is Format.TORCH_SCRIPT:
@@ -86,7 +96,7 @@ def _models_in(path: Path, described: dict[object, Model]) -> list[Model]:
     if saved_as is Format.TORCH_EXPORT:
         program = torch.export.load(path)
         return [_of_program(place, program.module(), rows=len(program.example_inputs[0][0]))]
-    return list(_of_weights(place, described))
+    return list(_of_weights(place, described, is_asked=is_asked))
 
 
 def _is_pretrained(folder: Path) -> bool:
@@ -94,10 +104,14 @@ def _is_pretrained(folder: Path) -> bool:
     return any('"transformers_version"' in text or '"peft_type"' in text for text in texts)
 
 
-def _of_folder(folder: Path) -> Model:
+def _of_folder(weights: Path, *, is_asked: bool) -> Model:
     """A folder of transformers describes itself, apart from the classes of an adapter."""
+    folder = weights.parent
     module, notes = max(torch_calls.seen.items(), key=lambda item: len(item[1].tokens))
     model = Model(Place(folder, b""), 0, Received(tokens=notes.tokens, origin=notes.received.origin), is_network=True)
+    if is_asked and notes.calls:
+        with suppress(Exception):  # the answers stay unchecked
+            model.answered = _of_same_weights(Called(module, notes), weights)
     if step := re.fullmatch(r"checkpoint-(\d+)", folder.name):
         model.order = int(step[1])
         states = [json.loads(path.read_bytes()) for path in folder.parent.glob("*/trainer_state.json")]
@@ -113,6 +127,18 @@ def _of_folder(folder: Path) -> Model:
     return model
 
 
+def _of_same_weights(called: Called, file: Path) -> list[Answered]:
+    """The module's answers, if its trained weights are still those of a file. Its inputs keep their names."""
+    trained = [one for one in called.module.parameters() if one.requires_grad]
+    if not torch_weights.marks_of(trained) <= torch_weights.marks_of(torch_weights.read(file).values()):
+        return []
+    found = called.answered()
+    for answered in found:
+        for sample, name in zip(answered.inputs, called.calls.names, strict=True):
+            sample.key = name
+    return found
+
+
 def _of_program(place: Place, program: Any, rows: int = 2) -> Model:
     """TorchScript and exported programs can contain further steps. They count as a module if they answer like it."""
     state = program.state_dict()
@@ -126,11 +152,12 @@ def _of_program(place: Place, program: Any, rows: int = 2) -> Model:
         if torch_modules.are_close(torch_modules.tensors_in(program(*example)), called.run(example)):
             model = _model(place, order, called)
             model.signature["inputs"] = called.inputs()
+            model.answered = called.answered()
             return model
     return Model(place, 0, Received(), is_network=True)
 
 
-def _of_weights(place: Place, described: dict[object, Model]) -> Iterator[Model]:
+def _of_weights(place: Place, described: dict[object, Model], *, is_asked: bool) -> Iterator[Model]:
     """The models in a file of weights. The checkpoints of one module share their description."""
     content = torch_weights.read(place.path)
     for key, state in torch_weights.states(content).items():
@@ -142,7 +169,12 @@ def _of_weights(place: Place, described: dict[object, Model]) -> Iterator[Model]
         own_place = replace(place, key=key)
         if kind not in described:
             described[kind] = _with_blueprint(own_place, module, state)
-        yield replace(described[kind], place=own_place, order=order, is_best=_is_best(content, place.path))
+        model = replace(described[kind], place=own_place, order=order, is_best=_is_best(content, place.path))
+        if model.blueprint and is_asked:
+            called = torch_modules.called(module)
+            torch_modules.load(called.module, state)
+            model.answered = called.answered()
+        yield model
 
 
 def _with_blueprint(place: Place, module: torch.nn.Module, state: torch_weights.State) -> Model:

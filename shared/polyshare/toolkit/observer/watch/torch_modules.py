@@ -8,6 +8,8 @@ from typing import Any
 
 import torch
 
+from polyshare.toolkit.observer.notes import Answered
+from polyshare.toolkit.observer.sample import few_rows
 from polyshare.toolkit.observer.watch import torch_calls
 from polyshare.toolkit.observer.watch.torch_calls import Calls, Seen
 from polyshare.toolkit.observer.watch.torch_internals import leaves, map_leaves
@@ -69,6 +71,17 @@ class Called:
     def run(self, inputs: list[torch.Tensor]) -> list[torch.Tensor]:
         self.module.eval()
         return run(self.module, self.calls.template, inputs)
+
+    def answered(self) -> list[Answered]:
+        """The answers of the module's present weights to some rows that it has received."""
+        found = []
+        for trains, calls in sorted(self.notes.calls.items()):
+            with suppress(Exception):  # such as for another size of the batch; the answers stay unchecked
+                inputs = few_rows(calls.samples(), sum(one.numel() for one in self.module.parameters()))
+                kinds = zip(inputs, self.calls.devices, self.calls.dtypes, strict=True)
+                outputs = self.run([torch.tensor(one.as_array()).to(device, dtype) for one, device, dtype in kinds])
+                found.append(Answered(inputs, [one.cpu().numpy() for one in outputs], "forward", is_of_training=trains))
+        return found
 
 
 def run(module: torch.nn.Module, template: Any, inputs: list[torch.Tensor]) -> list[torch.Tensor]:

@@ -1,6 +1,8 @@
-"""Runs the predictor on examples: `check_answers.py --model FOLDER --rules FILE --examples FOLDER --out FOLDER`
+"""Runs the predictor on examples, and on the inputs of the live model.
 
-Writes checked.json, with the fields of polyshare.translation.answers.Checked. Nothing is printed: a log has more
+`check_answers.py --model FOLDER --rules FILE [--examples FOLDER] [--live FILE --steps JSON] --out FOLDER`
+
+Writes checked.json, with the fields of polyshare.translation.answers.Results. Nothing is printed: a log has more
 readers than the examples.
 """
 
@@ -8,25 +10,33 @@ from __future__ import annotations
 
 import argparse
 import json
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from polyshare.toolkit.inference import examples
 from polyshare.toolkit.inference.predictor import Predictor
+from polyshare.toolkit.programs.gate import live_answers
 
 
 def main() -> None:
     parser = argparse.ArgumentParser()
-    for name in ("model", "rules", "examples", "out"):
-        parser.add_argument(f"--{name}", required=True, type=Path)
+    for name in ("model", "rules", "examples", "live", "out"):
+        parser.add_argument(f"--{name}", type=Path)
     parser.add_argument("--charset")
+    parser.add_argument("--steps", type=json.loads)
     args = parser.parse_args()
     predictor = Predictor(args.model / "model.onnx", json.loads(args.rules.read_bytes()), threads=1)
-    try:
-        checked = _checked(predictor, args.examples, args.charset)
-    except Exception as error:  # its message can quote the examples
-        checked = {"refusal": str(error)[:4000] or type(error).__name__}
-    (args.out / "checked.json").write_text(json.dumps(checked))
+    results = {}
+    if args.examples:
+        try:
+            results["checked"] = _checked(predictor, args.examples, args.charset)
+        except Exception as error:  # its message can quote the examples
+            results["checked"] = {"refusal": str(error)[:4000] or type(error).__name__}
+    if args.live:
+        with suppress(Exception):  # the file is untrusted; the answers stay unchecked
+            results["live"] = live_answers.compare(predictor, args.live, args.steps)
+    (args.out / "checked.json").write_text(json.dumps(results))
 
 
 def _checked(predictor: Predictor, folder: Path, charset: str | None) -> dict[str, Any]:
@@ -37,4 +47,7 @@ def _checked(predictor: Predictor, folder: Path, charset: str | None) -> dict[st
         "compared": ", ".join(sorted({one.compared for one in found}))[:300],
         "differences": [line[:500] for one in found for line in one.differences],
         "is_whole_answer": any(one.is_whole_answer for one in found),
+        "has_numbers": any(one.are_numbers for one in found),
+        "labels": len({label for one in found for label in one.labels}),
+        "scores": [score for one in found for score in one.scores],
     }

@@ -17,6 +17,7 @@ class BoosterEstimator:
         self.classes_ = trees.classes
         self.n_features_in_ = trees.width
         self.feature_names = estimator_parts.feature_names(booster)
+        self.missing = getattr(booster, "missing", None)
         self._estimator_type = "classifier" if trees.classes else "regressor"
         self._answer = module.answer(booster, [])
 

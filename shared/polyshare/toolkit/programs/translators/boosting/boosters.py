@@ -68,6 +68,8 @@ def load(saved: SavedObjects, file: str, described: Description) -> Model:
     if not package and not described.key:
         raise Unsupported(f"{file} has no model of XGBoost, LightGBM or CatBoost")
     is_file = _is_booster(model) or bool(_format_of(saved.folder / file))
+    if package_of(model) == "xgboost":
+        model = _module(model).as_called(model, described.rounds, described.missing)
     limits = _module(model).limits(model) if is_file and package == "xgboost" else []
     trees = _only_trees(model, described, is_file=is_file)
     if trees is None and is_file:
@@ -81,7 +83,12 @@ def load(saved: SavedObjects, file: str, described: Description) -> Model:
 
 def _only_trees(model: Any, described: Description, *, is_file: bool) -> Any:
     """The booster or estimator, if the model has no other parts and takes only an array of numbers."""
-    if described.steps or described.sparse or any(one.has_texts for one in described.columns):
+    if (
+        described.steps
+        or described.sparse
+        or described.missing is not None
+        or any(one.has_texts for one in described.columns)
+    ):
         return None
     first, *others = estimator_parts.steps(model)
     if others or package_of(first) not in boosted_trees.PACKAGES or estimator_parts.takes_categories(first):

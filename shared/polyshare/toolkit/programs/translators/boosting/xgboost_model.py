@@ -53,10 +53,22 @@ def read(path: Path) -> Any:
     return estimator
 
 
+def as_called(model: Any, rounds: int | None, missing: float | None) -> Any:
+    """A model that answers with its first rounds, and takes a number for a missing value."""
+    if rounds and isinstance(model, xgboost.Booster):
+        model = model[: min(rounds, model.num_boosted_rounds())]
+    elif rounds:
+        model.get_booster().set_attr(best_iteration=str(min(rounds, model.get_booster().num_boosted_rounds()) - 1))
+    if missing is not None:
+        model.missing = missing
+    return model
+
+
 def limits(model: Any) -> list[str]:
     """Facts about a model file that its user must know."""
     if not isinstance(model, xgboost.Booster):
-        return ["XGBoost's files do not keep the parameter `missing`: only NaN counts as missing."]
+        is_stated = not np.isnan(model.missing)
+        return [] if is_stated else ["XGBoost's files do not keep the parameter `missing`: only NaN counts as missing."]
     best, rounds = int(model.attr("best_iteration") or -1) + 1, model.num_boosted_rounds()
     if not 0 < best < rounds:
         return []
@@ -147,8 +159,9 @@ def answer(model: Any, classes: list[Any]) -> Any:
         model.set_param({"objective": "multi:softprob"})
 
     def answers(x: np.ndarray) -> dict[str, Any]:
-        names, types = model.feature_names, model.feature_types
-        matrix = xgboost.DMatrix(x, feature_names=names, feature_types=types, enable_categorical=True, nthread=1)
+        features = {"feature_names": model.feature_names, "feature_types": model.feature_types}
+        missing = getattr(model, "missing", np.nan)
+        matrix = xgboost.DMatrix(x, **features, missing=missing, enable_categorical=True, nthread=1)
         return forest.native_outputs(converted, model.predict(matrix))
 
     return answers

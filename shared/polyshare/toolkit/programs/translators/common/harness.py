@@ -11,7 +11,6 @@ import atexit
 import gc
 import json
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +18,7 @@ import numpy as np
 
 from polyshare.toolkit.programs import exchange, paths
 from polyshare.toolkit.programs.signature import Conversion
-from polyshare.toolkit.programs.translators.common import answer_scale
+from polyshare.toolkit.programs.translators.common import answer_steps
 
 Arrays = dict[str, np.ndarray]
 Answer = Callable[[Arrays], dict[str, Any]]  # inputs of a batch → outputs
@@ -60,11 +59,10 @@ def translate(convert: Convert) -> None:
         processor = options.get("processor")
         options |= {"out": out, "processor": processor and args.model / paths.real(processor)}
         onnx, signature = convert(Path(args.model), args.file, options)
-        if scale := options["stated"].get("answer_scale"):
-            try:
-                onnx = answer_scale.appended(onnx, signature, scale)
-            except ValueError as error:
-                raise Unsupported(str(error)) from error
+        try:
+            onnx = answer_steps.appended(onnx, signature, options["stated"])
+        except ValueError as error:
+            raise Unsupported(str(error)) from error
         (out / "candidate.onnx").write_bytes(onnx)
         signature.caveats = caveats
         (out / "signature.json").write_text(json.dumps(vars(signature)), "utf-8")
@@ -90,9 +88,7 @@ def predict(load: Load, stages: Load | None = None) -> None:
         ready = opened(Path(args.model), args.file)
         exchange.wait_for(inputs / "signature.json")
         signature = Conversion.of(json.loads((inputs / "signature.json").read_text("utf-8")))
-        answer = ready(signature)
-        if signature.answer_scale and not args.stages:
-            answer = partial(answer_scale.answered, answer, signature)
+        answer = ready(signature) if args.stages else answer_steps.answering(ready, signature)
         for number in exchange.requests(inputs, "npz"):
             _round(answer, signature, inputs / f"{number}.npz", out, all_outputs=args.stages)
 

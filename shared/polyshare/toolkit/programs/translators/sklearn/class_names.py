@@ -11,6 +11,8 @@ from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 from polyshare.toolkit.programs.translators.sklearn.builder import Builder
 
+_MAX_CODE = 10_000
+
 
 @dataclass(frozen=True)
 class Named:
@@ -25,7 +27,7 @@ def named(build: Builder, answers: dict[str, str], classes: list[Any], stated: d
     """Apply "labels" or "classes" of the description to a model with these classes. Raises Unsupported."""
     labels = list(stated.get("labels") or ())
     if labels:
-        _check_codes(classes, labels)
+        labels = _by_code(classes, labels)
     else:
         labels = _stated_classes(build, classes, stated.get("classes"))
     if not labels:
@@ -44,14 +46,21 @@ def naming(answer: harness.Answer, labels: list[Any]) -> harness.Answer:
     return with_names if labels else answer
 
 
-def _check_codes(classes: list[Any], labels: list[Any]) -> None:
+def _by_code(classes: list[Any], labels: list[Any]) -> list[Any]:
+    """The label at the place of each code. A negative code counts from the end, in ONNX as in numpy."""
     if not classes:
         raise harness.Unsupported('signature.json has "labels", but the model is not a classifier of one target')
-    if not set(classes) <= set(range(len(labels))):
+    if set(classes) <= set(range(len(labels))):
+        return labels
+    if len(classes) != len(labels) or not set(classes) <= set(range(-_MAX_CODE, _MAX_CODE)):
         raise harness.Unsupported(
             f'the "labels" of signature.json name the codes 0 to {len(labels) - 1}, but the model\'s classes are '
             f'{", ".join(map(str, classes))[:300]}: list a name for each code, or remove "labels"'
         )
+    by_code = labels[:1] * (int(max(0, *classes) - min(0, *classes)) + 1)
+    for code, label in zip(classes, labels, strict=True):
+        by_code[int(code)] = label
+    return by_code
 
 
 def _stated_classes(build: Builder, classes: list[Any], stated: Any) -> list[Any]:

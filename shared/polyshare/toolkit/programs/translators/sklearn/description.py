@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
-FIELDS = ("key", "columns", "steps", "sparse", "labels")
+FIELDS = ("key", "columns", "steps", "sparse", "labels", "rounds", "missing")
 STRINGS = ("str", "string", "object")
 
 Key = tuple[str | int, ...]  # leads through dicts and sequences to an object in a file
@@ -40,12 +40,15 @@ class Description:
     steps: tuple[StatedStep, ...]
     sparse: bool | None  # whether the model received a sparse matrix from the steps
     labels: tuple[Any, ...]
+    rounds: int | None = None  # of XGBoost, that the program predicts with
+    missing: float | None = None  # the number that XGBoost takes for a missing value
 
 
 def read(stated: dict[str, Any]) -> Description:
     columns = tuple(map(_column, stated.get("columns") or ()))
     steps = tuple(_step(one, number) for number, one in enumerate(stated.get("steps") or (), 1))
-    return Description(_items(stated, "key"), columns, steps, stated.get("sparse"), _items(stated, "labels"))
+    key, labels = _items(stated, "key"), _items(stated, "labels")
+    return Description(key, columns, steps, stated.get("sparse"), labels, stated.get("rounds"), stated.get("missing"))
 
 
 def own_fields(stated: dict[str, Any]) -> dict[str, Any]:

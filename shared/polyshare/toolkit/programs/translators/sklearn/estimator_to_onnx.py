@@ -52,7 +52,8 @@ def add_files(signature: Conversion, saved: SavedObjects, stated: dict[str, Any]
     signature.unused = saved.unused(signature.native["labels"] or signature.classes)
     signature.other_models = saved.other_models()
     input_names = [one["name"] for one in signature.inputs]
-    signature.other_items = saved.other_items([signature.classes, signature.features, input_names])
+    signature.leave_out(saved.other_items([signature.classes, signature.features, input_names]))
+    signature.numbers = saved.without_parameters(signature.numbers)
     signature.attributes = saved.attributes()
     signature.native["stated"] = description.own_fields(stated)
 

@@ -75,15 +75,20 @@ class SavedObjects:
     def other_models(self) -> list[str]:
         return [name for name, one in self._unused().items() if hasattr(one, "predict")]
 
-    def other_items(self, known: Sequence[Sequence[Any]]) -> list[str]:
-        """The places of all else that may affect the answers. `known` are the translation's classes and columns."""
-        found = []
+    def other_items(self, known: Sequence[Sequence[Any]]) -> dict[str, Any]:
+        """All else that may affect the answers, by place. `known` are the translation's classes and columns."""
+        found: dict[str, Any] = {}
         for file, content in self._contents.items():
-            found += left_out.items(file, content, dict(_estimators(content)), known)
+            found |= left_out.items(file, content, dict(_estimators(content)), known)
         for name, value in self._added().items():
             if left_out.is_item((name,), value, known):
-                found.append(f"the attribute {name}")
+                found[f"the attribute {name}"] = value
         return found
+
+    def without_parameters(self, numbers: dict[str, float]) -> dict[str, float]:
+        """A program may note its model's own settings, such as C=0.1, beside it."""
+        own = {name.rpartition("__")[2] for one in self._used for name in _parameters(one)} - {"threshold"}
+        return {place: value for place, value in numbers.items() if place.rpartition("[")[2][:-1] not in own}
 
     def attributes(self) -> list[str]:
         """The places of all that the program has attached to the used objects, with its bookkeeping."""
@@ -135,9 +140,13 @@ def with_parameters(model: Any) -> list[Any]:
     return found + [part for one in frozen for part in with_parameters(one)]
 
 
+def _parameters(model: Any) -> dict[str, Any]:
+    return dict(getattr(model, "get_params", dict)())
+
+
 def _added_attributes(model: Any) -> list[str]:
     """The attributes that a program has attached to an estimator. The source of its classes names its own."""
-    known = {*getattr(model, "get_params", dict)(), *_SET_BY_VALIDATION}
+    known = {*_parameters(model), *_SET_BY_VALIDATION}
     for kind in type(model).__mro__:
         known |= _words_of(kind)
     return [name for name in getattr(model, "__dict__", ()) if name not in known and not name.startswith("_")]

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import sys
 import unicodedata
+from collections.abc import Iterator
 from dataclasses import replace
 from functools import cache
 from typing import Any
@@ -21,6 +22,7 @@ from polyshare.toolkit.programs.translators.sklearn import token_patterns
 from polyshare.toolkit.programs.translators.sklearn.builder import Block, Builder
 
 _END, _STOP = -1, -2  # codes of padding and of stop words, which no n-gram has
+_LETTER, _SKIPPED = 1, 2  # kinds of characters beside a sigma
 
 
 def vectorised(build: Builder, step: Any, block: Block) -> Block:
@@ -95,7 +97,39 @@ def _normalised(build: Builder, step: Any, text: str) -> str:
         "LabelEncoder", characters, domain="ai.onnx.ml", keys_strings=list(changed),
         values_strings=list(changed.values()), default_string="",
     )  # fmt: skip
-    return _joined(build, build.node("Where", build.cast(known, "bool"), new, characters))
+    lowered = build.node("Where", build.cast(known, "bool"), new, characters)
+    if step.lowercase and any(letter in gram for gram in step.vocabulary_ for letter in "σς"):
+        lowered = build.node("Where", _is_final_sigma(build, characters), build.constant(np.array("ς")), lowered)
+    return _joined(build, lowered)
+
+
+def _is_final_sigma(build: Builder, characters: str) -> str:
+    """Python lowers Σ to ς after a letter, unless one follows. It skips accents and apostrophes in between."""
+    kinds = _codes(build, characters, _kinds_of_characters())
+    second, zero = build.constant(np.array(1)), build.constant(np.array(0))
+    is_counted = build.cast(build.node("Not", build.node("Equal", kinds, build.constant(np.array(_SKIPPED)))), "int64")
+    places = build.node("CumSum", is_counted, second)  # from 1
+    room = build.node("Mul", _padded(build, _padded(build, kinds, zero), zero), zero)
+    is_letter = build.cast(build.node("Equal", kinds, build.constant(np.array(_LETTER))), "int64")
+    letters = build.node("ScatterElements", room, places, is_letter, axis=1, reduction="add")
+    before, after = (
+        build.node("GatherElements", letters, build.node("Add", places, build.constant(np.array(step))), axis=1)
+        for step in (-1, 1)
+    )
+    is_sigma = build.cast(_codes(build, characters, {"Σ": 1}), "bool")
+    return build.node("And", is_sigma, build.node("Greater", before, after))
+
+
+@cache
+def _kinds_of_characters() -> dict[str, int]:
+    """As `str.lower` treats each character before a Σ."""
+    counted = [character for character in _all_characters() if f"A{character}Σ".lower().endswith("ς")]
+    return {character: _LETTER if f"{character}Σ".lower().endswith("ς") else _SKIPPED for character in counted}
+
+
+def _all_characters() -> Iterator[str]:
+    every = map(chr, range(sys.maxunicode + 1))
+    return (character for character in every if unicodedata.category(character) not in ("Cn", "Cs", "Co"))
 
 
 @cache
@@ -103,10 +137,7 @@ def _changed(lowercase: bool, strip_accents: str | None) -> dict[str, str]:
     from sklearn.feature_extraction.text import CountVectorizer
 
     preprocess = CountVectorizer(lowercase=lowercase, strip_accents=strip_accents).build_preprocessor()
-    every = (
-        chr(code) for code in range(sys.maxunicode + 1) if unicodedata.category(chr(code)) not in ("Cn", "Cs", "Co")
-    )
-    return {one: new for one in every if (new := preprocess(one)) != one}
+    return {one: new for one in _all_characters() if (new := preprocess(one)) != one}
 
 
 def _split(build: Builder, text: str, **how: Any) -> str:

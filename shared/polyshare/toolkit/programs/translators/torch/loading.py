@@ -221,10 +221,10 @@ def _state(path: Path, stated: dict[str, Any]) -> torch_weights.State:
     raise harness.Unsupported(f'state where the weights are in {path.name}, with "key": {keys}')
 
 
-def beside_weights(folder: Path, file: str, stated: dict[str, Any]) -> tuple[list[str], list[str]]:
-    """The places of the other models, and of the other items, in a file that has been loaded."""
+def beside_weights(folder: Path, file: str, stated: dict[str, Any]) -> tuple[list[str], dict[str, Any]]:
+    """The places of the other models, and the other items by place, in a file that has been loaded."""
     if format_of(folder / file) is not Format.TORCH_SAVE:
-        return [], []
+        return [], {}
     content = torch_weights.read(folder / file)
     states = _with_arrays(torch_weights.states(content))
     own = tuple(stated.get("key") or next(iter(states)))

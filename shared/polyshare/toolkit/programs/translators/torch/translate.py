@@ -77,7 +77,8 @@ def _of_file(folder: Path, file: str, options: dict[str, Any]) -> tuple[onnx.Mod
         sizes=loaded.sizes,
         limits=loaded.limits,
     )
-    signature.other_models, signature.other_items = loading.beside_weights(folder, file, options["stated"])
+    signature.other_models, items = loading.beside_weights(folder, file, options["stated"])
+    signature.leave_out(items)
     signature.attributes = loading.attributes(folder, file)
     processing.of_exported(signature, converted, options["processor"], lambda arrays: loaded.call([*arrays.values()]))
     return converted, signature

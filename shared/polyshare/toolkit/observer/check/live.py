@@ -1,0 +1,78 @@
+"""Keeps the answers of a live model for the gate, with the inputs that its translation takes for them.
+
+The files have rows of the data, so they are work files. polyshare.toolkit.inference.live_answers reads them.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from polyshare.toolkit.observer.check.outcome import Outcome
+from polyshare.toolkit.observer.notes import Answered, Model
+from polyshare.toolkit.observer.sample import Sample
+
+FOLDER = "polyshare-examples-live"  # as polyshare.translation.answers.LIVE
+_MOST_DEVIATIONS = 0.5  # of the targets, between their mean and that of the answers
+
+
+def clear() -> None:
+    """A resumed training has the files of an earlier one."""
+    shutil.rmtree(_folder(), ignore_errors=True)
+
+
+def write(model: Model, outcome: Outcome) -> str:
+    """Returns the name of the file; it is empty if no answer can be compared. Predictions outrank the training."""
+    for is_of_training in (False, True):
+        calls = (one for one in model.answered if one.is_of_training == is_of_training)
+        arrays = {f"{at}/{key}": array for at, one in enumerate(calls) for key, array in _arrays(one, outcome)}
+        if arrays:
+            name = hashlib.sha256(repr((model.place.path, model.place.key)).encode()).hexdigest()[:16]
+            _folder().mkdir(exist_ok=True)
+            np.savez(_folder() / f"{name}.npz", **arrays)
+            return name
+    return ""
+
+
+def is_on_level(model: Model) -> bool:
+    """Whether a model's answers to the rows of its training have about the mean of their targets."""
+    target = model.received.target
+    answers = next((one.outputs[0] for one in model.answered if one.is_of_training), None)
+    if target is None or answers is None or not answers.size or answers.size != len(answers) * target.width:
+        return False
+    y = np.column_stack(target.columns)
+    return bool(abs(answers.mean() - y.mean()) <= _MOST_DEVIATIONS * y.std())
+
+
+def _arrays(answered: Answered, outcome: Outcome) -> Iterator[tuple[str, Any]]:
+    count = len(answered.inputs[0])
+    rows, inputs = np.arange(count), dict(_inputs(answered.inputs, outcome.signature))
+    if "steps" in outcome.signature and count:
+        assert outcome.before_steps
+        rows, inputs = outcome.before_steps(answered.inputs[0])
+    outputs = [output[rows] for output in answered.outputs if output.shape[:1] == (count,)]
+    if len(rows) and outputs:
+        yield "call", answered.call
+        for name, array in (*inputs.items(), *((f"output/{at}", output) for at, output in enumerate(outputs))):
+            yield name, np.array(array.tolist()) if array.dtype == object else array
+
+
+def _inputs(samples: list[Sample], signature: dict[str, Any]) -> Iterator[tuple[str, np.ndarray]]:
+    """A model without steps takes the inputs that it has received: as columns, or as tensors."""
+    first = samples[0]
+    names = [column["name"] for column in signature.get("columns", ()) if isinstance(column, dict)] or first.names
+    if len(samples) == 1 and names and len(names) == len(first.columns):
+        yield from ((f"column/{name}", values) for name, values in zip(names, first.columns, strict=True))
+        return
+    for at, sample in enumerate(samples):
+        yield f"tensor/{sample.key or at}", sample.as_array().reshape(-1, *signature.get("image_shape", sample.shape))
+
+
+def _folder() -> Path:
+    return Path(os.environ["SM_MODULE_DIR"], FOLDER)

@@ -1,0 +1,157 @@
+"""Puts the steps of a description after a model, in its ONNX graph and in its native run.
+
+- "answer_scale" undoes a scaler or a logarithm of the targets.
+- "threshold" is the probability from which the label is the second of two classes.
+- "own_outputs" renames the outputs that would pass for the program's answers.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from polyshare.toolkit.programs import answer_scale
+from polyshare.toolkit.programs.signature import Conversion
+
+if TYPE_CHECKING:
+    import onnx
+
+Answer = Callable[[Any], dict[str, Any]]
+_OWN_NAMES = {"label": "output_class", "prediction": "output"}
+_ROUNDING = 1e-6  # a forest's probability can equal the threshold, apart from the order of its additions
+_UNCHANGED = ("Identity", "Cast", "Reshape", "Squeeze", "Unsqueeze", "Flatten")
+
+
+def appended(data: bytes, signature: Conversion, stated: dict[str, Any]) -> bytes:
+    """The ONNX model with the steps, which `signature` gets too. Raises ValueError if the outputs don't fit."""
+    if not any(map(stated.get, ("answer_scale", "threshold", "own_outputs"))):
+        return data
+    import onnx  # late: a native run doesn't need it
+
+    model = onnx.load_model_from_string(data)
+    signature.native["outputs"] = [dict(output) for output in signature.outputs]
+    if scale := stated.get("answer_scale"):
+        _add_scale(model.graph, scale)
+        signature.answer_scale = scale
+    if threshold := stated.get("threshold"):
+        signature.native["cut"] = _add_threshold(model.graph, signature, threshold, stated.get("classes"))
+    if stated.get("own_outputs"):
+        _rename_outputs(model.graph, signature)
+    return bytes(model.SerializeToString(deterministic=True))
+
+
+def answering(ready: Callable[[Conversion], Answer], signature: Conversion) -> Answer:
+    """The native model with the same steps."""
+    own_outputs = signature.native.get("outputs", signature.outputs)
+    answer = ready(replace(signature, outputs=own_outputs))
+
+    def with_steps(inputs: Any) -> dict[str, Any]:
+        found = dict(answer(inputs))
+        if signature.answer_scale:
+            name = own_outputs[0]["name"]
+            found[name] = answer_scale.applied(np.asarray(found[name]), signature.answer_scale)
+        if cut := signature.native.get("cut"):
+            scores = np.asarray(found[cut["scores"]])
+            scores = scores.reshape(len(scores), -1)
+            margins = scores[:, -1] - (scores[:, 0] if cut["is_difference"] else 0)
+            found["label"] = np.array(cut["classes"])[(margins >= scores.dtype.type(cut["bound"])).astype(int)]
+        pairs = zip(own_outputs, signature.outputs, strict=False)  # a threshold can add a label
+        return found | {new["name"]: found[old["name"]] for old, new in pairs}
+
+    return with_steps
+
+
+def _add_scale(graph: onnx.GraphProto, scale: dict[str, Any]) -> None:
+    name, dtype = graph.output[0].name, _dtype(graph.output[0])
+    if len(graph.output) > 1 or dtype.kind != "f":
+        raise ValueError('"answer_scale" needs a model with one output of floats')
+    mean, std = answer_scale.numbers(scale, _row_shape(graph.output[0]))
+    steps: list[tuple[str, list[Any]]] = [("Mul", [std.astype(dtype)]), ("Add", [mean.astype(dtype)])]
+    if scale.get("function"):
+        steps.append(("Exp", []))
+    if scale.get("function") == "expm1":
+        steps.append(("Sub", [np.ones((), dtype)]))
+    value = f"{name}/own"
+    _rename(graph, name, value)
+    for operator, constants in steps:
+        value = _node(graph, operator, value, *constants)
+    _rename(graph, value, name)
+
+
+def _add_threshold(graph: onnx.GraphProto, signature: Conversion, threshold: float, stated: Any) -> dict[str, Any]:
+    """Replace or add the label. Returns the rule for the native run."""
+    from onnx import helper
+
+    by_name = {output.name: output for output in graph.output}
+    scores = by_name.get("probabilities") or graph.output[0]
+    width = math.prod(_row_shape(scores))
+    has_label = "label" in by_name
+    classes = list(signature.classes or stated or (0, 1))
+    is_network = len(by_name) == 1 and scores.name != "prediction" and width in (1, 2)
+    if len(classes) != 2 or not (is_network or (has_label and scores.name == "probabilities")):
+        raise ValueError('a "threshold" needs a classifier of two classes that gives their probabilities, or logits')
+
+    are_logits = is_network and _last_operator(graph, scores.name) not in ("Sigmoid", "Softmax")
+    bound = math.log(threshold / (1 - threshold)) if are_logits else threshold - _ROUNDING
+    is_difference = are_logits and width == 2
+    table = _node(graph, "Flatten", scores.name, axis=1)
+    margins = _node(graph, "Gather", table, np.array(-1), axis=1)
+    if is_difference:
+        margins = _node(graph, "Sub", margins, _node(graph, "Gather", table, np.array(0), axis=1))
+    is_second = _node(graph, "GreaterOrEqual", margins, np.array(bound, _dtype(scores)))
+    names = np.array(classes, _dtype(by_name["label"]) if has_label else None)
+    label = _node(graph, "Gather", names, _node(graph, "Cast", is_second, to=7))  # int64
+    if has_label:
+        _rename(graph, "label", "label/own")
+    else:
+        kind = helper.np_dtype_to_tensor_dtype(np.dtype(object) if names.dtype.kind == "U" else names.dtype)
+        graph.output.append(helper.make_tensor_value_info("label", kind, [None]))
+        signature.outputs.append({"name": "label", "role": "label", "method": signature.outputs[0]["method"]})
+        signature.classes = classes
+    _rename(graph, label, "label")
+    return {"scores": scores.name, "is_difference": is_difference, "bound": bound, "classes": names.tolist()}
+
+
+def _rename_outputs(graph: onnx.GraphProto, signature: Conversion) -> None:
+    for output, described in zip(graph.output, signature.outputs, strict=True):
+        if name := _OWN_NAMES.get(output.name):
+            _rename(graph, output.name, name)
+            output.name = described["name"] = name
+
+
+def _node(graph: onnx.GraphProto, operator: str, *inputs: str | np.ndarray, **attributes: int) -> str:
+    """Append a node, and return the name of its result. An array becomes a constant."""
+    from onnx import helper, numpy_helper
+
+    result = f"answer/{len(graph.node)}"
+    names = [given if isinstance(given, str) else f"{result}/{at}" for at, given in enumerate(inputs)]
+    for name, given in zip(names, inputs, strict=True):
+        if not isinstance(given, str):
+            graph.initializer.append(numpy_helper.from_array(given, name))
+    graph.node.append(helper.make_node(operator, names, [result], **attributes))
+    return result
+
+
+def _rename(graph: onnx.GraphProto, name: str, new: str) -> None:
+    for node in graph.node:
+        for values in (node.input, node.output):
+            values[:] = [new if value == name else value for value in values]
+
+
+def _last_operator(graph: onnx.GraphProto, name: str) -> str:
+    node = next(node for node in graph.node if name in node.output)
+    return _last_operator(graph, node.input[0]) if node.op_type in _UNCHANGED else str(node.op_type)
+
+
+def _row_shape(output: onnx.ValueInfoProto) -> list[int]:
+    return [size.dim_value for size in output.type.tensor_type.shape.dim[1:]]
+
+
+def _dtype(output: onnx.ValueInfoProto) -> np.dtype[Any]:
+    from onnx import helper
+
+    return np.dtype(helper.tensor_dtype_to_np_dtype(output.type.tensor_type.elem_type))
