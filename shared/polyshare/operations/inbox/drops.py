@@ -25,7 +25,7 @@ from polyshare.domain.assets import State
 from polyshare.errors import Misconfigured, PolyshareError, Unavailable
 from polyshare.operations.inbox import ingest
 from polyshare.operations.inbox.fingerprints import Fingerprints
-from polyshare.operations.inbox.known import drops_of, known_drop, note_repetition, same_drop
+from polyshare.operations.inbox.known import drops_of, is_repetition, known_drop, note_repetition, same_drop
 from polyshare.operations.inbox.sources import (
     MARKER,
     SINCE,
@@ -36,7 +36,15 @@ from polyshare.operations.inbox.sources import (
     is_temporary,
     sources,
 )
-from polyshare.operations.inbox.status import TEMPORARY, later_files_reason, note_later_files, outcome, show, tidy
+from polyshare.operations.inbox.status import (
+    REPEATED,
+    TEMPORARY,
+    later_files_reason,
+    note_later_files,
+    outcome,
+    show,
+    tidy,
+)
 from polyshare.operations.registration.reserve import details_of, reserved_dataset
 from polyshare.ports import StoredObject
 
@@ -256,12 +264,16 @@ def _show_outcome(ports: Ports, marker: StoredObject, objects: Objects, known: s
         if reason:
             _wait(ports, objects, reason, marker)
         return
+    status = outcome(known, waiting_reason=reason)
     if known.state == State.REGISTERED and not objects.is_reserved:
         note_repetition(ports, marker, objects, known)
+        with ports.catalogue.reading() as connection:
+            if is_repetition(connection, marker, known):
+                status[REPEATED] = marker.modified
     if reason and known.later_files is None and known.state not in (None, State.FAILED):
         with ports.catalogue.transaction() as connection:
             note_later_files(connection, known.asset, reason, ports.clock.now())
-    show(ports, objects, outcome(known, waiting_reason=reason), marker)
+    show(ports, objects, status, marker)
 
 
 def _wait(ports: Ports, objects: Objects, reason: str, marker: StoredObject | None) -> None:

@@ -13,7 +13,7 @@ from polyshare.catalogue.tables import assets, inbox_drops
 from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.operations.inbox.history import later_drops
-from polyshare.operations.inbox.sources import Objects
+from polyshare.operations.inbox.sources import MarkerVersion, Objects
 from polyshare.operations.inbox.status import OUTCOMES
 from polyshare.ports import StoredObject
 
@@ -40,6 +40,12 @@ def note_repetition(ports: Ports, marker: StoredObject, objects: Objects, known:
         lock(connection, f"drop {objects.source}")
         if _exact_drop(connection, marker, objects) is None:
             connection.execute(inbox_drops.insert().values(asset=known.asset, problem="", **drop))
+
+
+def is_repetition(connection: sa.Connection, marker: StoredObject, known: sa.Row[Any]) -> bool:
+    """Whether an earlier upload of a marker made the version."""
+    versions = connection.scalars(sa.select(inbox_drops.c.etag).where(inbox_drops.c.asset == known.asset)).all()
+    return any(MarkerVersion.parse(version).uploaded < marker.modified for version in versions)
 
 
 def same_drop(connection: sa.Connection, marker: StoredObject, objects: Objects) -> sa.Row[Any] | None:

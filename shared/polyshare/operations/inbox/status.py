@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from typing import Any
 
 import msgspec
@@ -20,6 +21,7 @@ from polyshare.ports import StoredObject
 
 LATER_FILES = "later files"  # a stage: files were uploaded after the version's marker
 REFUSED = "refused"  # a stage: the ingest found withdrawn files
+REPEATED = "repeated"  # a field of a status: the time of the last upload, if that added no version
 LARGEST_DOCUMENT = 256 * 1024  # bytes of dataset.json, and of a status file
 _NOTICE = detail_of(assets.c.id, RESTRICTED)
 _LATER = detail_of(assets.c.id, LATER_FILES)
@@ -72,6 +74,8 @@ def show(ports: Ports, objects: Objects, status: dict[str, Any], marker: StoredO
     """
     data = msgspec.json.encode(status | _remarks_on(objects))
     changed = max((item.modified for item in (marker, objects.newest) if item), default=0.0)
+    if REPEATED in status:  # the status of the previous repetition has the same size
+        changed = math.inf
     current = {one.key for one in objects.statuses if _has_content(ports, one, data, changed)}
     outdated = [key for key in objects.status_keys if key not in current]
     for key in outdated:

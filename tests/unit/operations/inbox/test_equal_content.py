@@ -1,6 +1,7 @@
 """The inbox recognises files by their content, in a store that gives each upload a new ETag."""
 
 import json
+from unittest.mock import ANY
 
 import pytest
 import sqlalchemy as sa
@@ -80,9 +81,11 @@ def test_withdrawn_files_are_refused_and_not_stored_even_after_a_rebuild(world, 
 def test_a_repeated_upload_adds_nothing_even_after_a_rebuild(world, source):
     first = upload(world, SOURCES[source])
     before = blobs(world)
-    assert upload(world, SOURCES[source]) == first
+    second, third = (upload(world, SOURCES[source]) for _ in range(2))
+    assert third == first | {"repeated": ANY}
+    assert second["repeated"] < third["repeated"]  # a script that waits for a change of the status sees each upload
     assert len(world.rows(sa.select(jobs))) == 1
-    assert upload(rebuilt(world), {}) == first
+    assert upload(rebuilt(world), {}) == third
     assert (versions(world), blobs(world)) == ([1], before)
 
 
@@ -136,7 +139,7 @@ def test_an_erasure_reaches_a_repetition_that_is_being_ingested(world):
 def test_a_version_of_an_earlier_release_is_recognised(world, action):
     first = upload(world, FOLDER)
     forget_receipts(world)
-    assert upload(world, FOLDER) == first
+    assert upload(world, FOLDER) == first | {"repeated": ANY}
     withdraw(world, action, first["id"])
     assert upload(world, FOLDER)["state"] == "refused"
     assert upload(world, DATED)["version"] == 2
@@ -155,3 +158,12 @@ def test_an_erasure_leaves_no_content_root_in_the_journal(world):
     withdraw(world, "erase", first)
     for key in world.store.all_keys(Bucket.JOURNAL, ""):
         assert root not in key + world.store.get(Bucket.JOURNAL, key).decode()
+
+
+def test_a_marker_without_new_files_changes_the_status(world):
+    world.store.has_random_etags = False
+    first = upload(world, FILE | SUCCESS)
+    assert "repeated" not in first
+    marked = world.clock.time + 1
+    assert upload(world, SUCCESS) == first | {"repeated": marked}
+    assert "repeated" not in upload(world, {"d/b.csv": b"1,2\n"} | SUCCESS)
