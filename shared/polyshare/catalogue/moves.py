@@ -44,5 +44,13 @@ def end_of_chain(connection: sa.Connection, asset: Asset, alias: str) -> Move | 
     return connection.execute(_END_OF_CHAIN, _named(asset, alias)).first()
 
 
+def time_of_loss(connection: sa.Connection, asset: Asset, alias: str) -> float | None:
+    """When an alias last moved away from this version, or was removed from it. None unless it did."""
+    same = [aliases.c[name] == value for name, value in _named(asset, alias).items()]
+    gained = sa.select(sa.func.max(aliases.c.at)).where(*same, aliases.c.asset == asset.id, ~aliases.c.removed)
+    lost = sa.select(sa.func.min(aliases.c.at)).where(*same, aliases.c.at > gained.correlate(None).scalar_subquery())
+    return connection.execute(lost).scalar()
+
+
 def _named(asset: Asset, alias: str) -> dict[str, str | None]:
     return {"organisation": asset.organisation, "name": asset.name, "alias": alias}

@@ -9,6 +9,8 @@ import sqlalchemy as sa
 from polyshare.api import Requirement
 from polyshare.catalogue.assets import Asset, find_asset, find_assets, get_asset
 from polyshare.catalogue.locks import lock_asset
+from polyshare.catalogue.moves import time_of_loss
+from polyshare.catalogue.stages import stages_of
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Role, State, alias_reference
@@ -22,6 +24,7 @@ from polyshare.operations.rule import PARTNER, READABLE, caller_values, models_o
 
 REPLACEMENT = "replacement"  # a field of a translation that an admin requested instead of a pinned one
 
+_PIN_CHANGES = pins.PINNED, pins.UNPINNED
 _FINISHED = (
     sa.select(assets)
     .where(translates([sa.bindparam("model")]), READABLE, assets.c.state == State.TRANSLATED)
@@ -30,7 +33,10 @@ _FINISHED = (
 
 
 def admit(connection: sa.Connection, ports: Ports, caller: Caller, model: Asset, alias: str) -> None:
-    """Pin a translation for an alias that moves to a locked model. Raises Conflict if none meets its requirements."""
+    """Pin a translation for an alias that moves to a locked model. Raises Conflict if none meets its requirements.
+
+    A rollback needs no scores: an earlier holder gets the alias back, with the translation that it served.
+    """
     if not requirements_for(connection, model, alias):
         return
     now = ports.clock.now()
@@ -38,6 +44,9 @@ def admit(connection: sa.Connection, ports: Ports, caller: Caller, model: Asset,
     problem = _first_shortfall(connection, caller, Candidate(model, served), [alias], now)
     if problem is None:
         pins.pin_translation(connection, ports, model, served)
+        return
+    if former := _as_it_was_served(connection, model, alias, served, now):
+        pins.pin_translation(connection, ports, model, former.translation)
         return
     replacements = _replacements(connection, model, now) if _may_replace(connection, caller, model, now) else []
     if _pin_first_that_passes(connection, ports, caller, model, replacements, [alias]):
@@ -113,6 +122,24 @@ def warnings_of(connection: sa.Connection, caller: Caller, model: Asset, alias: 
     return found
 
 
+def _as_it_was_served(
+    connection: sa.Connection, model: Asset, alias: str, served: Asset | None, now: float
+) -> Candidate | None:
+    """An earlier holder of the alias, if it can serve the same translation again. A later one may have no scores."""
+    lost = time_of_loss(connection, model, alias)
+    if lost is None:
+        return None
+    changes = [one for one in stages_of(connection, model.id) if one.stage in _PIN_CHANGES and one.at <= lost]
+    former = [translation for translation in _finished(connection, model, now) if translation.created <= lost]
+    if changes and changes[-1].stage == pins.PINNED:
+        former = [translation for translation in former if translation.id == changes[-1].detail]
+    if not former:
+        return Candidate(model, None) if served is None else None
+    translation = min(former, key=lambda one: "reduced_to" in one.fields)
+    changes_another_alias = translation != served and guarded_aliases(connection, model)
+    return None if changes_another_alias else Candidate(model, translation)
+
+
 def _why_unusable(
     connection: sa.Connection, model: Asset, served: Asset | None, now: float, *, has_replacement: bool
 ) -> str:
@@ -136,11 +163,16 @@ def _may_replace(connection: sa.Connection, caller: Caller, model: Asset, now: f
     return pins.served_translation(connection, model, now) is None
 
 
-def _replacements(connection: sa.Connection, model: Asset, now: float) -> list[Asset]:
-    """The translations that could replace the served one, newest first. A reduced one never replaces an exact one."""
+def _finished(connection: sa.Connection, model: Asset, now: float) -> list[Asset]:
+    """The usable translations that the model's own organisation requested, newest first."""
     finished = find_assets(connection, _FINISHED, {"model": model.id, **caller_values(pins.registrant_of(model), now)})
     usable = [translation for translation in finished if is_live(translation) and PARTNER not in translation.fields]
-    usable = list(filter(pins.can_stand_for_model, usable))
+    return list(filter(pins.can_stand_for_model, usable))
+
+
+def _replacements(connection: sa.Connection, model: Asset, now: float) -> list[Asset]:
+    """The translations that could replace the served one, newest first. A reduced one never replaces an exact one."""
+    usable = _finished(connection, model, now)
     exact = [translation for translation in usable if "reduced_to" not in translation.fields]
     served = pins.served_translation(connection, model, now)
     if served is None or not is_live(served):

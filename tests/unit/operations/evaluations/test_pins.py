@@ -161,8 +161,8 @@ def test_a_pin_outlasts_its_alias_until_the_next_request_for_a_translation(world
     newest = translate(world, model, opset=14)
     rebuilt(world)
     assert served(world, model) == newest.id
-    with pytest.raises(Conflict, match="has no evaluation"):
-        promote(world, model)
+    promote(world, model)
+    assert served(world, model) == evaluated
 
 
 def test_a_later_requirement_keeps_the_served_translation_and_says_that_it_fails(world, dataset):

@@ -62,6 +62,41 @@ def test_no_worse_compares_with_the_last_holder_even_after_a_removal(world):
     assert promote(world, good).moves[0].version == 1
 
 
+@pytest.mark.parametrize("terms", [{"no_worse": ["f1"]}, {"where": ["f1>=0.9"]}])
+def test_a_rollback_needs_no_scores(world, terms):
+    bad, good, other, dataset = add_bad_model(world), add_model(world), add_bad_model(world), add_rows(world)
+    promote(world, bad)
+    require(world, dataset, **terms)
+    for model in (bad, good, other):
+        evaluate(world, model, dataset)
+    promote(world, good)
+    world.govern("alias", other.id, {"alias": "staging"})
+    with pytest.raises(Conflict, match="has a requirement"):
+        promote(world, other)
+    assert promote(world, bad).moves[0].version == 1
+    promote(world, good)
+    world.govern("revoke", bad.id, {"reason": "backdoor"})
+    with pytest.raises(Conflict, match="is revoked"):
+        promote(world, bad)
+
+
+@pytest.mark.parametrize("was_pinned", [True, False])
+def test_a_rollback_serves_the_translation_that_the_alias_served(world, was_pinned):
+    first, second, dataset = add_model(world), add_model(world), add_rows(world)
+    served = world.get("query_status", f"/{first.id}").translation
+    promote(world, first)
+    if not was_pinned:
+        promote(world, second)
+    require(world, dataset, where=["f1>=0.9"])
+    evaluate(world, second, dataset)
+    promote(world, second)
+    unscored = world.post("translate", "/", {"model": first.id, "opset": 15})
+    world.settle()
+    assert world.get("query_status", f"/{first.id}").translation == unscored.id
+    promote(world, first)
+    assert world.get("query_status", f"/{first.id}").translation == served
+
+
 def test_no_worse_skips_a_holder_of_revoked_data(world):
     source, dataset = world.dataset(), add_rows(world)
     poisoned, clean = add_model(world, trained_on=[source.id]), add_bad_model(world)
