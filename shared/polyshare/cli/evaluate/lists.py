@@ -117,7 +117,7 @@ def _print_ranking(dataset: str, ranking: Ranking) -> None:
 def _place(place: Ranked, metric: str, others: list[str]) -> list[object]:
     found, remarks = place.evaluation, _remarks(place.evaluation)
     if place.overlaps:
-        remarks.append(f"within the interval of {show_ranks(place.overlaps)}")
+        remarks.append(f"its interval overlaps with {show_ranks(place.overlaps)}")
     more = [value_of(place.scores.get(other)) for other in others]
     scores = show_score(found.scores[metric].value), interval(found.scores[metric]), *more
     return [place.rank or "–", model_of(found), *scores, "; ".join(remarks)]
