@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+
 import click
 
 from polyshare.cli.evaluate.scores import print_evaluation
 from polyshare.cli.options import ALLOW_REVOKED, reading_parameters
 from polyshare.cli.output import Output, with_json
 from polyshare.cli.units import duration, size
+from polyshare.errors import Conflict
 
 
 @click.command()
@@ -39,7 +43,7 @@ def evaluate(
 
     The same request returns the same evaluation. Exit code 1: the evaluation failed.
     """
-    with out.client() as client:
+    with out.client() as client, _advising_wait():
         found = client.evaluate(
             model,
             dataset,
@@ -53,3 +57,13 @@ def evaluate(
         )
     out.answer(found, lambda: print_evaluation(found))
     return 1 if found.error else 0
+
+
+@contextmanager
+def _advising_wait() -> Iterator[None]:
+    try:
+        yield
+    except Conflict as error:
+        if error.fields.get("unfinished"):
+            raise Conflict(f"{error.message}, or add --wait") from error
+        raise

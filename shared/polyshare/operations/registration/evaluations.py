@@ -97,19 +97,19 @@ def _translation(connection: sa.Connection, caller: Caller, body: Evaluate, now:
     found = usable_parent(connection, caller, body.model, None, now, body.allow_revoked)
     if found.kind.noun == "model":
         if found.state not in COMPLETE:
-            raise Conflict(f"{body.model} is {found.state}: wait until it is trained, or add --wait")
+            raise Conflict(f"{body.model} is {found.state}: wait until it is trained", unfinished=True)
         chosen = chosen_translation(connection, caller, found, now).translation
         if chosen is None:  # a version whose alias has a requirement serves its first translation only after this
             chosen = newest_translation(connection, caller, found, now)
         if chosen is None:
-            raise Conflict(f"{body.model} has no ONNX translation yet: translate it, or add --wait")
+            raise Conflict(f"{body.model} has no ONNX translation yet: translate it", unfinished=True)
         found = usable_parent(connection, caller, chosen, None, now, body.allow_revoked, allow_failed=True)
     if found.kind != Kind.TRANSLATION:
         raise Invalid(f"{body.model} is {found.kind.with_article}: only models and their translations are evaluated")
     if found.state == State.FAILED:
         raise Conflict(f"the ONNX translation of {body.model} failed: see polyshare status {found.id}")
     if found.state != State.TRANSLATED:
-        raise Conflict(f"the ONNX translation of {body.model} is {found.state}: wait for it, or add --wait")
+        raise Conflict(f"the ONNX translation of {body.model} is {found.state}: wait for it", unfinished=True)
     return found
 
 
