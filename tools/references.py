@@ -81,6 +81,7 @@ _OCCASIONS = {
     "evaluated": "the scores of an evaluation are on the ledger",
     "failed": "a job failed or was cancelled, or the inbox refused an upload",
     "alias": "an alias was set or removed",
+    "retrained": "a round of a retraining rule has ended, with any outcome; only for members of the organisation",
     "revoked": "an asset was revoked; each of its translations gets an event too",
 }
 

@@ -15,6 +15,7 @@ from polyshare.operations.governance import govern as operations
 from polyshare.operations.governance.impact import full_impact
 from polyshare.operations.governance.prune import prune as prune_name
 from polyshare.operations.jobs import cancel as cancelling
+from polyshare.operations.retraining import rules
 from polyshare.web.function import ApiFunction
 from polyshare.web.query import Cursor, Organisation, OrganisationQuery, Query, documented
 from polyshare.web.route import Answer, Call, Route
@@ -40,7 +41,7 @@ class GrantsQuery(Query, frozen=True):
 
 
 def share(call: Call[api.Share]) -> Answer:
-    """Let an organisation read the asset, or only evaluate models on it."""
+    """Let an organisation read the asset or follow its alias, or only evaluate models on it."""
     return Answer(200, operations.share(call.ports, call.caller, call.path["ref"], call.body))
 
 
@@ -63,8 +64,8 @@ def grants(call: Call[None, GrantsQuery]) -> Answer:
 
 
 def list_aliases(call: Call) -> Answer:
-    """The alias history of the asset's name."""
-    return Answer(200, aliases.list_aliases(call.ports, call.caller, call.path["ref"]))
+    """The alias history of the asset's name, with requirements and retraining rules."""
+    return Answer(200, rules.with_rules(call.ports, call.caller, call.path["ref"]))
 
 
 def set_alias(call: Call[api.SetAlias]) -> Answer:
@@ -85,6 +86,11 @@ def require(call: Call[api.Require]) -> Answer:
 def unrequire(call: Call[api.Unrequire]) -> Answer:
     """Remove requirements of an alias of the model's name. Only for admins."""
     return Answer(200, aliases.unrequire(call.ports, call.caller, call.path["ref"], call.body))
+
+
+def retrain(call: Call[api.Retrain]) -> Answer:
+    """Set or remove the retraining rule of an alias of the model's name. Only for admins."""
+    return Answer(200, rules.retrain(call.ports, call.caller, call.path["ref"], call.body))
 
 
 async def cancel(call: Call) -> Answer:
@@ -181,6 +187,7 @@ function = ApiFunction(
         Route("POST", "/{ref}/unalias", remove_alias, {200: api.Aliases}),
         Route("POST", "/{ref}/require", require, {200: api.Aliases}, body=api.Require),
         Route("POST", "/{ref}/unrequire", unrequire, {200: api.Aliases}, body=api.Unrequire),
+        Route("POST", "/{ref}/retrain", retrain, {200: api.Aliases}, body=api.Retrain),
         Route("POST", "/{ref}/cancel", cancel, {200: api.Governed}),
         Route("GET", "/{ref}/impact", impact, {200: api.Governed}),
         Route("POST", "/{ref}/revoke", revoke, {200: api.Governed}, body=api.Revoke),

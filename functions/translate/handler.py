@@ -6,6 +6,7 @@ from polyshare.events import Event
 from polyshare.operations.governance import conformance
 from polyshare.operations.registration.translations import translate as register_translation
 from polyshare.operations.registration.translations import translate_trained
+from polyshare.operations.retraining.rounds import advance_after
 from polyshare.web.files.form_translation import read_translation
 from polyshare.web.function import EventFunction
 from polyshare.web.query import CursorQuery
@@ -31,9 +32,10 @@ def conformances(call: Call[None, CursorQuery]) -> Answer:
 
 
 def trained(ports: Ports, event: Event) -> None:
-    """Translate trained models whose results are anchored."""
+    """Translate trained models whose results are anchored, and continue the retrainings that waited for a result."""
     for asset in event.assets:
         translate_trained(ports, asset)
+    advance_after(ports, event.assets)
 
 
 function = EventFunction(

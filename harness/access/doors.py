@@ -80,6 +80,7 @@ DOORS = {
     "govern POST /{ref}/unalias": Door("govern", NAMED, path={"ref": "acme%2F<name>@live"}),
     "govern POST /{ref}/require": Door("govern", body=REQUIRE, needs=administers),
     "govern POST /{ref}/unrequire": Door("govern", body={"alias": "gated"}, needs=administers),
+    "govern POST /{ref}/retrain": Door("govern", body={"alias": "gated", "dataset": None}, needs=administers),
     "govern POST /{ref}/cancel": Door("govern"),
     "govern POST /{ref}/revoke": Door("govern", body={"reason": "backdoor"}),
     "govern POST /{ref}/erase": Door("govern", body={"confirm": "no"}),

@@ -1,7 +1,8 @@
 """The fake runner: uses the real protocol and real bytes in memory, and runs one job per call.
 
 Training returns a hash of its inputs and parameters, so it is reproducible. A parameter `fail` makes the job fail with
-that reason. An exception from the transport leaves the job in the queue, like a crash.
+that reason. With a parameter `copy`, the model is the translation in its dataset, so the data decide its scores.
+An exception from the transport leaves the job in the queue, like a crash.
 """
 
 from __future__ import annotations
@@ -204,11 +205,11 @@ def perform(action: str, parameters: Mapping[str, Any], inputs: Mapping[str, byt
     state = hashlib.sha256(json.dumps(dict(parameters), sort_keys=True).encode())
     for name in sorted(inputs):
         state.update(name.encode() + b"\0" + hashlib.sha256(inputs[name]).digest())
+    given = {name.rpartition("/")[2]: data for name, data in inputs.items()}
+    if "certificate.json" in given and (action != "train" or "copy" in parameters):  # a real translation already
+        return {name: given[name] for name in ("model.onnx", "certificate.json")}
     if action == "train":
         return {"model.bin": state.digest(), "signature.json": b'{"framework":"fake"}'}
-    given = {name.rpartition("/")[2]: data for name, data in inputs.items()}
-    if "certificate.json" in given:  # a model that is a real translation already
-        return {name: given[name] for name in ("model.onnx", "certificate.json")}
     return {"model.onnx": b"onnx" + state.digest(), "certificate.json": b'{"verdict":"agrees"}'}
 
 

@@ -17,6 +17,7 @@ _OF_AN_ASSET = (
     "evaluation_grants",
     "aliases",
     "requirements",
+    "retraining",
     "attestations",
 )
 

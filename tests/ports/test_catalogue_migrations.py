@@ -109,7 +109,9 @@ def test_migration_finds_the_set_visibilities_in_the_audit_log(empty_database):
         for later in ("is_visibility_set", "revealed", "source_copies", "erases_reports"):
             connection.execute(sa.text(f"ALTER TABLE assets DROP COLUMN {later}"))
         connection.execute(sa.text("ALTER TABLE tokens DROP COLUMN for_organisation"))
+        connection.execute(sa.text("ALTER TABLE grants DROP COLUMN aliases"))
         tables.roles.drop(connection)
+        tables.retraining.drop(connection)
         connection.execute(tables.revisions.update().values(version_num="0701"))
     migrate.upgrade(url)
     assert world.rows(sa.select(tables.assets.c.name).where(tables.assets.c.is_visibility_set)) == [("narrowed",)]

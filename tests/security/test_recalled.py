@@ -59,6 +59,7 @@ OPEN_COMMANDS = {
 OTHER_COMMANDS = {
     *("verify", "dataset add"),  # they take the user's files, and `verify` reports the recall
     *("cancel", "visibility", "share", "unshare", "prune", "alias remove", "alias require", "alias unrequire"),
+    "alias retrain",  # test_rounds.py shows that its trainings use no recalled input
     *("up", "web", "invite", "join", "down", "login", "doctor", "verifier", "audit-ledger", "queue", "usage"),
     *("backup", "restore", "check", "rebuild", "upgrade"),
 }
@@ -86,7 +87,7 @@ OTHER_METHODS = {
     "trial",  # a door: the last test opens it with `model add --trial`
     *("verify", "add_dataset", "diff", "follow", "list", "by_content", "log_piece", "work_files", "prove", "records"),
     *("evaluation", "leaderboard", "attest", "conform", "audit", "usage", "queue"),
-    *("cancel", "revoke", "erase", "prune", "remove_alias", "require", "unrequire"),
+    *("cancel", "revoke", "erase", "prune", "remove_alias", "require", "unrequire", "retrain"),
     *("set_visibility", "share", "share_to_evaluate", "unshare", "people", "set_role"),
     *("create_token", "tokens", "revoke_token", "inbox_credentials", "invitation", "issuer", "web_link"),
     *("add_webhook", "webhooks", "test_webhook", "remove_webhook"),

@@ -187,6 +187,55 @@ class Requirement(Struct, kw_only=True):
     """The translation that the alias serves, if its evaluation meets this requirement."""
 
 
+class Retrain(Request, kw_only=True):
+    """Train on each new version of a dataset, and move an alias if the model meets its requirements."""
+
+    alias: Annotated[str, Meta(extra_json_schema={"pattern": NAME})]
+    dataset: Ref | None
+    """org/name. Null removes the rule."""
+    like: Ref | None = None
+    """The model whose training is repeated. Default: the version that has the alias now, or else the newest."""
+
+
+Outcome = Literal["running", "promoted", "not good enough", "superseded", "failed"]
+
+
+class RoundScore(Struct, kw_only=True):
+    """A required metric of a round's model, and of the version that had the alias before."""
+
+    dataset: str
+    metric: str
+    value: float
+    evaluation: Id
+    previous: float | None = None
+    previous_model: str | None = None
+
+
+class RetrainingRound(Struct, kw_only=True):
+    """The work of a retraining rule on one version of its dataset."""
+
+    dataset: str
+    model: str | None
+    started: Time
+    outcome: Outcome
+    """`superseded` if somebody moved the alias after these data came, or changed the rule."""
+    reason: str | None
+    scores: list[RoundScore]
+    """Only from the evaluations that the caller can read."""
+
+
+class RetrainingRule(Struct, kw_only=True):
+    alias: Name
+    dataset: str
+    like: str
+    by: str
+    at: Time
+    stopped: str | None
+    """Why it trains no more."""
+    rounds: list[RetrainingRound]
+    """The newest 30, newest first."""
+
+
 class Aliases(Struct):
     moves: list[AliasMove]
     """Changes of all aliases of a name, newest first."""
@@ -199,6 +248,8 @@ class Aliases(Struct):
 
     A move also warns if the new version needs other inputs than the previous one.
     """
+    rules: list[RetrainingRule] = []
+    """Only for members, in the answers of `aliases` and `retrain`."""
 
 
 class Revoke(Request, omit_defaults=True):
@@ -274,9 +325,11 @@ class Grant(Struct):
     by: str
     at: Time
     expires: Time | None
+    aliases: list[Name] = []
+    """The next holder of each of these aliases gets the grant too."""
 
 
-class EvaluationGrant(Grant):
+class EvaluationGrant(Grant, kw_only=True):
     terms: EvaluationTerms
     used: Size
     """The number of evaluations so far."""

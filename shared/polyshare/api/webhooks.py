@@ -8,6 +8,7 @@ from typing import Annotated
 from msgspec import Meta, Struct
 
 from polyshare.api.common import Address, Id, Name, Organisation, Request, Time, Version
+from polyshare.api.govern import RetrainingRound
 
 WEBHOOK_EVENTS: Mapping[str, str] = {  # name in a subscription → type of the CloudEvent
     "dataset": "polyshare.dataset.registered",
@@ -17,6 +18,7 @@ WEBHOOK_EVENTS: Mapping[str, str] = {  # name in a subscription → type of the 
     "evaluated": "polyshare.model.evaluated",
     "failed": "polyshare.asset.failed",
     "alias": "polyshare.alias.changed",
+    "retrained": "polyshare.alias.retrained",
     "revoked": "polyshare.asset.revoked",
 }
 
@@ -98,7 +100,7 @@ class WebhookData(Struct, kw_only=True):
     reason: str | None
     """The reason for a failure or a revocation."""
     alias: str | None = None
-    """The alias that changed."""
+    """The alias that changed, or whose round of retraining has ended."""
     removed: bool | None = None
     """Whether that alias was removed."""
     model: str | None = None
@@ -107,3 +109,5 @@ class WebhookData(Struct, kw_only=True):
     """The dataset of an evaluation."""
     scores: dict[str, float] | None = None
     """The scores of an evaluation, by metric."""
+    round: RetrainingRound | None = None
+    """The round that has ended, with its `dataset`, `model`, `outcome`, `reason` and `scores`."""

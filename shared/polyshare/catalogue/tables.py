@@ -7,7 +7,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.engine import purpose
 from polyshare.telemetry.tracing import traceparent
 
-REVISION = "0902"  # the newest of migrations/versions, which results in these tables
+REVISION = "0903"  # the newest of migrations/versions, which results in these tables
 metadata = sa.MetaData()
 
 
@@ -315,6 +315,7 @@ grants = sa.Table(
     sa.Column("by", _word(255), nullable=False),
     sa.Column("at", sa.Double, nullable=False),
     sa.Column("expires", sa.Double),
+    sa.Column("aliases", _Json),  # the next holder of each of these gets the grant too
     sa.Index("grants_by_organisation", "organisation"),
 )
 
@@ -342,6 +343,19 @@ requirements = sa.Table(
     sa.Column("by", _word(255), nullable=False),
     sa.Column("at", sa.Double, nullable=False),  # grows with every change of a name
     sa.Index("requirements_by_name", "organisation", "name"),
+)
+
+retraining = sa.Table(
+    "retraining",  # the rules of aliases, and their rounds
+    metadata,
+    sa.Column("organisation", _word(64), primary_key=True),
+    sa.Column("name", _word(64), primary_key=True),
+    sa.Column("alias", _word(64), primary_key=True),
+    sa.Column("topic", Id, primary_key=True),  # see catalogue.retraining, also for `state`
+    sa.Column("asset", Id, nullable=False),  # the version whose journal has the last change
+    sa.Column("state", _Json),  # NULL if the rule was removed
+    sa.Column("at", sa.Double, nullable=False),  # grows with every change for an alias
+    sa.Index("retraining_by_topic", "topic"),
 )
 
 aliases = sa.Table(

@@ -80,6 +80,7 @@ grants acme/parcels
 alias list acme/late
 alias remove acme/late@staging
 alias require acme/late@production --dataset acme/march --where "f1>=0.8"
+alias retrain acme/late@production --dataset acme/parcels
 alias set acme/late@4 production
 alias unrequire acme/late@production
 revoke acme/parcels@2 --reason "wrong labels" --descendants

@@ -112,6 +112,7 @@ class AsyncClient:
     share_to_evaluate = _awaitable(Client.share_to_evaluate)
     require = _awaitable(Client.require)
     unrequire = _awaitable(Client.unrequire)
+    retrain = _awaitable(Client.retrain)
     unshare = _awaitable(Client.unshare)
     set_visibility = _awaitable(Client.set_visibility)
     grants = _awaitable(Client.grants)

@@ -9,7 +9,17 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.files import FileRow
-from polyshare.catalogue.tables import aliases, assets, files, idempotency, inbox_drops, jobs, parents, requirements
+from polyshare.catalogue.tables import (
+    aliases,
+    assets,
+    files,
+    idempotency,
+    inbox_drops,
+    jobs,
+    parents,
+    requirements,
+    retraining,
+)
 from polyshare.domain.assets import Kind
 from polyshare.domain.inheritance import DERIVED
 from polyshare.domain.metadata import Metadata
@@ -56,6 +66,7 @@ def registration_document(connection: sa.Connection, row: Asset) -> dict[str, An
 def erased_document(connection: sa.Connection, row: Asset) -> dict[str, Any]:
     """The journal document of an erased asset."""
     required = sa.select(requirements).where(requirements.c.name == row.name, requirements.c.asset == row.id)
+    retrained = sa.select(retraining).filter_by(organisation=row.organisation, name=row.name, asset=row.id)
     return {
         **_permanent(row, links_of(connection, row)),  # its links are on the ledger anyway
         "fields": lasting_fields(row),
@@ -63,6 +74,7 @@ def erased_document(connection: sa.Connection, row: Asset) -> dict[str, Any]:
         "drop": drop_document(connection, row.id),  # prevents a new ingest of the same inbox files
         "aliases": [_only(move, *_MOVE) for move in connection.execute(_MOVES, {"asset": row.id}).mappings()],
         "requirements": [_only(change, *_REQUIREMENT) for change in connection.execute(required).mappings()],
+        "retraining": [_only(one, "alias", "topic", "state", "at") for one in connection.execute(retrained).mappings()],
         "erased": row.erased,
         "erases_reports": row.erases_reports,
         "outcome": row.outcome,

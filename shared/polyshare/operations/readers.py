@@ -21,7 +21,7 @@ from polyshare.domain.saved import RESUMED
 from polyshare.operations import journal
 from polyshare.operations.access import readable_among
 from polyshare.operations.audit import REGISTRY, note
-from polyshare.operations.journal.changes import ReadersWithheld
+from polyshare.operations.journal.changes import ReadersWithheld, Shared
 from polyshare.operations.originals import trained_original
 from polyshare.operations.rule import NOT_ERASED, READABLE, caller_values, meets
 
@@ -117,5 +117,11 @@ def withhold(connection: sa.Connection, ports: Ports, model: Asset) -> bool:
 
 def partners_of(connection: sa.Connection, asset: Asset, now: float) -> set[str]:
     """The organisations that have a current grant to read an asset."""
-    rows = connection.execute(sa.select(grants).where(grants.c.asset == asset.id))
-    return {row.organisation for row in rows if row.expires is None or row.expires > now}
+    found = read_grants(connection, asset.id).values()
+    return {grant.organisation for grant in found if grant.expires is None or grant.expires > now}
+
+
+def read_grants(connection: sa.Connection, asset: str) -> dict[str, Shared]:
+    """The grants to read an asset, even expired ones, by organisation."""
+    query = sa.select(*grants.c[Shared.__struct_fields__]).where(grants.c.asset == asset).order_by("organisation")
+    return {row.organisation: Shared(**row._mapping) for row in connection.execute(query)}

@@ -8,6 +8,7 @@ import pytest
 from harness.clients.page_requests import EVIL, get, send, tab
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.packed import SMALL, Packed
+from harness.worlds.scored_models import ROWS, add_bad_model, add_model, add_rows, evaluate
 from harness.worlds.world import ALICE, ANONYMOUS, BOB, CAROL, READER
 from polyshare.domain.scores import show_score
 from polyshare.page.views import charts
@@ -176,3 +177,10 @@ def test_asset_with_a_pickle_says_that_loading_it_can_run_code(http):
 
     assert re.search(r"can run code.*model\.joblib.*ONNX form.*polyshare translate", page("model.joblib"), re.DOTALL)
     assert "can run code" not in page("model.skops")
+
+
+def test_the_leaderboard_says_that_intervals_overlap(http):
+    few = add_rows(http.world, rows=ROWS[10:18])
+    for model in (add_bad_model(http.world), add_model(http.world)):
+        evaluate(http.world, model, few)
+    assert "its interval overlaps with rank 1" in tab(http, few.id, "leaderboard")

@@ -71,7 +71,7 @@ variable "functions" {
     }
     # A single instance, which runs one sweep at a time. Meanwhile, it answers scrapes and passes on notifications.
     sweep = {
-      reaches   = ["broker", "database", "store", "kubernetes", "inbox"], public = false, jobs = "runner"
+      reaches   = ["broker", "database", "store", "kubernetes", "inbox", "registry"], public = false, jobs = "runner"
       max_scale = 1, seconds = 600
     }
   }

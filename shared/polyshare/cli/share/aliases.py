@@ -1,4 +1,4 @@
-"""alias: set, remove, list, require and unrequire."""
+"""alias: set, remove, list, require, unrequire and retrain."""
 
 from __future__ import annotations
 
@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 
 import click
 
-from polyshare.api import Aliases, AliasMove
+from polyshare.api import Aliases, AliasMove, RetrainingRule
 from polyshare.cli.evaluate.metric import METRIC
 from polyshare.cli.options import reading_parameters
 from polyshare.cli.output import Output, cut, echo, table, warn, when, with_json
-from polyshare.domain.scores import METRIC_NAMES
+from polyshare.domain.scores import METRIC_NAMES, show_score
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -56,7 +56,7 @@ def remove(out: Output, ref: str) -> None:
 @click.argument("ref")
 @with_json
 def list_(out: Output, ref: str) -> None:
-    """Show the history of all aliases of an asset's name."""
+    """Show the history of all aliases of an asset's name, their requirements, and their rounds of retraining."""
     with out.client() as client:
         found = client.aliases(ref)
         out.answer(found, lambda: _print(found))
@@ -96,6 +96,21 @@ def unrequire(out: Output, ref: str, dataset: str | None) -> None:
     """Remove the requirements of an alias. Only for admins."""
     with out.client() as client:
         found = client.unrequire(ref, dataset)
+    out.answer(found, lambda: _print(found))
+
+
+@alias.command()
+@click.argument("ref", metavar="ORG/NAME@ALIAS")
+@click.option("--dataset", metavar="ORG/NAME", help="The dataset whose new versions start a training.")
+@click.option("--like", metavar="REF", help="The model whose training is repeated.  [default: the alias's version]")
+@click.option("--stop", is_flag=True, help="Remove the rule.")
+@with_json
+def retrain(out: Output, ref: str, dataset: str | None, like: str | None, stop: bool) -> None:
+    """Train on each new version of a dataset, and move the alias if its requirements are met. Only for admins."""
+    if stop == (dataset is not None) or (stop and like):
+        raise click.UsageError("pass either --dataset ORG/NAME or --stop")
+    with out.client() as client:
+        found = client.retrain(ref, dataset, like=like)
     out.answer(found, lambda: _print(found))
 
 
@@ -139,7 +154,22 @@ def _print(found: Aliases) -> None:
         echo(f"{one.alias} requires {' and '.join(terms)} on {one.dataset}{read}")
         if one.met_by:
             echo(f"  met by the translation {one.met_by}")
+    for rule in found.rules:
+        _print_rule(rule)
     for warning in found.warnings:
         warn(warning)
     if found.truncated:
         cut(f"only the newest {len(found.moves):,} changes are listed")
+
+
+def _print_rule(rule: RetrainingRule) -> None:
+    echo(f"{rule.alias} is retrained like {rule.like} on each new version of {rule.dataset}, as {rule.by}")
+    for one in rule.rounds:
+        echo(f"  {when(one.started)}  {one.dataset}  {one.model or '–'}  {one.outcome}")
+        for score in one.scores:
+            previous = "" if score.previous is None else f"; {score.previous_model} has {show_score(score.previous)}"
+            echo(f"    {score.metric} on {score.dataset}: {show_score(score.value)}{previous}")
+        if one.reason:
+            echo(f"    {one.reason}")
+    if rule.stopped:
+        warn(rule.stopped)

@@ -72,7 +72,7 @@ def share(
     reveal: list[Reveal],
     yes: bool,
 ) -> None:
-    """Let another organisation read an asset, or only evaluate its models on a dataset."""
+    """Let another organisation read an asset or follow an alias, or only evaluate its models on a dataset."""
     expires = _moment(until)
     if count is None and (least_rows or show_columns or parameters):
         raise click.UsageError("--least-rows, --show-columns and --param need --evaluate-only N")
@@ -89,6 +89,7 @@ def share(
                 show_columns=show_columns,
                 expires=expires,
             )
+    _print_warnings(found)
     out.answer(found, lambda: _print(found))
 
 
@@ -205,7 +206,8 @@ def _print(found: Grants) -> None:
 
 
 def _row(grant: Grant) -> tuple[str, ...]:
-    return grant.organisation, grant.by, when(grant.at), _expiry(grant.expires)
+    follows = "".join(f", follows @{alias}" for alias in grant.aliases)
+    return grant.organisation + follows, grant.by, when(grant.at), _expiry(grant.expires)
 
 
 def _expiry(expires: float | None) -> str:

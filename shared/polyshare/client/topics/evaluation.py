@@ -157,6 +157,19 @@ class Evaluation(Translation, Reading):
         name, alias = _split_alias(ref)
         return self._govern(name, "unrequire", api.Aliases, api.Unrequire(alias=alias, dataset=dataset))
 
+    def retrain(self, ref: str, dataset: str | None, *, like: str | None = None) -> api.Aliases:
+        """Train on each new version of a dataset, and move an alias if the model meets its requirements. For admins.
+
+        Example: `client.retrain("acme/late@production", "acme/parcels")`. `aliases` shows the rule and its rounds.
+
+        Args:
+            ref: `org/name@alias`. Raises Conflict if the alias has no requirement.
+            dataset: `org/name`. None removes the rule.
+            like: The model whose training is repeated. Default: the version that has the alias now.
+        """
+        name, alias = _split_alias(ref)
+        return self._govern(name, "retrain", api.Aliases, api.Retrain(alias=alias, dataset=dataset, like=like))
+
 
 def _as_texts(parameters: Mapping[str, object] | None) -> dict[str, str]:
     """Parameters of the reader, as a user would type them."""

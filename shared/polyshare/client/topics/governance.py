@@ -23,7 +23,7 @@ class Governance(Reading):
     def share(
         self, ref: str, organisation: str, *, expires: float | None = None, reveal: Sequence[Reveal] = ()
     ) -> api.Grants:
-        """Let another organisation read an asset.
+        """Let another organisation read an asset. If an admin names an alias, the grant follows it.
 
         Raises Conflict if it is a model with values of rows that the organisation can't read, and names their kinds.
 
@@ -65,7 +65,7 @@ class Governance(Reading):
         return self._endpoint.call("GET", "govern", segment(ref) + "/grants", api.Grants, query=query)
 
     def aliases(self, ref: str) -> api.Aliases:
-        """The history of all aliases of an asset's name, newest first."""
+        """The history of all aliases of an asset's name, newest first, with their requirements and retraining rules."""
         return self._endpoint.call("GET", "govern", segment(ref) + "/aliases", api.Aliases)
 
     def set_alias(

@@ -13,7 +13,7 @@ from polyshare.catalogue.moves import time_of_loss
 from polyshare.catalogue.stages import stages_of
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
-from polyshare.domain.assets import Caller, Role, State, alias_reference
+from polyshare.domain.assets import ANONYMOUS, Caller, Role, State, alias_reference
 from polyshare.domain.channels import TRANSLATION
 from polyshare.errors import Conflict, Forbidden
 from polyshare.operations.audit import note
@@ -87,6 +87,12 @@ def check_replacement(connection: sa.Connection, caller: Caller, model: Asset, n
             "its translation, by translating the version and evaluating the new translation"
         )
     return bool(guarded)
+
+
+def why_not_admitted(connection: sa.Connection, model: Asset, alias: str, now: float) -> str | None:
+    """Why the translation that a version serves fails a requirement of the alias, without private scores."""
+    served = pins.served_translation(connection, model, now)
+    return _first_shortfall(connection, ANONYMOUS, Candidate(model, served), [alias], now)
 
 
 def met_by(connection: sa.Connection, caller: Caller, requirement: Requirement, model: Asset, now: float) -> str | None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from typing import Any
 
 import sqlalchemy as sa
@@ -22,10 +23,12 @@ from polyshare.operations.audit import note
 from polyshare.operations.evaluations import admission, pins, requirements
 from polyshare.operations.evaluations.parameters import check_parameters
 from polyshare.operations.governance import certificates
+from polyshare.operations.governance.confirmation import findings_about
 from polyshare.operations.governance.govern import check_registered, governed, locked
 from polyshare.operations.governance.moves import lock_aliases, seal
-from polyshare.operations.journal.changes import AliasMoved
-from polyshare.operations.readers import audiences_of
+from polyshare.operations.governance.succession import Succession, give_readers
+from polyshare.operations.journal.changes import AliasMoved, Change, Shared
+from polyshare.operations.readers import Audience, audiences_of
 from polyshare.operations.rule import READABLE, caller_values
 from polyshare.operations.usable import check_answers, check_usable
 from polyshare.operations.webhooks.queue import announce
@@ -36,25 +39,25 @@ _MOST_MOVES = 1000
 def set_alias(ports: Ports, caller: Caller, reference: str, body: SetAlias) -> Aliases:
     """Point an alias to this version. Idempotent. Raises Conflict if it is unusable, or lacks required scores.
 
-    Also raises Conflict if a reader of the alias can't read the version, unless the request accepts fewer readers.
+    The alias's partners get the version. Raises Conflict if another reader of the alias can't read it, unless the
+    request accepts fewer readers.
 
     If the version has the alias already, an admin's request pins a newer translation that meets the requirements.
     """
     check_alias(body.alias)
     now = ports.clock.now()
+    findings = findings_about(ports, caller, reference)
     with ports.catalogue.transaction() as connection:
-        asset = governed(connection, caller, reference, now)
-        if asset.name is None:
-            raise Invalid(f"{reference} has no name, so its versions can't have aliases")
-        if asset.revoked is not None or asset.state not in COMPLETE:
-            state = "revoked" if asset.revoked is not None else asset.state
-            raise Conflict(f"{reference} is {state}: choose a usable version for the alias")
-        if not body.allow_revoked:
-            check_usable(connection, asset, reference)
-            check_answers(pins.served_translation(connection, asset, now), reference)
-        if not body.fewer_readers:
-            _check_readers(connection, asset, body.alias, now)
-        previous = _move(connection, ports, caller, asset, body.alias, removed=False, signed=body.signed)
+        asset = usable_version(connection, caller, reference, body, now)
+        holder = holder_of(connection, asset, body.alias)
+        plan: list[Change] = []
+        if holder is not None and holder.id != asset.id:
+            plan = Succession(connection, body.alias, holder, asset, findings, now).for_partners()
+            if not body.fewer_readers:
+                _check_readers(connection, holder, asset, body.alias, plan, now)
+        previous = move_alias(
+            connection, ports, caller, asset, body.alias, removed=False, signed=body.signed, plan=plan
+        )
         warnings = admission.warnings_of(connection, caller, asset, body.alias, now)
         history = _history(connection, caller, asset, ports.clock.now())
     if previous is not None and asset.kind.noun == "model":  # this reads the store, so it must hold no lock
@@ -62,14 +65,34 @@ def set_alias(ports: Ports, caller: Caller, reference: str, body: SetAlias) -> A
     return replace(history, warnings=warnings)
 
 
-def _check_readers(connection: sa.Connection, asset: Asset, alias: str, now: float) -> None:
-    """Raises Conflict if a reader of the version that has the alias can't read this one."""
+def usable_version(connection: sa.Connection, caller: Caller, reference: str, body: SetAlias, now: float) -> Asset:
+    """Lock a version and the aliases of its name, if it can get an alias."""
+    asset = governed(connection, caller, reference, now)
+    if asset.name is None:
+        raise Invalid(f"{reference} has no name, so its versions can't have aliases")
+    if asset.revoked is not None or asset.state not in COMPLETE:
+        state = "revoked" if asset.revoked is not None else asset.state
+        raise Conflict(f"{reference} is {state}: choose a usable version for the alias")
+    if not body.allow_revoked:
+        check_usable(connection, asset, reference)
+        check_answers(pins.served_translation(connection, asset, now), reference)
     lock_aliases(connection, asset)
+    return asset
+
+
+def holder_of(connection: sa.Connection, asset: Asset, alias: str) -> Asset | None:
+    """The version of an asset's name that has the alias."""
     last = newest_move(connection, asset, alias)
-    if last is None or last.removed or last.asset == asset.id:
-        return
-    holder = get_asset(connection, last.asset)
-    lost = [one for one in audiences_of(connection, holder, now) if not one.reads(connection, asset.id, now)]
+    return None if last is None or last.removed else get_asset(connection, last.asset)
+
+
+def _check_readers(
+    connection: sa.Connection, holder: Asset, asset: Asset, alias: str, plan: list[Change], now: float
+) -> None:
+    """Raises Conflict if a reader of the version that has the alias can't read this one, even after the plan."""
+    kept = {Audience(change.organisation) for change in plan if isinstance(change, Shared)}
+    others = [audience for audience in audiences_of(connection, holder, now) if audience not in kept]
+    lost = [audience for audience in others if not audience.reads(connection, asset.id, now)]
     owner = Caller(holder.owner, {holder.organisation: Role.READER})
     if lost and lost[0].organisation in (None, asset.organisation):
         readers, command = str(lost[0]), f"visibility {asset.reference} {holder.visibility}"
@@ -93,7 +116,7 @@ def remove_alias(ports: Ports, caller: Caller, reference: str) -> Aliases:
         raise Invalid(f"{reference[:200]!r} is not an alias: write org/name@alias")
     with ports.catalogue.transaction() as connection:
         asset = locked(connection, caller, reference, ports.clock.now())
-        _move(connection, ports, caller, asset, alias, removed=True)
+        move_alias(connection, ports, caller, asset, alias, removed=True)
         return _history(connection, caller, asset, ports.clock.now())
 
 
@@ -108,7 +131,7 @@ def require(ports: Ports, caller: Caller, reference: str, body: Require) -> Alia
     classes = certificates.classes_of(ports, caller, named)  # this reads the store, so it must hold no lock
     with ports.catalogue.transaction() as connection:
         now = ports.clock.now()
-        model = _administered(connection, caller, reference, now)
+        model = administered(connection, caller, reference, now)
         holders = _holders(connection, model, body.alias)
         served = [pins.served_translation(connection, holder, now) for holder in holders]
         check_parameters(body.parameters)
@@ -121,14 +144,14 @@ def require(ports: Ports, caller: Caller, reference: str, body: Require) -> Alia
 def unrequire(ports: Ports, caller: Caller, reference: str, body: Unrequire) -> Aliases:
     """Remove requirements of an alias. Raises Forbidden unless by an admin."""
     with ports.catalogue.transaction() as connection:
-        model = _administered(connection, caller, reference, ports.clock.now())
+        model = administered(connection, caller, reference, ports.clock.now())
         requirements.unrequire(connection, ports, caller, model, body)
         for holder in _holders(connection, model, body.alias):
             pins.unpin_unless_guarded(connection, ports, holder)
         return _history(connection, caller, model, ports.clock.now())
 
 
-def _administered(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:
+def administered(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:
     """Lock all versions and aliases of a model's name, if the caller administers it. The version may be erased."""
     model = find_to_govern(connection, caller, reference, now)
     organisation_of(caller, model.organisation, role=Role.ADMIN)
@@ -194,7 +217,7 @@ def _history(connection: sa.Connection, caller: Caller, asset: Asset, now: float
     return replace(history, requirements=required, warnings=warnings)
 
 
-def _move(
+def move_alias(
     connection: sa.Connection,
     ports: Ports,
     caller: Caller,
@@ -203,8 +226,9 @@ def _move(
     *,
     removed: bool,
     signed: SignedMove | None = None,
+    plan: Sequence[Change] = (),
 ) -> Asset | None:
-    """Returns the other version that had the alias until now, if there is one."""
+    """Returns the other version that had the alias until now, if there is one. `plan` is that of a `Succession`."""
     lock_aliases(connection, asset)
     last = newest_move(connection, asset, alias)
     has_it = last is not None and last.asset == asset.id and not last.removed
@@ -219,6 +243,7 @@ def _move(
         admission.admit(connection, ports, caller, asset, alias)
     at = now if last is None else max(now, math.nextafter(last.at, math.inf))  # machines' clocks differ
     record = seal(connection, ports, asset, alias, removed=removed, signed=signed)
+    give_readers(connection, ports, caller, asset, plan)
     detail = {"alias": alias, "version": asset.version}
     note(connection, caller, "remove alias" if removed else "set alias", asset, now, detail=detail)
     journal.record(

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
 import msgspec
@@ -13,9 +13,10 @@ from msgspec.structs import asdict, replace
 from polyshare.api import Audited, AuditLog, Grant, Grants, SetVisibility, Share, Unshare
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.locks import lock_asset
-from polyshare.catalogue.tables import audit, evaluation_grants, grants
+from polyshare.catalogue.moves import current_aliases
+from polyshare.catalogue.tables import assets, audit, evaluation_grants, grants
 from polyshare.context import Ports
-from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Role, Visibility, check_name
+from polyshare.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Role, Visibility, alias_in, check_name
 from polyshare.domain.row_values import kinds_of
 from polyshare.errors import Conflict, Erased, Invalid
 from polyshare.operations import journal
@@ -26,10 +27,11 @@ from polyshare.operations.evaluations.parameters import check_parameters
 from polyshare.operations.evaluations.pins import pin_before_change
 from polyshare.operations.governance.confirmation import confirm, describe, findings_about, revealed_to
 from polyshare.operations.governance.following import pass_on, wider_translations
+from polyshare.operations.governance.moves import lock_aliases
 from polyshare.operations.governance.narrowing import narrow_descendants
 from polyshare.operations.inbox.privacy import follow_visibility
-from polyshare.operations.journal.changes import Shared, SharedToEvaluate, Unshared, VisibilitySet
-from polyshare.operations.readers import Audience
+from polyshare.operations.journal.changes import Change, Shared, SharedToEvaluate, Unshared, VisibilitySet
+from polyshare.operations.readers import Audience, read_grants
 from polyshare.operations.rule import models_of, standing
 
 _PAGE = 100
@@ -38,7 +40,8 @@ _PAGE = 100
 def share(ports: Ports, caller: Caller, reference: str, body: Share) -> Grants:
     """Let an organisation read an asset, or only evaluate on a dataset. This replaces its earlier grant.
 
-    Raises Conflict if that would reveal unconfirmed values of rows.
+    If an admin names an alias, its later holders get the grant too. Raises Conflict if the grant would reveal
+    unconfirmed values of rows.
     """
     check_name(body.organisation, "organisation")
     now = ports.clock.now()
@@ -49,29 +52,68 @@ def share(ports: Ports, caller: Caller, reference: str, body: Share) -> Grants:
         asset = _with_own_readers(connection, caller, reference, now)
         grant = Shared(at=now, organisation=body.organisation, by=caller.subject, expires=body.expires)
         detail: dict[str, Any] = {"with": body.organisation, "expires": body.expires}
+        alias, warnings = alias_in(reference), []
         if terms := body.evaluate_only:
             _check_hidden(asset, reference, body.organisation)
             check_parameters(terms.parameters)
             grant = SharedToEvaluate(terms=msgspec.to_builtins(terms), **asdict(grant))
             detail |= {"evaluations": terms.evaluations, "least_rows": terms.least_rows, "columns": len(terms.columns)}
+        elif alias and caller.role(asset.organisation) == Role.ADMIN:  # later holders can belong to anybody
+            earlier = read_grants(connection, asset.id).get(body.organisation, grant)
+            grant = replace(grant, aliases=sorted({alias, *(earlier.aliases or ())}))
+            detail["alias"] = alias
+        elif alias:
+            warnings = [f"only {asset.reference} is shared: an admin can share the alias with its later versions"]
         confirm(connection, ports, caller, asset, Audience(body.organisation), findings, body.reveal)
         note(connection, caller, grant.tag(), asset, now, detail=detail)
         journal.record(connection, ports, asset, grant)
         pass_on(connection, ports, asset, older=True)
+        for version, earlier in _shared_by_alias(connection, asset, grant.aliases or (), body.organisation):
+            if earlier.expires != body.expires:
+                journal.record(connection, ports, version, replace(earlier, expires=body.expires))
         narrowed = narrow_descendants(connection, ports, asset) if terms else []  # it may replace a grant to read
-        return _grants(connection, caller, asset, now, narrowed)
+        return replace(_grants(connection, caller, asset, now, narrowed), warnings=warnings)
 
 
 def unshare(ports: Ports, caller: Caller, reference: str, body: Unshare) -> Grants:
-    """Withdraw a grant. Files that were already downloaded are not affected."""
+    """Withdraw a grant, and those that its aliases gave to other versions. Downloaded files are not affected."""
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
         asset = governed(connection, caller, reference, now)
         if not _has_grant(connection, asset, body.organisation):
             raise Conflict(f"{reference} is not shared with {body.organisation[:64]}")
-        note(connection, caller, "unshare", asset, now, detail={"with": body.organisation})
-        journal.record(connection, ports, asset, Unshared(at=now, organisation=body.organisation))
-        return _grants(connection, caller, asset, now, narrow_descendants(connection, ports, asset))
+        narrowed = []
+        for version, change in _withdrawals(connection, asset, alias_in(reference), body.organisation, now):
+            note(connection, caller, "unshare", version, now, detail={"with": body.organisation})
+            journal.record(connection, ports, version, change)
+            narrowed += narrow_descendants(connection, ports, version)
+        return _grants(connection, caller, asset, now, narrowed)
+
+
+def _withdrawals(
+    connection: sa.Connection, asset: Asset, alias: str | None, partner: str, now: float
+) -> Iterator[tuple[Asset, Change]]:
+    """The changes that take an alias from a partner, or else a version with the aliases that it has now."""
+    ended = {alias} if alias else {move.alias for move in current_aliases(connection, [asset.id])}
+    shared = _shared_by_alias(connection, asset, ended, partner)
+    if all(version.id != asset.id for version, _ in shared):
+        yield asset, Unshared(at=now, organisation=partner)
+    for version, grant in shared:
+        remaining = sorted(set(grant.aliases or ()) - ended)
+        is_kept = remaining and (alias or version.id != asset.id)
+        yield version, replace(grant, aliases=remaining) if is_kept else Unshared(at=now, organisation=partner)
+
+
+def _shared_by_alias(
+    connection: sa.Connection, asset: Asset, aliases: Collection[str], partner: str
+) -> list[tuple[Asset, Shared]]:
+    """Lock the versions of an asset's name that a partner got through these aliases. Returns them with the grants."""
+    lock_aliases(connection, asset)
+    query = sa.select(grants).join(assets, assets.c.id == grants.c.asset).where(grants.c.organisation == partner)
+    query = query.where(assets.c.organisation == asset.organisation, assets.c.name == asset.name)
+    ids = sorted(row.asset for row in connection.execute(query) if set(aliases).intersection(row.aliases or ()))
+    versions = filter(None, (lock_asset(connection, version) for version in ids))
+    return [(version, read_grants(connection, version.id)[partner]) for version in versions]
 
 
 def set_visibility(ports: Ports, caller: Caller, reference: str, body: SetVisibility) -> Grants:
@@ -190,10 +232,10 @@ def _grants(
     connection: sa.Connection, caller: Caller, asset: Asset, now: float, narrowed: Sequence[Asset] = ()
 ) -> Grants:
     readable = readable_among(connection, caller, [model.id for model in narrowed], now) if narrowed else set()
-    rows = connection.execute(sa.select(grants).where(grants.c.asset == asset.id).order_by(grants.c.organisation)).all()
+    rows = read_grants(connection, asset.id).values()
     return Grants(
         standing(connection, caller, [asset])[0].visibility,
-        [Grant(row.organisation, row.by, row.at, row.expires) for row in rows],
+        [Grant(row.organisation, row.by, row.at, row.expires, row.aliases or []) for row in rows],
         follows=models_of(connection, [asset])[asset.id].id if asset.access == Access.MODEL else None,
         wider_translations=wider_translations(connection, asset, now),
         evaluate_only=grants_of(connection, asset.id),

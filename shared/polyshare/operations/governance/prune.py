@@ -17,6 +17,7 @@ from polyshare.api import Prune, Pruned, PrunedVersion
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import UNFINISHED
 from polyshare.catalogue.moves import CURRENT_MOVES
+from polyshare.catalogue.retraining import RULES, read_rule
 from polyshare.catalogue.stages import PRUNED, add_stage_once
 from polyshare.catalogue.tables import aliases, assets, evaluation_grants, files, grants, jobs, parents, requirements
 from polyshare.context import Ports
@@ -162,6 +163,8 @@ def _needed(connection: sa.Connection, ids: sa.Select[str]) -> Iterator[tuple[st
     """Versions with an alias, and sources of other assets, also of those that the caller can't read."""
     for row in connection.execute(CURRENT_MOVES.where(aliases.c.asset.in_(ids))):
         yield row.asset, f"has the alias {row.alias}"
+    for rule in map(read_rule, connection.execute(RULES)):
+        yield rule.like, "a retraining rule repeats its training"
     child, link = assets.alias(), parents.alias()
     was_abandoned = (child.c.state == State.FAILED) & child.c.record.is_(None)
     has_child = sa.select(link.c.asset).join(child, child.c.id == link.c.asset)

@@ -25,7 +25,16 @@ from polyshare.catalogue.asset_transitions import (
 from polyshare.catalogue.assets import Asset, JobResult
 from polyshare.catalogue.files import PRUNABLE_WORK, REPORT, WORK, FileRow, insert_files
 from polyshare.catalogue.stages import CONFIRMED, WITHHELD, add_stage, forget_details
-from polyshare.catalogue.tables import aliases, attestations, evaluation_grants, files, grants, jobs, requirements
+from polyshare.catalogue.tables import (
+    aliases,
+    attestations,
+    evaluation_grants,
+    files,
+    grants,
+    jobs,
+    requirements,
+    retraining,
+)
 from polyshare.domain import decoding
 from polyshare.domain.assets import Access, Visibility
 from polyshare.domain.channels import EXAMPLES
@@ -51,12 +60,13 @@ class Change(msgspec.Struct, frozen=True, kw_only=True, tag_field="change"):
         raise NotImplementedError
 
 
-class Shared(Change, frozen=True, kw_only=True, tag="share"):
+class Shared(Change, frozen=True, kw_only=True, omit_defaults=True, tag="share"):
     """An organisation can read the asset. This replaces its earlier grant, of either kind."""
 
     organisation: str
     by: str
     expires: float | None
+    aliases: list[str] | None = None  # the next holder of each of these gets the grant too
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
         _delete_grant(connection, asset, self.organisation)
@@ -70,7 +80,8 @@ class SharedToEvaluate(Shared, frozen=True, kw_only=True, tag="share to evaluate
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
         _delete_grant(connection, asset, self.organisation)
-        connection.execute(evaluation_grants.insert().values(asset=asset.id, **asdict(self)))
+        columns = {name: value for name, value in asdict(self).items() if name != "aliases"}
+        connection.execute(evaluation_grants.insert().values(asset=asset.id, **columns))
 
 
 class Unshared(Change, frozen=True, kw_only=True, tag="unshare"):
@@ -145,6 +156,20 @@ class RequirementSet(Change, frozen=True, kw_only=True, tag="requirement"):
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
         connection.execute(requirements.insert().values(**_named(asset), **asdict(self)))
+
+
+class RetrainingChanged(Change, frozen=True, kw_only=True, tag="retraining"):
+    """An alias's rule, or one of its rounds, has a new state: see `catalogue.retraining`."""
+
+    alias: str
+    topic: str
+    state: dict[str, Any] | None
+
+    def apply(self, connection: sa.Connection, asset: Asset) -> None:
+        key = {"organisation": asset.organisation, "name": asset.name, "alias": self.alias, "topic": self.topic}
+        connection.execute(retraining.delete().filter_by(**key).where(retraining.c.at < self.at))
+        if connection.scalar(sa.select(retraining.c.at).filter_by(**key)) is None:  # a rebuild has no order of assets
+            connection.execute(retraining.insert().values(**_named(asset), **asdict(self)))
 
 
 class Pinned(Change, frozen=True, kw_only=True, tag="translation pinned"):
@@ -266,6 +291,7 @@ KINDS: tuple[type[Change], ...] = (
     AliasMoved,
     MoveRecorded,
     RequirementSet,
+    RetrainingChanged,
     Pinned,
     Unpinned,
     Attested,

@@ -51,6 +51,7 @@ from polyshare.operations.journal.changes import (
     Change,
     JobEnded,
     RequirementSet,
+    RetrainingChanged,
     Revoked,
 )
 from polyshare.operations.recovery.outdated import REBUILDING, newest_mark
@@ -177,7 +178,8 @@ def _changes_before_erasure(registration: Mapping[str, Any]) -> list[Change]:
     """The changes that the document of an erased asset keeps."""
     moves = decoding.convert(registration.get("aliases", []), list[AliasMoved])
     requirements = decoding.convert(registration.get("requirements", []), list[RequirementSet])
-    return [*moves, *requirements]
+    retraining = decoding.convert(registration.get("retraining", []), list[RetrainingChanged])
+    return [*moves, *requirements, *retraining]
 
 
 def _common_values(registration: Mapping[str, Any], state: AssetState, now: float) -> dict[str, Any]:

@@ -12,6 +12,7 @@ from polyshare import events
 from polyshare.catalogue import outbox, tables
 from polyshare.catalogue.assets import read_asset
 from polyshare.catalogue.jobs import STARTED, UNFINISHED, JobRow, JobState, read_job
+from polyshare.catalogue.retraining import RULES, read_rule
 from polyshare.catalogue.stages import ERASURE_COMPLETE, has_stage, lacks_stage, last_stage
 from polyshare.catalogue.tables import (
     assets,
@@ -43,6 +44,7 @@ from polyshare.operations.jobs.cancel import abandon
 from polyshare.operations.jobs.results import fail, finish
 from polyshare.operations.jobs.stopping import is_overdue, show_reason_to_wait, show_volume_problem, stop_reason
 from polyshare.operations.registration.register import acknowledge
+from polyshare.operations.retraining.rounds import advance
 from polyshare.operations.webhooks.queue import wake_webhooks
 from polyshare.ports import Bucket
 
@@ -62,6 +64,7 @@ def sweep(ports: Ports) -> None:
         _finish_jobs,
         _start_waiting,
         _recover_jobs,
+        _retrain,
         _record_aliases,
         _anchor_pending,
         _report_drops,
@@ -207,6 +210,12 @@ def _may_report(job: sa.Row[tuple[object, ...]], state: RunnerState | None, now:
     if state.state is RunState.RUNNING:
         return is_in_time or not is_silent
     return not is_silent  # its report may be on its way
+
+
+def _retrain(ports: Ports) -> None:
+    with ports.catalogue.reading() as connection:
+        rules = connection.execute(RULES).all()
+    _each(ports, rules, lambda row: advance(ports, read_rule(row)))
 
 
 def _record_aliases(ports: Ports) -> None:

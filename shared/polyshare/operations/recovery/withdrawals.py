@@ -14,14 +14,16 @@ from functools import partial
 
 import sqlalchemy as sa
 
-from polyshare.api import ROLE_NAMES, Revoke
+from polyshare.api import ROLE_NAMES, Retrain, Revoke
 from polyshare.catalogue import roles, tables
 from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.jobs import job_of
 from polyshare.catalogue.moves import current_aliases, newest_move
+from polyshare.catalogue.retraining import RULES, read_rule, rules_of
 from polyshare.catalogue.stages import last_among
-from polyshare.catalogue.tables import assets, evaluation_grants, grants, tokens, webhooks
+from polyshare.catalogue.tables import assets, evaluation_grants, tokens, webhooks
 from polyshare.context import Ports
+from polyshare.domain import decoding
 from polyshare.domain.assets import CANCELLED_BY, Access, Caller, Role, alias_reference
 from polyshare.domain.saved import WORK_PRUNED
 from polyshare.errors import Conflict
@@ -30,6 +32,8 @@ from polyshare.operations.governance import aliases, prune_work, recall
 from polyshare.operations.governance.following import pass_on
 from polyshare.operations.jobs.results import fail
 from polyshare.operations.journal.changes import Change, Shared, SharedToEvaluate, Unshared, VisibilitySet
+from polyshare.operations.readers import read_grants
+from polyshare.operations.retraining.rules import retrain
 from polyshare.operations.rule import ACKNOWLEDGED
 
 REGISTERED = sa.select(assets.c.id).where(ACKNOWLEDGED, assets.c.record.is_not(None)).order_by(assets.c.created)
@@ -47,6 +51,7 @@ class Withdrawal:
 def of_assets(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdrawal]:
     """In an order in which they can be repeated: erasures are last, because they also change other assets."""
     known = set(later.scalars(REGISTERED))
+    yield from _ended_rules(earlier, later)
     erasures = []
     for asset_id in filter(known.__contains__, earlier.scalars(REGISTERED).all()):
         before = get_asset(earlier, asset_id)
@@ -75,6 +80,16 @@ def of_credentials(earlier: sa.Connection, later: sa.Connection) -> Iterator[Wit
             was_lowered = member.decision is not None or member.role < max(former_roles)
             if was_lowered and member != before[person]:
                 yield Withdrawal(organisation, _command("token", "role", person, ROLE_NAMES[member.role]))
+
+
+def _ended_rules(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdrawal]:
+    """A rule that was replaced is removed too: the training of the later one may be lost."""
+    for rule in map(read_rule, earlier.execute(RULES).all()):
+        kept = rules_of(later, rule.organisation, rule.name).get(rule.alias)
+        if kept is None or kept.at != rule.at:
+            model = get_asset(earlier, rule.asset)
+            words = ["alias", "retrain", alias_reference(model, rule.alias), "--stop"]
+            yield _of(model, words, partial(_remove_rule, alias=rule.alias))
 
 
 def _recalls(earlier: sa.Connection, later: sa.Connection, before: Asset, after: Asset) -> Iterator[Withdrawal]:
@@ -108,11 +123,9 @@ def _lost_readers(earlier: sa.Connection, later: sa.Connection, before: Asset, a
 
 
 def _grants(connection: sa.Connection, asset: str) -> dict[str, Shared]:
-    found = {}
-    for table, kind in ((grants, Shared), (evaluation_grants, SharedToEvaluate)):
-        for row in connection.execute(sa.select(table).where(table.c.asset == asset)).mappings():
-            found[row["organisation"]] = kind(**{name: row[name] for name in kind.__struct_fields__})
-    return found
+    rows = connection.execute(sa.select(evaluation_grants).where(evaluation_grants.c.asset == asset))
+    to_evaluate = {row.organisation: decoding.convert(row, SharedToEvaluate, from_attributes=True) for row in rows}
+    return {**read_grants(connection, asset), **to_evaluate}
 
 
 def _of(asset: Asset, words: list[str], repeat: Callable[[Asset, Ports], object]) -> Withdrawal:
@@ -140,6 +153,10 @@ def _revoke(asset: Asset, ports: Ports, body: Revoke) -> None:
 
 def _remove_alias(asset: Asset, ports: Ports, reference: str) -> None:
     aliases.remove_alias(ports, _admin(asset), reference)
+
+
+def _remove_rule(asset: Asset, ports: Ports, alias: str) -> None:
+    retrain(ports, _admin(asset), asset.id, Retrain(alias=alias, dataset=None))
 
 
 def _prune(asset: Asset, ports: Ports) -> None:

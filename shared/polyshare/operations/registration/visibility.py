@@ -52,10 +52,10 @@ def _keeps_choice(connection: sa.Connection, model: NewAsset, like: Asset) -> bo
         return False
     resumed = sa.select(parents.c.parent).where(parents.c.asset == model["id"], parents.c.role == RESUMED)
     resumes_another = connection.scalar(resumed) not in (None, like.id)
-    return not resumes_another and _names_of_data(connection, model["id"]) <= _names_of_data(connection, like.id)
+    return not resumes_another and names_of_data(connection, model["id"]) <= names_of_data(connection, like.id)
 
 
-def _names_of_data(connection: sa.Connection, model: str) -> set[tuple[str, str]]:
+def names_of_data(connection: sa.Connection, model: str) -> set[tuple[str, str]]:
     inputs = sa.select(assets.c.organisation, sa.func.coalesce(assets.c.name, assets.c.id))
     inputs = inputs.join(parents, parents.c.parent == assets.c.id)
     inputs = inputs.where(parents.c.asset == model, parents.c.role.not_in((PACKAGES, RESUMED)))

@@ -14,12 +14,15 @@ import sqlalchemy as sa
 
 from polyshare.api import WEBHOOK_EVENTS, WebhookData
 from polyshare.catalogue.assets import get_asset
+from polyshare.catalogue.retraining import Round, of_alias
 from polyshare.catalogue.tables import deliveries, webhooks
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind
+from polyshare.domain.decoding import convert
 from polyshare.errors import NotFound
 from polyshare.events import Event
 from polyshare.operations.access import find
+from polyshare.operations.evaluations.round_views import seen_round
 from polyshare.operations.evaluations.views import seen_by_id
 from polyshare.operations.rule import models_of
 from polyshare.operations.webhooks import queue
@@ -112,6 +115,13 @@ def _of_asset(connection: sa.Connection, caller: Caller, row: sa.Row[Any], now: 
         return None
     if asset.erased is not None and row.event != "revoked":
         return None
+    detail = dict(row.detail)
+    if "round" in detail:
+        query = of_alias(asset.organisation, asset.name, detail["alias"]).filter_by(topic=detail["round"])
+        state = connection.scalar(query)  # a restore may have lost it
+        detail["round"] = state and seen_round(connection, caller, asset.organisation, convert(state, Round), now)
+        if detail["round"] is None:
+            return None
     translation_of = None
     if model := models_of(connection, [asset]).get(asset.id):
         with suppress(NotFound):
@@ -127,7 +137,7 @@ def _of_asset(connection: sa.Connection, caller: Caller, row: sa.Row[Any], now: 
         revoked=asset.revoked is not None,
         translation_of=translation_of,
         reason={"failed": asset.reason, "revoked": asset.revocation_reason}.get(row.event),
-        **row.detail,
+        **detail,
     )
 
 

@@ -30,6 +30,7 @@ from polyshare.operations.reading.log import log_piece
 from polyshare.operations.reading.overview import summaries
 from polyshare.operations.reading.status import status as status_of
 from polyshare.operations.registration.caveats import gpu_warnings
+from polyshare.operations.retraining.rules import with_rules
 from polyshare.page import formats
 from polyshare.page.answers import Page
 from polyshare.page.views import charts, curves, sections, trial
@@ -40,7 +41,7 @@ from polyshare.verify.document import content_of, data_report, facts, files_of, 
 from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call
 
-_TABS = ("card", "files", "training", "onnx", "scores", "leaderboard", "lineage", "settings")
+_TABS = ("card", "files", "training", "onnx", "scores", "leaderboard", "aliases", "lineage", "settings")
 _FILES, _CURVES = 100, 12  # on one page
 _EVALUATION, _LOG_SHOWN = 2 * 1024 * 1024, 50_000  # bytes
 
@@ -86,6 +87,8 @@ def asset(call: Call[None, AssetQuery]) -> Answer:
             values |= _scores(call, status)
         if tab == "leaderboard":
             values |= _leaderboard(call, status)
+        if tab == "aliases":
+            values["aliases"] = with_rules(ports, caller, status.id)
         if tab == "lineage":
             values["family"] = lineage(ports, caller, status.id)
         if tab == "files":
@@ -109,6 +112,7 @@ def _tabs(status: api.Status, document: api.AssetDocument | None, *, governs: bo
         "onnx": has_files and status.kind != "dataset" and not is_evaluation,
         "scores": has_files and status.kind != "dataset",
         "leaderboard": document is not None and status.kind == "dataset",
+        "aliases": document is not None and status.name is not None,
         "lineage": document is not None,
         "settings": governs and not status.erased,
     }

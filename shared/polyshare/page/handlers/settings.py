@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from polyshare import api
-from polyshare.domain.assets import Visibility
+from polyshare.domain.assets import Role, Visibility, alias_reference, check_alias
 from polyshare.domain.row_values import Reveal
 from polyshare.errors import Invalid, NotFound
+from polyshare.operations.access import organisation_of
 from polyshare.operations.governance import govern, recall
 from polyshare.operations.governance.impact import impact as impact_of
 from polyshare.operations.jobs.cancel import cancel
@@ -34,7 +35,7 @@ def act(call: Call[dict[str, str]]) -> Answer:
             cancel(ports, caller, ref)
             tab = ""
         case "share":
-            govern.share(ports, caller, ref, api.Share(organisation=organisation, reveal=reveal))
+            govern.share(ports, caller, _shared(call), api.Share(organisation=organisation, reveal=reveal))
         case "unshare":
             govern.unshare(ports, caller, ref, api.Unshare(organisation=organisation))
         case "visibility":
@@ -55,6 +56,15 @@ def act(call: Call[dict[str, str]]) -> Answer:
     except NotFound:  # an admin governs private assets without reading them
         return Answer(303, Redirect("/"))
     return Answer(303, Redirect(path_of(ref) + tab))
+
+
+def _shared(call: Call[dict[str, str]]) -> str:
+    """The asset, or its alias if the form has one. Raises Forbidden unless an admin shares an alias."""
+    if not (alias := call.body.get("alias")):
+        return call.path["ref"]
+    status = status_of(call.ports, call.caller, call.path["ref"])
+    organisation_of(call.caller, status.organisation, role=Role.ADMIN)
+    return alias_reference(status, check_alias(alias))
 
 
 def _title(call: Call, asset: str) -> str:

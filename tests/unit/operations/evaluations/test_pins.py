@@ -7,7 +7,7 @@ from harness.worlds.scored_models import add_bad_model, add_model, add_rows, eva
 from harness.worlds.scored_models import translation as translation_files
 from harness.worlds.world import ADMIN, ALICE, CAROL, World
 from polyshare.catalogue.tables import stages
-from polyshare.errors import Conflict, Forbidden
+from polyshare.errors import Forbidden
 from polyshare.operations.evaluations.pins import PINNED
 from polyshare.operations.reading.archive import translation_of
 from polyshare.operations.reading.status import status

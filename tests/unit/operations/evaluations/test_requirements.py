@@ -15,6 +15,7 @@ from harness.worlds.scored_models import (
 from harness.worlds.vouched_registry import vouched_registry
 from harness.worlds.world import ADMIN, ALICE, CAROL, World
 from polyshare.api import Score
+from polyshare.cli import main
 from polyshare.client.profile import save_profile
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
 from polyshare.operations.recovery.rebuild import rebuild
@@ -299,3 +300,15 @@ def test_the_hubs_tags_and_mlflows_aliases_and_stages_obey(tmp_path, monkeypatch
         with pytest.raises(MlflowException, match=r"is not >= 0\.9"):
             mlflow.transition_model_version_stage("late", "2", "Production")
         assert mlflow.transition_model_version_stage("late", "1", "Production").current_stage == "Production"
+
+
+def test_only_the_command_line_advises_its_option_to_wait(tmp_path, monkeypatch, capsys):
+    with vouched_registry(tmp_path / "registry") as (server, profile):
+        server.world.imported(name="late")
+        add_rows(server.world)
+        refused = server.call("evaluate", "POST", "/", {"model": "acme/late", "dataset": "acme/march"})
+        assert (refused.status, refused.json["unfinished"], b"--wait" in refused.body) == (409, True, False)
+        save_profile(tmp_path / "profile.json", {"url": profile.url, "token": profile.token, "organisation": "acme"})
+        monkeypatch.setenv("POLYSHARE_CONFIG", str(tmp_path / "profile.json"))
+        assert main(["evaluate", "acme/late", "--dataset", "acme/march"]) != 0
+    assert "translate it, or add --wait" in capsys.readouterr().err

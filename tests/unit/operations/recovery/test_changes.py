@@ -21,6 +21,7 @@ from polyshare.ports import Bucket
 
 STORED = [  # as releases wrote them, apart from `schema` and `at`
     {"change": "share", "organisation": "other", "by": "alice", "expires": None},
+    {"change": "share", "organisation": "other", "by": "ada", "expires": None, "aliases": ["production"]},
     {"change": "share to evaluate", "organisation": "other", "by": "alice", "expires": 9.5, "terms": {"columns": []}},
     {"change": "unshare", "organisation": "other"},
     {"change": "visibility", "visibility": "public"},
@@ -29,6 +30,7 @@ STORED = [  # as releases wrote them, apart from `schema` and `at`
     {"change": "alias", "alias": "a", "removed": False, "by": "alice", "id": "1", "address": "0x1", "sealed": {}},
     {"change": "alias record", "alias": "a", "columns": {"id": "1"}},
     {"change": "requirement", "alias": "a", "dataset": "1", "terms": None, "by": "ada"},
+    {"change": "retraining", "alias": "a", "topic": "rule", "state": None},
     {"change": "translation pinned", "translation": "1"},
     {"change": "translation unpinned", "translation": None},
     {"change": "attest", "attestation": {"outcome": "MATCH"}},
@@ -98,6 +100,8 @@ def make_every_change(world):
     world.govern("require", model.id, {"alias": "production", "dataset": dataset.id, "where": ["f1>=0.9"]}, ADMIN)
     translation = evaluate(world, model, dataset).translation
     world.govern("alias", model.id, {"alias": "production"})
+    world.govern("share", "acme%2Flate@production", {"organisation": "fourth"}, ADMIN)
+    world.govern("retrain", model.id, {"alias": "production", "dataset": "acme/other", "like": trained}, ADMIN)
     world.govern("unrequire", model.id, {"alias": "production"}, ADMIN)
     world.govern("attest", translation, {"outcome": "MATCH", "machine": {"cpu": "any"}})
     world.govern("visibility", translation, {"visibility": "private"})

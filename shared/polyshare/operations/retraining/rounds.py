@@ -1,0 +1,232 @@
+"""The rounds of a retraining rule: train, translate, evaluate, promote.
+
+An alias has one round at a time, and the next one takes the dataset's newest version. Each step derives a round's next
+state from the stored one, with requests that are idempotent. A state is saved only if its predecessor is still stored.
+So any process can continue a round, at any time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
+
+import sqlalchemy as sa
+from msgspec.structs import replace
+
+from polyshare.api import Evaluate, RegisterModel, Requirement, SetAlias, Uploading
+from polyshare.catalogue.assets import Asset, get_asset
+from polyshare.catalogue.locks import lock_asset
+from polyshare.catalogue.moves import newest_move
+from polyshare.catalogue.retraining import RULES, Comparison, Round, Rule, last_round, read_rule, rules_of
+from polyshare.catalogue.tables import assets, parents, retraining
+from polyshare.context import Ports
+from polyshare.domain.assets import COMPLETE, Caller, Role, State, Visibility
+from polyshare.domain.bounds import read_bounds
+from polyshare.errors import Conflict, NotFound, PolyshareError, Unavailable
+from polyshare.operations.access import find
+from polyshare.operations.evaluations import pins
+from polyshare.operations.evaluations.admission import met_by, why_not_admitted
+from polyshare.operations.evaluations.evidence import is_live, rival_of
+from polyshare.operations.evaluations.requirements import requirements_for
+from polyshare.operations.governance.aliases import holder_of, move_alias, usable_version
+from polyshare.operations.governance.leaks import row_values_of
+from polyshare.operations.governance.moves import lock_aliases
+from polyshare.operations.governance.succession import Succession
+from polyshare.operations.registration.evaluations import evaluate
+from polyshare.operations.registration.like import find_readable, with_defaults
+from polyshare.operations.registration.models import register_model
+from polyshare.operations.registration.translations import translate_trained
+from polyshare.operations.retraining.rules import acting_admin, save_round
+from polyshare.operations.usable import check_usable, is_usable
+
+_MOVER = " (retraining rule)"  # follows the admin's name in the alias's history; no token can have this name
+
+
+class _Outdated(Exception):
+    """Another process has changed the rule or its last round."""
+
+
+def advance_after(ports: Ports, results: Collection[str]) -> None:
+    """Continue the rules of the organisations in which these jobs have ended."""
+    organisations = sa.select(assets.c.organisation).where(assets.c.id.in_(results))
+    with ports.catalogue.reading() as connection:
+        rows = connection.execute(RULES.where(retraining.c.organisation.in_(organisations))).all()
+    for row in rows:
+        advance(ports, read_rule(row))
+
+
+def advance(ports: Ports, rule: Rule) -> None:
+    """Take all steps that need not wait for a job or for new data. Raises only errors that a retry can resolve."""
+    while not ports.ending():
+        with ports.catalogue.reading() as connection:
+            last = last_round(connection, rule)
+        try:
+            following = _next_state(ports, rule, last)
+            if following is None:
+                return
+            if following.outcome == "promoted":
+                continue  # it was saved with the move
+            with _locked(ports, rule, last, following) as connection:
+                save_round(connection, ports, rule, following)
+        except _Outdated:
+            return
+
+
+def _next_state(ports: Ports, rule: Rule, last: Round | None) -> Round | None:
+    if last is None or last.outcome != "running":
+        return _new_round(ports, rule, last)
+    try:
+        with ports.catalogue.reading() as connection:
+            admin = acting_admin(connection, rule, ports.clock.now())
+        if last.model is None:
+            return replace(last, model=_train(ports, admin, rule, last))
+        return _continue(ports, admin, rule, last, last.model)
+    except PolyshareError as error:
+        if isinstance(error, Unavailable) or error.status >= 500:
+            raise
+        return replace(last, outcome="failed", reason=error.message)
+
+
+def _new_round(ports: Ports, rule: Rule, last: Round | None) -> Round | None:
+    """A stopped rule gets rounds too. They fail at once, which tells the webhooks."""
+    now = ports.clock.now()
+    with ports.catalogue.reading() as connection:
+        try:
+            dataset = find(connection, rule.creator, rule.dataset, now)  # the newest usable version, if there is one
+        except NotFound:
+            return None
+        handled = last.version if last and last.rule == rule.at else rule.after
+        if dataset.state not in COMPLETE or (dataset.version or 0) <= handled:
+            return None
+        like = get_asset(connection, rule.like)
+        holder = holder_of(connection, get_asset(connection, rule.asset), rule.alias) or like
+    is_private = Visibility.PRIVATE in (like.visibility, holder.visibility)
+    return Round(dataset=dataset.id, version=dataset.version or 0, rule=rule.at, started=now, is_private=is_private)
+
+
+def _train(ports: Ports, admin: Caller, rule: Rule, state: Round) -> str:
+    """Repeat the rule's training, with the new version in each channel that had a version of the dataset."""
+    inputs = sa.select(parents.c.role).join(assets, assets.c.id == parents.c.parent)
+    inputs = inputs.where(parents.c.asset == rule.like, assets.c.organisation + "/" + assets.c.name == rule.dataset)
+    with ports.catalogue.reading() as connection:
+        channels = dict.fromkeys(connection.scalars(inputs).all() or ["dataset"], state.dataset)
+    changes = RegisterModel(
+        organisation=rule.organisation,
+        name=rule.name,
+        visibility=Visibility.PRIVATE if state.is_private else None,
+        dataset=channels.pop("dataset", None),
+        inputs=channels,
+        translate=True,
+    )
+    request = with_defaults(ports, admin, changes, find_readable(ports, admin, rule.like))
+    request.visibility_like = None  # only a promoted model gets more readers than its data
+    if request.image.startswith("uv:"):  # today's environment; an image is code, so it keeps its digest
+        request.image = request.image.partition("@")[0]
+    key = f"retrain {rule.organisation}/{rule.name}@{rule.alias} {state.dataset}"
+    answer = register_model(ports, admin, request, key)
+    if isinstance(answer, Uploading):
+        if answer.missing:
+            raise Conflict("the stored source of the rule's training is damaged: run polyshare check")
+        raise Unavailable("the source of a retraining is still being checked")
+    return answer.id
+
+
+def _continue(ports: Ports, admin: Caller, rule: Rule, state: Round, model_id: str) -> Round | None:
+    """The step after the jobs that have ended. None while one is running."""
+    with ports.catalogue.reading() as connection:
+        model = get_asset(connection, model_id)
+        check_usable(connection, model, model.reference, "the rule continues with the dataset's next version")
+    if model.state == State.TRAINED:
+        translate_trained(ports, model_id)  # its own event may come later
+    with ports.catalogue.reading() as connection:
+        translation = pins.newest_translation(connection, pins.registrant_of(model), model, ports.clock.now())
+        evaluations = [job for one in state.comparisons for job in (one.evaluation, one.previous)]
+        jobs = [model, *(get_asset(connection, job) for job in (translation, *evaluations) if job)]
+    if failed := next((job for job in jobs if job.state == State.FAILED), None):
+        noun = "training" if failed is model else failed.kind.noun
+        return replace(state, outcome="failed", reason=f"the {noun} failed", failed_job=failed.id)
+    if any(job.state not in COMPLETE for job in jobs):
+        return None
+    if translation is None:
+        return replace(state, outcome="failed", reason="the model has no ONNX translation", failed_job=model_id)
+    comparisons = list(_compare(ports, admin, model, translation, rule.alias))
+    if comparisons != state.comparisons:
+        return replace(state, comparisons=comparisons)
+    return _promote(ports, rule, state, model)
+
+
+def _compare(ports: Ports, admin: Caller, model: Asset, translation: str, alias: str) -> Iterator[Comparison]:
+    """Request the evaluations for each requirement. Those that exist are not repeated."""
+
+    def evaluation(scored: str, terms: Requirement) -> str:
+        body = Evaluate(model=scored, dataset=terms.dataset_id, parameters=terms.parameters)
+        return evaluate(ports, admin, replace(body, organisation=model.organisation))[0]
+
+    now = ports.clock.now()
+    with ports.catalogue.reading() as connection:
+        required = requirements_for(connection, model, alias)
+        unpinned = _awaited_by_holder(connection, model, alias, now) if any(one.no_worse for one in required) else None
+        rivals = [unpinned or _rival(connection, admin, model, terms, alias, now) for terms in required]
+    for terms, rival in zip(required, rivals, strict=True):
+        bounded = [bound.metric for text in terms.where for bound in read_bounds(text)]
+        metrics = list(dict.fromkeys([*bounded, *terms.no_worse]))
+        yield Comparison(metrics, evaluation(translation, terms), evaluation(rival, terms) if rival else None)
+
+
+def _awaited_by_holder(connection: sa.Connection, model: Asset, alias: str, now: float) -> str | None:
+    """The holder's translation, if it ended after the requirement was set. Its scores make it the rival."""
+    holder = holder_of(connection, model, alias)
+    if holder is None or not is_usable(connection, holder) or pins.served_translation(connection, holder, now):
+        return None
+    newest = pins.newest_translation(connection, pins.registrant_of(holder), holder, now)
+    translation = get_asset(connection, newest) if newest else None
+    return newest if translation and is_live(translation) and translation.state == State.TRANSLATED else None
+
+
+def _rival(
+    connection: sa.Connection, admin: Caller, model: Asset, terms: Requirement, alias: str, now: float
+) -> str | None:
+    """The translation whose scores a requirement needs for `no_worse`, or that has them already."""
+    rival = rival_of(connection, model, alias, now)
+    if rival is None or rival.translation is None:
+        return None
+    return rival.translation.id if terms.no_worse or met_by(connection, admin, terms, rival.model, now) else None
+
+
+def _promote(ports: Ports, rule: Rule, state: Round, model: Asset) -> Round:
+    """Move the alias and end the round in one transaction. Other outcomes are only returned."""
+    findings = row_values_of(ports, model)
+    with _locked(ports, rule, state, state) as connection:
+        now = ports.clock.now()
+        mover = Caller(acting_admin(connection, rule, now).subject + _MOVER, {rule.organisation: Role.ADMIN})
+        model = usable_version(connection, mover, model.id, SetAlias(alias=rule.alias), now)
+        holder = holder_of(connection, model, rule.alias)
+        if holder is None or holder.id != model.id:
+            if problem := why_not_admitted(connection, model, rule.alias, now):
+                return replace(state, outcome="not good enough", reason=problem)
+            if _is_overruled(connection, rule, state, model):
+                return replace(state, outcome="superseded", reason="somebody moved the alias after these data came")
+            plan = Succession(connection, rule.alias, holder, model, findings, now).for_all_readers() if holder else []
+            move_alias(connection, ports, mover, model, rule.alias, removed=False, plan=plan)
+        promoted = replace(state, outcome="promoted")
+        save_round(connection, ports, rule, promoted)
+    return promoted
+
+
+def _is_overruled(connection: sa.Connection, rule: Rule, state: Round, model: Asset) -> bool:
+    """Whether a person's move, such as a rollback, is newer than the round's data."""
+    move = newest_move(connection, model, rule.alias)
+    return move is not None and move.at > get_asset(connection, state.dataset).created and not move.by.endswith(_MOVER)
+
+
+@contextmanager
+def _locked(ports: Ports, rule: Rule, stored: Round | None, following: Round) -> Iterator[sa.Connection]:
+    """A transaction in which a round can be saved. Raises _Outdated."""
+    with ports.catalogue.transaction() as connection:
+        version = lock_asset(connection, following.model or rule.asset)
+        assert version is not None
+        lock_aliases(connection, version)
+        current = rules_of(connection, rule.organisation, rule.name).get(rule.alias)
+        if current != rule or last_round(connection, rule) != stored:
+            raise _Outdated
+        yield connection
