@@ -23,6 +23,7 @@ nav:
       - docs/tutorials/csv-to-server.md
       - docs/tutorials/pytorch-to-server.md
       - docs/tutorials/sensor-to-server.md
+      - docs/tutorials/bucket-to-fleet.md
       - docs/tutorials/join-a-team.md
       - docs/install.md
       - docs/concepts.md
@@ -37,6 +38,7 @@ nav:
       - docs/recipes.md
       - docs/scores.md
       - docs/evaluations.md
+      - docs/retraining.md
       - docs/translation.md
       - docs/pretrained.md
       - docs/serving.md

@@ -12,14 +12,14 @@ from pathlib import Path
 
 import pytest
 
-from harness.machines.machine import Machine, s3
+from harness.machines.machine import Machine, s3, wait_until
 from harness.paths import ROOT
 from polyshare.client import Client
 
 NIGHTS, BAD_NIGHT, ERASED_NIGHT = 30, 10, 20
 COST_OF_A_SUBFOLDER = 256 * 1024  # bytes in each version: its last pack is stored again
 RECIPE = (ROOT / "docs/buckets.md").read_text("utf-8").partition("## A folder that grows")[2]
-REQUIREMENT, NIGHTLY = re.findall(r"```shell\n(.*?)```", RECIPE, re.DOTALL)[:2]
+RULE, NIGHTLY = re.findall(r"```shell\n(.*?)```", RECIPE, re.DOTALL)[:2]
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.skipif(not shutil.which("aws"), reason="needs the AWS CLI")]
 
@@ -63,6 +63,9 @@ def test_a_month_of_nights(tmp_path):
             while not is_over.wait(1.0):
                 upload_next()
 
+        def outcomes():
+            return [one.outcome for one in client.aliases("local/load").rules[0].rounds]
+
         def run(script):
             return subprocess.run(["bash", "-ec", script], env=machine.environ, capture_output=True, text=True)
 
@@ -76,10 +79,17 @@ def test_a_month_of_nights(tmp_path):
                 put("north/00000-12:00-AA.csv", b"the name of another file, in capitals")
             if night == ERASED_NIGHT:
                 put("personal.csv", readings("personal"))
-            done = run(NIGHTLY)
-            assert done.returncode == (night == BAD_NIGHT), f"night {night}: {done.stdout}{done.stderr}"
+            assert run(NIGHTLY).returncode == 0
             if night == 1:
-                assert run(REQUIREMENT).returncode == 0
+                wait_until(lambda: [one for one in client.list(name="meters").assets if one.state == "registered"])
+                training = ("--dataset", "local/meters", "--image", "uv:sklearn", "--param", "estimator=ridge")
+                machine.polyshare("model", "add", *training, "--name", "load", "--follow")
+                assert run(RULE).returncode == 0
+            elif night == BAD_NIGHT:
+                wait_until(lambda: client.status("local/meters").inbox_failure)
+            else:
+                promoted = ["promoted"] * (night - 1 - (night > BAD_NIGHT))
+                wait_until(lambda expected=promoted: outcomes() == expected, 300)
             if night == BAD_NIGHT:
                 assert "ignore case" in client.status("local/meters").inbox_failure
                 bucket.delete_object(Bucket=key.bucket, Key="local/meters/north/00000-12:00-AA.csv")

@@ -1,8 +1,5 @@
 """Webhooks of a real registry, read with the libraries that receivers use."""
 
-import re
-import subprocess
-import sys
 from contextlib import ExitStack
 
 import pytest
@@ -11,8 +8,6 @@ from standardwebhooks import Webhook
 
 from harness.machines.machine import Machine, wait_until
 from harness.paths import ROOT
-from harness.samples.parcels import changed, parcels, text, write
-from harness.servers.http_server import free_port
 from harness.servers.receiver import receiving
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
@@ -56,28 +51,3 @@ def test_slow_receivers_delay_nobody_else(machine):
         assert [hook.failure for hook in client.webhooks().webhooks] == [None] * 7  # no attempt has timed out yet
         for hook in hooks:
             client.remove_webhook(hook.id)
-
-
-@pytest.mark.exhaustive
-def test_the_example_promotes_only_a_model_that_is_no_worse(machine, tmp_path):
-    def add(name, rows):
-        client.add_dataset(write(tmp_path / name, {"rows.csv": text(rows)}), name=name)
-
-    arguments = "local/parcels", "local/late@production", "local/holdout", str(free_port())
-    command = [sys.executable, ROOT / "examples/promote.py", *arguments]
-    wrong = {"yes": "no", "no": "yes"}.get
-    with machine.client() as client:
-        add("holdout", parcels(seed=1))
-        add("parcels", changed(parcels(seed=2), "late", wrong, range(60)))
-        client.add_model(dataset="local/parcels", image="uv:sklearn", name="late")
-        with subprocess.Popen(command, env=machine.environ, stdout=subprocess.PIPE, text=True) as example:
-            try:
-                lines = [example.stdout.readline() for _ in range(2)]
-                for rows in (parcels(seed=3), changed(parcels(seed=4), "late", wrong)):
-                    add("parcels", rows)
-                    lines += [example.stdout.readline() for _ in range(2)]
-            finally:
-                example.kill()
-        assert lines[2:4] == ["training local/late@2 on local/parcels@2\n", "promoted local/late@2\n"]
-        assert re.match(r"not promoted: .* the f1 of local/late@3 .* is worse than the f1 of local/late@2", lines[5])
-        assert client.document("local/late@production").version == 2
