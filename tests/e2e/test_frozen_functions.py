@@ -1,6 +1,7 @@
 """The main job on a platform without CPU between requests. No timer runs, so `sweep` can't hide stalled work."""
 
 import json
+from pathlib import Path
 
 import psutil
 import pytest
@@ -8,6 +9,7 @@ import pytest
 from harness.machines.machine import Machine, wait_until
 from harness.paths import ROOT
 from harness.servers.faas import freezing
+from polyshare.stack.timer import post_sweep
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
@@ -44,3 +46,21 @@ def test_a_model_is_registered_trained_translated_and_verified(frozen):
     assert worker.status() == psutil.STATUS_STOPPED
     assert not instances["sweep"].lines()
     assert dataset.id in {line.get("asset") for line in instances["register_dataset"].lines()}
+
+
+@pytest.mark.exhaustive
+def test_one_sweep_starts_a_retraining_and_the_events_finish_it(frozen):
+    machine, _ = frozen
+    settings = json.loads(machine.layout.settings.read_text())
+    penguins = ROOT / "examples/penguins"
+    with machine.client() as client:
+        for name, file in (("survey", "2007-2008.csv"), ("holdout", "2009.csv")):
+            client.add_dataset(penguins / file, name=name)
+        options = {"image": "uv:sklearn", "name": "penguin", "parameters": {"target": "species"}}
+        list(client.follow(client.add_model(dataset="local/survey", **options).id))
+        client.require("local/penguin@production", "local/holdout", where=["accuracy>0.9"])
+        client.retrain("local/penguin@production", "local/survey")
+        client.add_dataset(penguins / "2007-2008.csv", name="survey", metadata={"night": 2})
+        assert post_sweep(settings["functions_url"], Path(settings["event_token_file"]).read_text().strip())
+        wait_until(lambda: client.aliases("local/penguin").rules[0].rounds[0].outcome != "running", 300)
+        assert client.status("local/penguin@production").version == 2

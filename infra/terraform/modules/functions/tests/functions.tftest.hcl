@@ -193,6 +193,10 @@ run "every_container_is_confined" {
     condition     = output.rights == { runner = ["run-job", "sweep"] }
     error_message = "Functions other than run_job and sweep can start jobs."
   }
+  assert {
+    condition     = alltrue([for name in ["sweep", "translate"] : length(setintersection(var.functions[name].reaches, ["store", "registry"])) == 2])
+    error_message = "sweep and translate register the jobs of retrainings, so they need the store and the images' registry."
+  }
 }
 
 run "a_function_reaches_only_what_it_needs" {
