@@ -163,7 +163,7 @@ def test_every_door_refuses_a_raw_row(trainings, tmp_path):
             match=r"takes prepared values.*the model received other values.*Scaling by hand.*recipes.md",
         ):
             door(*arguments)
-    assert len(predictor.predict(row, {"prepared": "true"})) == 1
+    assert len(predictor.predict(row, DECLARED)) == 1
 
 
 def test_program_that_drops_rows_takes_raw_data(trainings, tmp_path):

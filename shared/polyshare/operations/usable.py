@@ -59,7 +59,9 @@ def why_other_answers(translation: Asset | None) -> str:
         return REFUTED
     result = Metadata.from_json(translation.result_metadata).values()
     warnings = [line for line in str(result.get("notes", "")).splitlines() if line.startswith("warning: ")]
-    return missing_step(warnings, str(result.get("framework")))
+    return missing_step(
+        warnings, str(result.get("framework")), takes_prepared=result.get("preprocessing") == "prepared"
+    )
 
 
 def is_usable(connection: sa.Connection, asset: Asset) -> bool:

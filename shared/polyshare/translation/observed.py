@@ -91,7 +91,7 @@ class ObservedModel(msgspec.Struct, frozen=True):
             target = None
         if names := self._scaled_columns(stated.get("steps")):
             kept["columns"] = names
-        of_own_inputs = {"without_steps": None, "ranges": [], "unused": [], "live": ""}
+        of_own_inputs: dict[str, Any] = {"without_steps": None, "ranges": [], "unused": [], "live": ""}
         return msgspec.structs.replace(
             self, signature={**kept, **stated}, preprocessing=preprocessing, target=target, **of_own_inputs
         )
