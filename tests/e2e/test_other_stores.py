@@ -204,3 +204,15 @@ def test_page_uploads_to_azure(on_azurite, browser, tmp_path):
         page.get_by_role("heading", name="local/from-page@1").wait_for()
     on_azurite.polyshare("fetch", "local/from-page", "-o", "from-page")
     assert (on_azurite.home / "from-page/two.bin").read_bytes() == (tmp_path / "two.bin").read_bytes()
+
+
+@pytest.mark.exhaustive
+def test_a_later_start_names_a_store_that_does_not_answer(tmp_path):
+    with emulating("azurite", tmp_path) as azurite, Registry(tmp_path / "home", azurite).running() as registry:
+        pass
+    try:
+        started = registry.polyshare("up", "--detach")
+    finally:
+        registry.polyshare("down", expect=None)
+    assert "waits for its object store" in started.stdout
+    assert f"{azurite.origin}" in started.stderr

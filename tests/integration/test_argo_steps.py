@@ -521,6 +521,8 @@ def test_only_runs_with_gpus_get_their_runtime_class(kube, platform, tmp_path, g
     workflow = Workflow(kube, job_of(platform, limits={"gpus": gpus}), tmp_path, runtime_class="nvidia")
     assert workflow.step().fetch()
     assert workflow.manifest()["spec"]["template"]["spec"].get("runtimeClassName") == runtime_class
+    (container,) = workflow.manifest()["spec"]["template"]["spec"]["containers"]
+    assert ({"name": "NVIDIA_VISIBLE_DEVICES", "value": "void"} in container["env"]) == (not gpus)
 
 
 def test_the_kubelet_ends_a_run_at_its_time_limit_and_keeps_its_log(kube: Kube, tmp_path: Path) -> None:

@@ -206,6 +206,14 @@ def test_an_old_product_is_named_with_the_version_to_install(examine: Examine) -
     assert found["Argo Workflows: workflow-controller"].advice == "upgrade Argo Workflows to 3.6 or newer"
 
 
+def test_an_argo_that_forgets_its_queues_gets_a_warning(examine: Examine) -> None:
+    def change(answers):
+        argo = named(answers, "/apis/apps/v1/deployments", "workflow-controller")
+        argo["spec"]["template"]["spec"]["containers"][0]["image"] = "quay.io/argoproj/workflow-controller:v4.0.5"
+
+    assert "4.0.6" in examine(change)["Argo's queues"].advice
+
+
 def test_a_controller_without_replicas_is_named(examine: Examine) -> None:
     def change(answers: dict[str, Any]) -> None:
         argo = named(answers, "/apis/apps/v1/deployments", "workflow-controller")

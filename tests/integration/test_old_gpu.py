@@ -37,7 +37,7 @@ def test_env_install_warns_first(machine: Machine, name: str, warns: bool) -> No
 def test_doctor_installs_nothing_for_the_gpu(machine: Machine) -> None:
     (finding,) = machine.json("doctor", "--gpu", expect=1)["findings"]
     assert PROBLEM in finding["found"]
-    assert "oci: image with CUDA 12.6 wheels" in finding["mend"]
+    assert "oci: image with cuDNN 9.10 and CUDA 12.6 wheels" in finding["mend"]
 
 
 def test_doctor_names_the_gpu_without_failing_for_it(machine: Machine) -> None:

@@ -164,6 +164,16 @@ def test_inbox_folder_becomes_a_dataset_with_a_status_file(server: Server) -> No
     assert len(files) == 2
 
 
+def test_empty_objects_that_stand_for_folders_are_no_files(azure: Azure) -> None:
+    name = f"inbox-{uuid4().hex[:8]}"
+    azure.container(name)
+    files = ["acme/empty", "acme/sales.csv", "acme/sales/_SUCCESS", "acme/sales/year=2026/part-0.csv"]
+    for key in (*files, "acme", "acme/sales", "acme/sales/year=2026"):
+        azure.put(name, key, b"")
+    assert [item.key for item in azure.inbox(name).list()] == files
+    assert azure.inbox(name).find("acme/sales") is None
+
+
 def test_malformed_key_does_not_hide_other_folders(azure: Azure, caplog: pytest.LogCaptureFixture) -> None:
     name = f"inbox-{uuid4().hex[:8]}"
     azure.container(name)

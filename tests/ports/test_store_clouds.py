@@ -9,6 +9,7 @@ from urllib.parse import parse_qs, urlsplit
 import httpx
 import pytest
 from azure.core.credentials import AccessToken
+from azure.storage.blob import BlobClient
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
@@ -44,13 +45,23 @@ def test_probe_passes_and_keeps_nothing(emulator):
     assert not store.all_keys(Bucket.BLOBS, "")
 
 
+def test_folders_of_spark_are_not_listed_in_the_inbox(azurite):
+    store = azurite.with_buckets(new_name())
+    store.create_buckets()
+    signed = store.sign_unchecked(Bucket.INBOX, "acme/sales/year=2026", size=0, seconds=60)
+    folder = BlobClient.from_blob_url(signed.url, api_version="2026-02-06")
+    folder.upload_blob(b"", overwrite=True, metadata={"hdi_isfolder": "true"})
+    store.put(Bucket.INBOX, "acme/sales/_SUCCESS", b"")
+    assert [item.key for item in store.list(Bucket.INBOX)] == ["acme/sales/_SUCCESS"]
+
+
 def test_missing_bucket_is_named(emulator):
     with pytest.raises(Misconfigured, match=r"lacks one of the .* absent-blobs, absent-journal, absent-inbox"):
         probe(emulator.service("absent"))
 
 
 def test_missing_role_is_named(emulator):
-    name, role = new_name(), {"azurite": "Storage Blob Data Contributor", "fake-gcs": "roles/storage.objectUser"}
+    name, role = new_name(), {"azurite": "Storage Blob Data Owner", "fake-gcs": "roles/storage.objectUser"}
     emulator.with_buckets(name)
 
     def reader(request, body):

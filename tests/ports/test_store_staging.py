@@ -4,6 +4,7 @@ import hashlib
 import random
 import time
 from dataclasses import replace
+from datetime import UTC, datetime
 from types import SimpleNamespace
 
 import httpx
@@ -233,5 +234,8 @@ def test_an_erasure_says_until_when_soft_delete_keeps_files(fake_gcs):
         assert store.head(Bucket.JOURNAL, f"{asset}/registration") == buried, "soft delete would keep that version too"
         kept.clear()
         world.clock.time += 7200
+        world.sweep()
+        assert world.row(assets, asset).erase_again is not None, "Google keeps them although it lists them no more"
+        world.clock.time = datetime(2031, 2, 4, tzinfo=UTC).timestamp()
         world.sweep()
         assert world.row(assets, asset).erase_again is None

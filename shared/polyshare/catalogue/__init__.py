@@ -15,6 +15,7 @@ from polyshare.catalogue import tables
 from polyshare.catalogue.engine import make_engine, purpose
 from polyshare.errors import Misconfigured, Unavailable
 
+_DISK_FULL = "53100"
 _UNDEFINED = ("42P01", "42703")  # SQLSTATE: no such table, no such column
 _log = logging.getLogger("polyshare")
 _READ_ONLY_OR_IDLE = "25"  # SQLSTATE class of errors from a server that is no longer the primary
@@ -85,4 +86,7 @@ class Catalogue:
 def _unavailable(error: Exception) -> Unavailable:
     """The reason is only logged: it can name the database's host and user."""
     _log.warning("catalogue: %s", str(getattr(error, "orig", None) or error).strip())
+    cause = getattr(error, "orig", None)
+    if getattr(cause, "sqlite_errorname", "") == "SQLITE_FULL" or getattr(cause, "sqlstate", "") == _DISK_FULL:
+        return Unavailable("the disk of the catalogue's database is full: its operator must free some space on it")
     return Unavailable("the catalogue's database is not available: its operator finds the reason in the log")

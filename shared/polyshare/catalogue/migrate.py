@@ -15,6 +15,7 @@ from polyshare.waiting import wait_until
 _SCRIPTS = Path(__file__).with_name("migrations")
 _LOCK = 0x706F6C7973686172  # number of PostgreSQL's advisory lock: "polyshar"
 _LOCK_SECONDS = 600.0  # maximum wait for a concurrent migration
+_INSUFFICIENT_PRIVILEGE = "42501"
 _FORMAT_1 = ("0001", "0002", "0003", "0004", "0005", "0006", "0007")
 
 
@@ -34,9 +35,16 @@ def upgrade(url: str) -> tuple[str | None, str]:
             _lock(guard)
             return _upgrade(connection), REVISION
     except DatabaseError as error:
-        raise Unavailable(f"the database could not be migrated: {error.orig}") from error
+        raise Unavailable(f"the database could not be migrated: {error.orig}{_remedy(engine, error)}") from error
     finally:
         engine.dispose()
+
+
+def _remedy(engine: sa.Engine, error: DatabaseError) -> str:
+    """In Azure, the owner of a database doesn't own its schema."""
+    if getattr(error.orig, "sqlstate", None) != _INSUFFICIENT_PRIVILEGE:
+        return ""
+    return f"\nAs the server's admin, run this in that database: GRANT ALL ON SCHEMA public TO {engine.url.username}"
 
 
 def check(url: str) -> str | None:

@@ -18,6 +18,7 @@ from polyshare.domain.assets import Kind
 REVOKED, REVOKED_ON_LEDGER = "revoked", "revoked on ledger"
 ERASURE_COMPLETE = "erasure complete"
 PURGED = "purged"  # the stage before it on the embedded stack; its detail names copies that remain
+SOFT_DELETE_ENDS = "soft delete ends"  # its time is when the store deletes an erased asset's files for good
 WORK_ERASED = "work files erased"  # of an erased asset: those of the trainings that read it are deleted
 PRUNED = "pruned"  # erased only to free its space, which needs no purge
 TRANSLATION_REGISTERED, NOT_TRANSLATED = "translation registered", "not translated"

@@ -49,7 +49,7 @@ class Target:
         if self.provider.needs_gpu:
             from polyshare.sandbox import cuda  # late: Windows can't import it
 
-            if cuda.uses_cuda_13(self.provider.environment) and cuda.are_all_old(cards := gpus.cards()):
+            if cuda.needs_turing(self.provider.environment) and cuda.are_all_old(cards := gpus.cards()):
                 raise Invalid(f"{cuda.problem(cards)}: {cuda.INFERENCE_ADVICE}")
         if self.provider.needs_gpu or self.gpu:
             found = gpus.gpu_devices()

@@ -21,7 +21,7 @@ from polyshare.domain.manifest import LIST, Entry, Manifest, pack_path
 from polyshare.errors import Mismatch
 from polyshare.jobs import outputs, results
 from polyshare.jobs.folders import JobFolders
-from polyshare.jobs.remote import MOST_URLS, JobUrl, Remote
+from polyshare.jobs.remote import MOST_URLS, RESULTS_PATIENCE, JobUrl, Remote
 from polyshare.transport.pool import Transfers, batches
 
 _AT_ONCE = 4  # transfers
@@ -135,7 +135,7 @@ def publish(
         each(put, batch, remote.outputs(wanted))
 
     for batch in part_batches(entry.size for entry in entries):
-        remote.retry(partial(upload, batch))
+        remote.retry(partial(upload, batch), RESULTS_PATIENCE)
 
 
 def _write(path: Path, data: bytes, start: int) -> None:

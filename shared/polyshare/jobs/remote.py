@@ -22,7 +22,7 @@ from polyshare.waiting import wait_until
 MOST_URLS = 500  # in one request
 _TIMEOUT = httpx.Timeout(30, read=120, write=120)
 _PATIENCE = 90.0  # seconds of retries before the attempt returns to the queue; a request alone can take longer
-_COMPLETE_PATIENCE = 3600.0  # a new attempt would take longer than most outages
+RESULTS_PATIENCE = 3600.0  # for a job's results: a new attempt would take longer than most outages
 _BACKOFF = Backoff(first=0.5, longest=8.0)
 _STOP = (401, 403, 404, 409, 410)
 _LATER = (408, 425, 429)
@@ -93,7 +93,7 @@ class Remote:
 
     def complete(self, completion: CompleteJob) -> None:
         """Report the outcome. Can be repeated."""
-        self._post("complete", msgspec.to_builtins(completion), patience=_COMPLETE_PATIENCE)
+        self._post("complete", msgspec.to_builtins(completion), patience=RESULTS_PATIENCE)
 
     def read(self, signed: JobUrl, start: int, length: int, size: int, what: str) -> bytes:
         """Read bytes of an object. Raises Conflict if it changed or was deleted, Unavailable if the URL fails."""
@@ -107,8 +107,9 @@ class Remote:
                 raise Conflict(f"object was deleted: {what}")
             if answer.status_code not in (200, 206):
                 raise Unavailable(f"the store answered {answer.status_code} for {what}")
+            _check_encoding(answer.headers, what)
             data = bytearray()
-            for chunk in answer.iter_raw():  # without decompression: an object may have a Content-Encoding
+            for chunk in answer.iter_raw():  # without decompression: a .gz file may have a Content-Encoding
                 data += chunk
                 if len(data) > length:
                     raise Mismatch(f"{what} is longer than the {size} bytes it should have")
@@ -122,7 +123,7 @@ class Remote:
         if answer.status_code not in (200, 201, 204, 412):  # 412: another attempt uploaded the same bytes
             raise Unavailable(f"the store answered {answer.status_code} to a part of {what}")
 
-    def retry(self, transfer: Callable[[], _T]) -> _T:
+    def retry(self, transfer: Callable[[], _T], patience: float = _PATIENCE) -> _T:
         """Repeat a transfer while the store does not answer. It must request its URLs itself, so they are new."""
 
         def attempt() -> _T:
@@ -131,7 +132,7 @@ class Remote:
             except (Unavailable, httpx.TransportError) as error:
                 raise Temporary(Unavailable(f"the store does not answer: {error}")) from error
 
-        return self._patiently(attempt, _PATIENCE)
+        return self._patiently(attempt, patience)
 
     def _signed(self, what: str, body: Mapping[str, Any], count: int) -> list[JobUrl | None]:
         answer = self._post(what, body)
@@ -181,6 +182,14 @@ def read_document(value: object) -> JobDocument:
         return decoding.convert({name: field for name, field in value.items() if field is not None}, JobDocument)
     except msgspec.ValidationError as error:
         raise Unavailable(f"{problem}: {error}") from error
+
+
+def _check_encoding(headers: httpx.Headers, path: str) -> None:
+    """Raises Invalid if the store would send other bytes than it has listed, or than the file's name promises."""
+    is_sent_packed = headers.get("content-encoding") == "gzip"
+    is_stored_packed = is_sent_packed or headers.get("x-goog-stored-content-encoding") == "gzip"
+    if is_stored_packed and not (is_sent_packed and path.lower().endswith((".gz", ".tgz"))):
+        raise Invalid(f"{path} has Content-Encoding: gzip in the bucket: upload it again without that header")
 
 
 def _is_problem(answer: httpx.Response) -> bool:

@@ -1,6 +1,6 @@
-"""The GPUs that are too old for the CUDA 13 wheels of `uv:` environments.
+"""The GPUs that are too old for the wheels of `uv:` environments: CUDA 13, and cuDNN since 9.11.
 
-On such a GPU, a program fails with "no kernel image is available", after a download of several GB.
+On such a GPU, a program fails with "no kernel image is available" or an error of cuDNN, after a download of several GB.
 """
 
 from __future__ import annotations
@@ -12,16 +12,16 @@ from polyshare.errors import NotFound
 from polyshare.sandbox import definitions, environment
 from polyshare.sandbox.gpus import GraphicsCard
 
-# The folders of the environments that run CUDA 13 on a GPU. translator-torch has the wheels too, but uses the CPU.
-ENVIRONMENTS = frozenset({"trainer-torch", "gate-gpu"})
-TRAINING_ADVICE = "train in your own oci: image with CUDA 12.6 wheels, or on the CPU with --gpus 0"
+# The folders of the environments that run these wheels on a GPU. translator-torch has them too, but uses the CPU.
+ENVIRONMENTS = frozenset({"trainer-torch", "trainer-tensorflow-gpu", "gate-gpu"})
+TRAINING_ADVICE = "train in your own oci: image with cuDNN 9.10 and CUDA 12.6 wheels, or on the CPU with --gpus 0"
 INFERENCE_ADVICE = "run models on the CPU with --provider cpu, or in your own ONNX Runtime for CUDA 12"
 ADVICE = f"{TRAINING_ADVICE}; {INFERENCE_ADVICE}"
-TURING = (7, 5)  # the lowest compute capability that CUDA 13 supports
+TURING = (7, 5)  # the lowest compute capability that these wheels support
 
 
-def uses_cuda_13(reference: str) -> bool:
-    """Whether an environment needs CUDA 13 on a GPU. False if that is unknown: for an image, or another release."""
+def needs_turing(reference: str) -> bool:
+    """Whether an environment can't use older GPUs. False if that is unknown: for an image, or another release."""
     if not reference.startswith("uv:"):
         return False
     try:
@@ -37,7 +37,7 @@ def is_old(card: GraphicsCard) -> bool:
 
 
 def are_all_old(cards: Sequence[GraphicsCard]) -> bool:
-    """Whether there are GPUs, and CUDA 13 supports none of them."""
+    """Whether there are GPUs, and all are older than Turing."""
     return bool(cards) and all(map(is_old, cards))
 
 
@@ -51,4 +51,4 @@ def old_devices(cards: Sequence[GraphicsCard]) -> frozenset[Path]:
 def problem(cards: Iterable[GraphicsCard]) -> str:
     """A sentence that names the old GPUs among these."""
     models = ", ".join(sorted({card.model for card in cards if is_old(card)}))
-    return f"CUDA 13 needs a Turing GPU or a newer one (compute capability 7.5), and does not support {models}"
+    return f"polyshare's CUDA needs a Turing GPU or a newer one (compute capability 7.5), and does not support {models}"

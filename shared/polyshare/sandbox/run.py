@@ -20,6 +20,7 @@ from polyshare.sandbox.limits import Limits
 ENVIRONMENT = "/opt/polyshare/environment"  # the Python environment, in the sandbox
 PROGRAMS = "/opt/polyshare/programs"  # the environment's programs, in the sandbox: train.py, translate.py, …
 HOME = "/home/job"
+NO_GPUS = {"NVIDIA_VISIBLE_DEVICES": "void"}  # images such as PyTorch's set it to all, which NVIDIA's runtime obeys
 NO_TELEMETRY = {"ORT_DISABLE_TELEMETRY": "1"}  # of ONNX Runtime, which converters and users' code import too
 
 Status = Literal["done", "failed", "time", "memory", "disk", "files", "processes", "cancelled"]

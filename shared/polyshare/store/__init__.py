@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from polyshare.errors import TooLarge
 
+CHECK_STORE = ": check that it runs, and that the registry can reach it"
+
 
 def check_size(data: bytes, limit: int, key: str) -> bytes:
     """Return the data unchanged; raises TooLarge above `limit` bytes."""

@@ -98,8 +98,9 @@ class AzureStore(CloudStore):
         return b""
 
     def list(self, bucket: Bucket, prefix: str = "", *, after: str = "") -> Iterator[StoredObject]:
-        for blob in self._listing(bucket, prefix, start_from=max(after, prefix) if after else None):
-            if blob.name != after:
+        include = ["metadata"] if bucket is Bucket.INBOX else None
+        for blob in self._listing(bucket, prefix, include=include, start_from=max(after, prefix) if after else None):
+            if blob.name != after and not _is_folder(blob):
                 yield StoredObject(blob.name, blob.size, blob.etag.strip('"'), blob.last_modified.timestamp())
 
     def sign_get(self, bucket: Bucket, key: str, *, seconds: int, if_match: str | None = None) -> Signed:
@@ -215,8 +216,9 @@ class AzureStore(CloudStore):
             return Misconfigured(f"{store} lacks one of the containers {', '.join(self._buckets.values())}: create it")
         if code == "AuthorizationPermissionMismatch":
             return Misconfigured(
-                f"{store} refuses this process's identity: give it the role Storage Blob Data Contributor on the"
-                f" storage account {self._account}. A new role can take ten minutes to apply"
+                f"{store} refuses this process's identity: give it the role Storage Blob Data Owner on the storage"
+                f" account {self._account}, since lower roles can't delete versions. A new role can take ten minutes"
+                " to apply"
             )
         if status in (401, 403):
             return Misconfigured(
@@ -245,6 +247,12 @@ def _credential_for(url: StoreUrl, given: str | TokenCredential | None) -> Azure
     from azure.identity import DefaultAzureCredential
 
     return given or DefaultAzureCredential()
+
+
+def _is_folder(blob: BlobProperties) -> bool:
+    """Spark, Databricks and blobfuse store each folder as an empty blob with this metadata."""
+    metadata = {name.lower(): value for name, value in (blob.metadata or {}).items()}
+    return not blob.size and metadata.get("hdi_isfolder") == "true"
 
 
 def _block_id(upload: str, part: int) -> str:

@@ -20,7 +20,7 @@ import httpx
 
 from polyshare.errors import Conflict, Mismatch, NotFound, Unavailable
 from polyshare.ports import LARGEST_DOCUMENT, Bucket, Head, Signed, StoredObject
-from polyshare.store import check_size
+from polyshare.store import CHECK_STORE, check_size
 
 PARTS = ".parts/"
 UPLOAD_ID = "polyshare_upload"  # in an object's metadata
@@ -154,7 +154,7 @@ class CloudStore(ABC):
         return current is not None and current.upload == upload
 
     def _unavailable(self, problem: str = "does not answer") -> Unavailable:
-        return Unavailable(f"the object store at {self.endpoint} {problem}: if this continues, see polyshare doctor")
+        return Unavailable(f"the object store at {self.endpoint} {problem}{CHECK_STORE}")
 
     @abstractmethod
     def create_buckets(self) -> None: ...

@@ -42,6 +42,7 @@ from polyshare.store.cloud import (
 )
 
 _SCOPES = ["https://www.googleapis.com/auth/cloud-platform"]
+_SCOPE = "A virtual machine also needs the access scope cloud-platform"
 _LONGEST_URL = 7 * 86_400
 _COMPOSED_AT_ONCE = 32  # Google's limit
 _ABSENT = 0  # the generation of an object that doesn't exist
@@ -227,7 +228,8 @@ class GoogleStore(CloudStore):
         if status in (401, 403):
             return Misconfigured(
                 f"{store} refuses this process's identity: give it the roles roles/storage.objectUser and"
-                f" roles/storage.legacyBucketReader on the buckets {names}. Google says: {error.message[:500]}"
+                f" roles/storage.legacyBucketReader on the buckets {names}. {_SCOPE}."
+                f" Google says: {error.message[:500]}"
             )
         if status >= 500 or status in (408, 429):
             return self._unavailable(f"answered {status}")
@@ -237,7 +239,7 @@ class GoogleStore(CloudStore):
         if "signBlob" in str(error) and "PERMISSION_DENIED" in str(error):
             return Misconfigured(
                 "this process's service account can't sign URLs: enable the API iamcredentials.googleapis.com, and give"
-                " the account the role roles/iam.serviceAccountTokenCreator on itself"
+                f" the account the role roles/iam.serviceAccountTokenCreator on itself. {_SCOPE}"
             )
         if isinstance(error, TransportError) or error.retryable:
             return self._unavailable("can't be used, because Google's identity service does not answer")

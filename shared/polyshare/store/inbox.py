@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import logging
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from datetime import timedelta
+from pathlib import PurePosixPath
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
@@ -84,10 +85,10 @@ class CloudInbox:
                 for chunk in self._obstore.list(self._store, prefix.rstrip("/") or None, chunk_size=_PAGE):
                     for item in map(_listed, chunk):
                         if pending and _folder(item.key) != _folder(pending[0].key):
-                            yield from pending
+                            yield from self._files(pending)
                             last, pending = _folder(pending[0].key), []
                         pending.append(item)
-            yield from pending
+            yield from self._files(pending)
         except InvalidPathError:
             yield from self._folders(prefix, last)
 
@@ -103,19 +104,34 @@ class CloudInbox:
         except InvalidPathError:
             logging.getLogger("polyshare").warning("skipped %r in the inbox: a key has an empty path segment", prefix)
             return
-        yield from (item for item in map(_listed, found["objects"]) if _folder(item.key) > last)
+        yield from self._files([item for item in map(_listed, found["objects"]) if _folder(item.key) > last])
         for folder in sorted(f"{name}/" for name in found["common_prefixes"]):
             if folder > last:
                 yield from self.list(folder)
             elif folder != last and last.startswith(folder):
                 yield from self._folders(folder, last)
 
+    def _files(self, items: Sequence[StoredObject]) -> Iterator[StoredObject]:
+        """Leave out the empty objects that stand for folders, as those of Spark in Azure do."""
+        folders = {str(folder) for item in items for folder in PurePosixPath(item.key).parents}
+        for item in items:
+            if item.size or not (item.key in folders or self._is_upper_folder(item.key)):
+                yield item
+
+    def _is_upper_folder(self, key: str) -> bool:
+        """The files of an organisation or a dataset need not follow their folder in a listing."""
+        if key.count("/") > 1:
+            return False
+        with self._translated(key):
+            return any(self._obstore.list(self._store, key, chunk_size=1))
+
     def find(self, key: str) -> StoredObject | None:
         from obstore.exceptions import InvalidPathError
 
         try:
             with self._translated(key):
-                return _listed(self._obstore.head(self._store, key))
+                found = _listed(self._obstore.head(self._store, key))
+            return next(self._files([found]), None)
         except (NotFound, InvalidPathError):
             return None
 

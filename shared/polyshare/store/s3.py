@@ -16,7 +16,7 @@ from urllib.parse import urlsplit
 
 from polyshare.errors import Conflict, Misconfigured, Mismatch, NotFound, PolyshareError, Unavailable
 from polyshare.ports import LARGEST_DOCUMENT, Bucket, Head, Intake, Signed, StoredObject
-from polyshare.store import check_size
+from polyshare.store import CHECK_STORE, check_size
 from polyshare.store.disk import Disk, RemoteDisk
 from polyshare.store.keys import RoleCredentials, StaticCredentials
 from polyshare.store.sign import UrlSigner
@@ -406,7 +406,7 @@ class S3Store:
             raise problem from error
 
     def _unavailable(self) -> Unavailable:
-        return Unavailable(f"the object store at {self.endpoint} does not answer: see polyshare doctor")
+        return Unavailable(f"the object store at {self.endpoint} does not answer{CHECK_STORE}")
 
     def _problem(self, operation: str, code: str, status: int) -> PolyshareError | None:
         """Translate a known error code of S3."""

@@ -190,7 +190,7 @@ def test_a_training_with_cuda_13_is_refused_on_an_old_gpu(
     job = train(platform, spool, 1, cuda="13")
     started.append(running(spool, 1))
     reason = platform.wait(job, 60)["reason"]
-    assert "does not support Tesla V100: train in your own oci: image with CUDA 12.6 wheels, or on the CPU" in reason
+    assert "does not support Tesla V100: train in your own oci: image with cuDNN 9.10 and CUDA 12.6" in reason
 
 
 @pytest.mark.parametrize("requires", [{"cpus": "2"}, {}], ids=["current", "queued by 2ee372d"])

@@ -10,7 +10,7 @@ import pytest
 
 from polyshare.api import CompleteJob
 from polyshare.domain.job import Job
-from polyshare.jobs import remote
+from polyshare.jobs import files, outputs, remote
 
 DOCUMENT = {"job": "j", "attempt": 1, "action": "train", "asset": "a", "organisation": "o", "deadline": 0}
 
@@ -45,6 +45,29 @@ def test_request_that_outlasts_the_patience_is_repeated(
     with client(answers) as http:
         act(remote.Remote(job, http), http)
     assert not answers
+
+
+def test_results_wait_for_a_store_that_is_down_for_minutes(tmp_path, monkeypatch: pytest.MonkeyPatch) -> None:
+    now = [0.0]
+    monkeypatch.setattr(time, "monotonic", lambda: now[0])
+    monkeypatch.setattr(remote.Remote, "_sleep", lambda self, seconds: now.__setitem__(0, now[0] + seconds))
+    stored = []
+
+    def answer(request: httpx.Request) -> httpx.Response:
+        if request.method == "POST":
+            return httpx.Response(200, json={"urls": ["http://store/part"]})
+        if now[0] < 600:
+            raise httpx.ConnectError("refused")
+        stored.append(request.content)
+        return httpx.Response(200)
+
+    (tmp_path / "weights").write_bytes(b"0.25")
+    file = (tmp_path / "weights").stat()
+    found = [outputs.OutputFile("weights", file.st_size, (file.st_dev, file.st_ino, file.st_mtime_ns))]
+    job = Job("j", 1, "train", "http://localhost", "token", time.time() + 1000)
+    with httpx.Client(transport=httpx.MockTransport(answer)) as http:
+        files.publish(remote.Remote(job, http), tmp_path, found, outputs.manifest(tmp_path, found).entries)
+    assert stored == [b"0.25"]
 
 
 def test_document_can_have_unknown_fields_nulls_and_fractional_limits() -> None:

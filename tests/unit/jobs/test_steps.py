@@ -86,6 +86,13 @@ def test_objects_with_content_encoding_are_copied_unchanged(
     assert platform.result(job) == {"a.csv.gz": packed}
 
 
+def test_a_table_that_is_stored_packed_is_refused(platform: Platform, client: httpx.Client, place: Place) -> None:
+    job = platform.add("ingest", {"inbox": {"a.csv": gzip.compress(CSV)}})
+    platform.encodings[f"in/{job.id}/inbox/a.csv"] = "gzip"
+    perform(job, client, place)
+    assert "a.csv has Content-Encoding: gzip" in platform.completions[job.id]["reason"]
+
+
 def test_object_changed_during_ingest_fails_the_job(platform: Platform, client: httpx.Client, place: Place) -> None:
     job = platform.add("ingest", {"inbox": {"a.csv": b"old"}})
     platform.etags[f"in/{job.id}/inbox/a.csv"] = "another"

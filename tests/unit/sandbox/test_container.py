@@ -18,6 +18,7 @@ def test_a_run_gets_variables_with_several_lines_and_a_name_that_resolves(tmp_pa
     run = Run(Prepared("oci:image", image="image"), ("train",), environ={"A": "1\n2"}, log=tmp_path / "log")
     Container((str(engine),), "1", capped=False).run(run)
     assert "|--env|A=1\n2|" in run.log.read_text()
+    assert "|--env|NVIDIA_VISIBLE_DEVICES=void|" in run.log.read_text()
     assert "|--hostname|localhost|" in run.log.read_text()
 
 

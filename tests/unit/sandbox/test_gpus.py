@@ -111,9 +111,9 @@ def test_the_device_of_wsl_is_old_only_if_all_gpus_are(tmp_path: Path, second: s
     assert [device.name for device in cuda.old_devices(gpus.cards(tmp_path))] == old
 
 
-def test_the_environments_with_cuda_13_are_those_of_the_locks() -> None:
+def test_the_environments_that_need_turing_are_those_with_cudnn() -> None:
     for name in environment.names():
-        has_wheels = any(package.endswith("-cu13") for package in environment.versions(f"uv:{name}"))
-        assert cuda.uses_cuda_13(f"uv:{name}") == (has_wheels and not name.startswith("translator")), name
-    assert not cuda.uses_cuda_13("uv:torch@sha256:" + "0" * 64)
-    assert not cuda.uses_cuda_13("oci:own")
+        has_wheels = any(package.startswith("nvidia-cudnn") for package in environment.versions(f"uv:{name}"))
+        assert cuda.needs_turing(f"uv:{name}") == (has_wheels and not name.startswith("translator")), name
+    assert not cuda.needs_turing("uv:torch@sha256:" + "0" * 64)
+    assert not cuda.needs_turing("oci:own")

@@ -77,6 +77,9 @@ resource "azurerm_storage_management_policy" "this" {
         snapshot {
           delete_after_days_since_creation_greater_than = rule.value
         }
+        version {
+          delete_after_days_since_creation = rule.value
+        }
       }
     }
   }
@@ -100,9 +103,10 @@ resource "azurerm_federated_identity_credential" "this" {
 }
 
 # The scope is the account, because the user delegation keys that sign URLs belong to the account.
+# Lower roles can't delete versions, which exist as soon as somebody turns versioning on.
 resource "azurerm_role_assignment" "this" {
   scope                = azurerm_storage_account.this.id
-  role_definition_name = "Storage Blob Data Contributor"
+  role_definition_name = "Storage Blob Data Owner"
   principal_id         = azurerm_user_assigned_identity.this.principal_id
   principal_type       = "ServicePrincipal"
 }

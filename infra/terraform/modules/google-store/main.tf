@@ -21,7 +21,7 @@ locals {
 }
 
 resource "google_project_service" "this" {
-  for_each = toset(concat(["iam", "iamcredentials", "storage"], var.notifications ? ["pubsub"] : []))
+  for_each = toset(concat(["iam", "iamcredentials", "storage"], var.notifications ? ["cloudresourcemanager", "pubsub"] : []))
 
   service            = "${each.key}.googleapis.com"
   disable_on_destroy = false

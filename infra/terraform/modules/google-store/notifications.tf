@@ -44,6 +44,21 @@ resource "google_service_account" "push" {
   depends_on = [google_project_service.this]
 }
 
+data "google_project" "this" {
+  count = var.notifications ? 1 : 0
+
+  depends_on = [google_project_service.this]
+}
+
+# In projects that enabled Pub/Sub before 9 April 2021, its service agent can't sign the tokens without this role.
+resource "google_service_account_iam_member" "push" {
+  count = var.notifications ? 1 : 0
+
+  service_account_id = google_service_account.push[0].name
+  role               = "roles/iam.serviceAccountTokenCreator"
+  member             = "serviceAccount:service-${data.google_project.this[0].number}@gcp-sa-pubsub.iam.gserviceaccount.com"
+}
+
 resource "google_pubsub_subscription" "this" {
   count = var.notifications ? 1 : 0
 

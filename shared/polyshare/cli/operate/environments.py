@@ -94,7 +94,7 @@ def _warn_of_old_gpus(references: list[str]) -> None:
     """Only a warning, because uv:torch also trains on the CPU."""
     from polyshare.sandbox import cuda, gpus
 
-    names = [reference.partition("@")[0] for reference in references if cuda.uses_cuda_13(reference)]
+    names = [reference.partition("@")[0] for reference in references if cuda.needs_turing(reference)]
     cards = gpus.cards() if names else []
     if cuda.are_all_old(cards):
         echo(f"warning: {' and '.join(names)} can't use this machine's GPUs: {cuda.problem(cards)}", err=True)

@@ -11,7 +11,7 @@ from polyshare.advice import shell
 from polyshare.cli.output import Bars, echo, echo_json, style
 from polyshare.cli.stack_options import data_option, json_option, reporter, served
 from polyshare.domain.job import PLAIN_PROCESS
-from polyshare.errors import Unavailable
+from polyshare.errors import PolyshareError, Unavailable
 from polyshare.ledger.embedded.anvil import ensure_anvil
 from polyshare.stack.layout import Layout
 
@@ -74,12 +74,17 @@ def _announce(running: Running, data: Path, as_json: bool, *, detached: bool) ->
         echo(style("warning: ", fg="yellow", bold=True) + notice[0], err=True)
         for line in notice[1:]:
             echo(f"  {line}", err=True)
+    if outage := _outage_of_store(Layout(data)):
+        echo(style("warning: ", fg="yellow", bold=True) + outage, err=True)
     if as_json:
         known = {"url": running.url, "profile": running.profile, "data": str(data), "pid": running.pid}
         echo_json({**known, "sandbox": sandbox})
         return
     option = "" if data == _default_data() else f" --data {data}"
-    echo(style(f"polyshare is up at {running.url}", fg="green", bold=True))
+    if outage:
+        echo(style(f"polyshare runs at {running.url}, but waits for its object store", fg="yellow", bold=True))
+    else:
+        echo(style(f"polyshare is up at {running.url}", fg="green", bold=True))
     if running.current:
         echo(f"  you are {running.user}, admin of {running.organisation} (profile: {running.profile})")
     else:
@@ -90,6 +95,22 @@ def _announce(running: Running, data: Path, as_json: bool, *, detached: bool) ->
     echo("  another user:  polyshare invite NAME" + option)
     echo(f"  stop it:       {'polyshare down' + option if detached else 'Ctrl-C'}")
     echo(f"  logs:          {data / 'log'}")
+
+
+def _outage_of_store(layout: Layout) -> str:
+    """Why the operator's own store can't be used, or "". The registry starts anyway, and resumes with the store."""
+    from polyshare.bootstrap import open_store
+    from polyshare.ports import Bucket
+    from polyshare.settings import Settings
+    from polyshare.stack.embedded.parts import has_own_store
+
+    if not has_own_store(layout):
+        return ""
+    try:
+        open_store(Settings.read({"POLYSHARE_SETTINGS": str(layout.settings)})).describe(Bucket.JOURNAL)
+    except PolyshareError as error:
+        return error.message
+    return ""
 
 
 def _sandbox(layout: Layout) -> tuple[str | None, list[str]]:

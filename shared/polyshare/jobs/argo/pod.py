@@ -13,7 +13,7 @@ from polyshare.errors import Invalid
 from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.sandbox.environment import digest_of
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import HOME, Mount, Prepared, Run
+from polyshare.sandbox.run import HOME, NO_GPUS, Mount, Prepared, Run
 from polyshare.sandbox.supervision import scratch
 
 RUN = "run"  # the container of the run itself
@@ -167,6 +167,8 @@ def _container(run: Run, cluster: Cluster, volume: Volume) -> dict[str, Any]:
     limits = run.limits
     environ = {"HOME": HOME, **run.environ}
     environ.pop("PATH", None)  # the image sets its own
+    if not limits.gpus:
+        environ |= NO_GPUS
     mounts = [
         {
             "name": "work",

@@ -74,7 +74,7 @@ class Schedule:
 
     def usable_gpus(self, entry: SpooledJob) -> tuple[Path, ...]:
         """The GPUs on which a job can run, free or not."""
-        if entry.needs_cuda_13:
+        if entry.needs_turing:
             return tuple(gpu for gpu in self._gpus if gpu not in self._old_gpus)
         return self._gpus
 

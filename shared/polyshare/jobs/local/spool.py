@@ -51,7 +51,7 @@ class SpooledJob:
         return int(self.job.requires.get("gpus", 0))
 
     @property
-    def needs_cuda_13(self) -> bool:
+    def needs_turing(self) -> bool:
         return self.job.requires.get("cuda") == "13"
 
 

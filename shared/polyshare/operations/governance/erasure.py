@@ -21,9 +21,12 @@ from polyshare.catalogue.stages import (
     ERASURE_COMPLETE,
     PRUNED,
     PURGED,
+    SOFT_DELETE_ENDS,
     WORK_ERASED,
+    add_stage,
     add_stage_once,
     has_stage,
+    last_among,
     remove_stage,
 )
 from polyshare.catalogue.statements import in_list
@@ -86,7 +89,8 @@ def finish_erasing(ports: Ports, asset: str) -> None:
         holders = [holder for holder in holders if holder.has_copies and not holder.is_unfinished]
     for holder in holders:
         retained |= _erase_work(ports, asset, holder)
-    recoverable_until = _recoverable_until(ports, remains, [holder.id for holder in holders])
+    listed_until = _recoverable_until(ports, remains, [holder.id for holder in holders])
+    recoverable_until = _remember_soft_delete(ports, asset, listed_until)
     if retained or recoverable_until:
         with ports.catalogue.transaction() as connection:
             schedule_erasure(connection, asset, now + _RETAINED_SECONDS)
@@ -203,6 +207,20 @@ def _recoverable_until(ports: Ports, remains: _Remains, holders: Sequence[str]) 
         places.add((Bucket.JOURNAL, f"{owner.row.id}/"))
         places.update((Bucket.BLOBS, prefix(owner.row.organisation, upload)) for upload in owner.uploads)
     return max(ports.store().recoverable_until(bucket, start) for bucket, start in places)
+
+
+def _remember_soft_delete(ports: Ports, asset: str, listed_until: float) -> float:
+    """The latest end of a soft delete that was ever seen for an asset; 0 if that has passed.
+
+    When soft delete is turned off, Google keeps the deleted objects for their period, but no longer lists them.
+    """
+    with ports.catalogue.transaction() as connection:
+        seen = last_among(connection, asset, SOFT_DELETE_ENDS)
+        seen_until: float = seen.at if seen else 0.0
+        if listed_until > seen_until:
+            remove_stage(connection, asset, SOFT_DELETE_ENDS)
+            add_stage(connection, asset, SOFT_DELETE_ENDS, listed_until)
+    return max(listed_until, seen_until if seen_until > ports.clock.now() else 0.0)
 
 
 def _retention_problem(asset: str, retained: set[str], recoverable_until: float) -> Conflict:

@@ -189,7 +189,7 @@ def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset
         needs["cpus"] = str(limits.cpus)
     else:
         needs["useful_cpus"] = str(min(useful, maxima.get("cpus", useful)))
-    if limits.gpus and _needs_cuda_13(connection, asset):
+    if limits.gpus and _needs_turing(connection, asset):
         needs["cuda"] = "13"
     trainer = training["environment"] if training and training["translate"] else ""
     if trainer.startswith("uv:"):
@@ -207,14 +207,16 @@ def _backlog(connection: sa.Connection, row: JobRow, asset: Asset) -> int:
     return connection.scalar(unfinished.where(assets.c.organisation == asset.organisation, is_earlier)) or 0
 
 
-def _needs_cuda_13(connection: sa.Connection, asset: Asset) -> bool:
-    """Whether a training uses the CUDA 13 wheels of its environment. Its own packages can replace PyTorch."""
+def _needs_turing(connection: sa.Connection, asset: Asset) -> bool:
+    """Whether a training uses the CUDA wheels of its environment. Its own packages can replace PyTorch."""
     # Imported here because it loads httpx, which slows the start of a function.
-    from polyshare.sandbox.cuda import uses_cuda_13
+    from polyshare.sandbox.cuda import needs_turing
 
     request = asset.job_request
-    if request is None or not uses_cuda_13(request["environment"]):
+    if request is None or not needs_turing(request["environment"]):
         return False
+    if "torch" not in request["environment"]:
+        return True
     packages = sa.select(parents.c.parent).where(parents.c.asset == asset.id, parents.c.role == PACKAGES)
     own_torch = sa.select(files.c.path).where(files.c.asset.in_(packages), files.c.path.like("torch-%.whl"))
     return connection.scalar(own_torch.limit(1)) is None

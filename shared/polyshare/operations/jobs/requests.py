@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import hmac
 from collections.abc import Mapping
+from functools import partial
 from hashlib import sha256
 from operator import itemgetter
 from typing import Any
@@ -56,6 +57,7 @@ from polyshare.operations.jobs import checkpoints
 from polyshare.operations.jobs.stopping import stop_reason
 from polyshare.operations.registration import job_limits
 from polyshare.operations.rule import READABLE, caller_values, standing
+from polyshare.operations.signing import sign_each
 from polyshare.operations.uploads.blobs import key_of, part_digests
 from polyshare.operations.uploads.parts import Wanted, sign_parts
 from polyshare.operations.usable import check_usable
@@ -148,20 +150,21 @@ def sign_inputs(ports: Ports, job: str, token: str, body: AskInputUrls) -> list[
     with ports.catalogue.reading() as connection:
         row = authorised(connection, ports, job, token, None)
         if row.inbox is not None and all(wanted.channel != EARLIER for wanted in body.files):
-            return [_sign_inbox(ports, row.inbox, wanted) for wanted in body.files]
+            return sign_each(ports, partial(_sign_inbox, ports, row.inbox), body.files)
         asset = get_asset(connection, row.asset)
         channels = channels_of(connection, ports, row, asset)
     if any(wanted.channel in (RESUMED, RESUMED_WORK) for wanted in body.files):
         channels |= _lost_state(ports, row, asset)
     known = {(name, item["path"]): item for name, items in channels.items() for item in items}
-    signed = []
-    for wanted in body.files:
+
+    def sign(wanted: InputFile) -> SignedUrl:
         item = known.get((wanted.channel, wanted.path))
         if item is None:
             raise Invalid(f"{wanted.path[:200]!r} is not an input of this job in channel {wanted.channel[:50]!r}")
         request = ports.store().sign_get(Bucket.BLOBS, item["key"], seconds=ports.settings.url_seconds)
-        signed.append(SignedUrl(request.url, dict(request.headers)))
-    return signed
+        return SignedUrl(request.url, dict(request.headers))
+
+    return sign_each(ports, sign, body.files)
 
 
 def _sign_inbox(ports: Ports, inbox: IngestFiles, wanted: InputFile) -> SignedUrl:

@@ -36,6 +36,7 @@ from polyshare.operations.access import check_work_reader, find_content, is_repo
 from polyshare.operations.audit import note_reader
 from polyshare.operations.reading.lineage import ancestry
 from polyshare.operations.reading.origin import origin_of
+from polyshare.operations.signing import sign_each
 from polyshare.operations.uploads.blobs import part_digests
 from polyshare.operations.uploads.stored_files import StoredFiles, files_to_find
 from polyshare.ports import Bucket
@@ -162,15 +163,16 @@ def sign(ports: Ports, caller: Caller, reference: str, body: AskDownloadUrls) ->
         with ports.catalogue.transaction() as connection:
             note_reader(connection, caller, asset, now, files=len(body.paths), part=body.part)
     store, seconds = ports.store(), ports.settings.url_seconds
-    signed = []
-    for path in body.paths:
+
+    def sign_file(path: str) -> DownloadUrl:
         file = found[path]
         key = stored.key(file)
         request = store.sign_get(Bucket.BLOBS, key, seconds=seconds)
         is_multipart = part_count(stored.blob_of(file).size) > 1
         digests = part_digests(ports, key) if is_multipart else []
-        signed.append(DownloadUrl(request.url, dict(request.headers), digests, file.offset))
-    return signed
+        return DownloadUrl(request.url, dict(request.headers), digests, file.offset)
+
+    return sign_each(ports, sign_file, body.paths)
 
 
 def note_read(ports: Ports, caller: Caller, asset: str) -> None:

@@ -15,6 +15,7 @@ from polyshare.context import Ports
 from polyshare.domain.hashing import part_count, part_range
 from polyshare.domain.manifest import Entry
 from polyshare.errors import Conflict, NotFound
+from polyshare.operations.signing import sign_each
 from polyshare.operations.uploads.blobs import prefix_of
 from polyshare.operations.uploads.earlier_parts import EarlierParts
 from polyshare.ports import Bucket, Intake
@@ -76,7 +77,8 @@ def sign_parts(
             request = store.sign_put(Bucket.BLOBS, w.key, sha256=w.sha256, size=w.size, seconds=seconds)
         return SignedUrl(request.url, dict(request.headers))
 
-    return [None if w is None or is_stored(w) else sign(w) for w in wanted]
+    missing = [None if w is None or is_stored(w) else w for w in wanted]
+    return sign_each(ports, lambda w: None if w is None else sign(w), missing)
 
 
 def forget_parts(connection: sa.Connection, upload: str) -> None:

@@ -26,7 +26,18 @@ from polyshare.sandbox.isolation import host
 from polyshare.sandbox.isolation.rlimits import open_files
 from polyshare.sandbox.isolation.uids import hand_over, nobodys_uid
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import HOME, NO_PROGRAM, Finished, Mount, Overloaded, Prepared, Run, ignore_log, never
+from polyshare.sandbox.run import (
+    HOME,
+    NO_GPUS,
+    NO_PROGRAM,
+    Finished,
+    Mount,
+    Overloaded,
+    Prepared,
+    Run,
+    ignore_log,
+    never,
+)
 from polyshare.sandbox.supervision import scratch
 from polyshare.sandbox.supervision.supervise import Watched, supervise
 
@@ -224,7 +235,8 @@ class Container:
         arguments += ["--hostname", "localhost"]  # torchrun must resolve it, which fails for an engine's random name
         arguments += ["--label", f"{LABEL}={self.owner.partition('/')[0]}", "--label", f"{_JOB_LABEL}={self.owner}"]
         arguments += ["--workdir", HOME]
-        for key, value in {**run.environ, "HOME": HOME}.items():
+        # This also holds for a run with GPUs, which gets them as devices.
+        for key, value in {**run.environ, **NO_GPUS, "HOME": HOME}.items():
             arguments += ["--env", f"{key}={value}"]
         arguments += _shared_memory(self.engine, limits.memory_bytes // 2)
         arguments += ["--ulimit", f"fsize={limits.disk_bytes}:{limits.disk_bytes}"]

@@ -20,6 +20,7 @@ _KINDS = (  # group, version, kinds, the product that installs them
 )
 _OLDEST = {"Knative Serving": (1, 16), "Knative Eventing": (1, 17), "Argo Workflows": (3, 6)}
 _ARGO = "workflow-controller"
+_ARGO_WITH_LASTING_QUEUES = (4, 0, 6)  # earlier ones forget who holds a semaphore
 _CONTROLLERS = (  # namespace (empty: any), deployments, their product
     ("knative-serving", {"controller", "webhook", "activator", "autoscaler"}, "Knative Serving"),
     ("knative-eventing", {"eventing-controller", "eventing-webhook"}, "Knative Eventing"),
@@ -67,6 +68,9 @@ def controllers(seen: EarlierResults) -> Iterator[Finding]:
                 advice = f"upgrade {part} to {'.'.join(map(str, _OLDEST[part]))} or newer"
             yield Finding(f"{part}: {name}", available > 0 and not old, found, advice)
             yield from _support(deployment)
+            if name == _ARGO and version is not None and version < _ARGO_WITH_LASTING_QUEUES:
+                lapse = "after a restart of this controller, more jobs can run at once than their limits allow"
+                yield Finding("Argo's queues", True, lapse, "upgrade Argo Workflows to 4.0.6 or newer", warning=True)
     with suppress(AccountRefused):
         if ingress := seen.cluster.at("knative-ingress").get(DEPLOYMENTS, "traefik"):
             yield from _support(ingress)
@@ -88,12 +92,12 @@ def _support(deployment: Object) -> Iterator[Finding]:
         yield from check_support(part, f"{version[0]}.{version[1]}")
 
 
-def _version(deployment: Object) -> tuple[int, int] | None:
+def _version(deployment: Object) -> tuple[int, int, int] | None:
     """The version in the deployment's label or image tag; None if neither has one."""
     labels = deployment["metadata"].get("labels") or {}
     image = deployment["spec"]["template"]["spec"]["containers"][0]["image"]
     for text in (labels.get("app.kubernetes.io/version", ""), image.partition("@")[0].rpartition(":")[2]):
-        found = re.fullmatch(r"v?(\d+)\.(\d+)(\..*)?", text)
+        found = re.fullmatch(r"v?(\d+)\.(\d+)(?:\.(\d*).*)?", text)
         if found:
-            return int(found[1]), int(found[2])
+            return int(found[1]), int(found[2]), int(found[3] or 0)
     return None

@@ -15,7 +15,8 @@ from starlette.responses import Response
 from polyshare import bootstrap
 from polyshare.catalogue.relay import send_now
 from polyshare.context import Ports
-from polyshare.errors import PolyshareError
+from polyshare.disk.full import NO_SPACE
+from polyshare.errors import PolyshareError, TooLarge
 from polyshare.telemetry import logs
 from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.web.access.callers import check_site
@@ -101,6 +102,8 @@ class Function(ABC):
             if isinstance(error, PolyshareError) and error.status != 500:
                 log.fields["problem"] = error.message[:500]
                 return self.refuse(request, error)
+            if isinstance(error, OSError) and error.errno in NO_SPACE:
+                return self.refuse(request, TooLarge("the registry's disk is full: its operator must free some space"))
             reference = uuid.uuid4().hex[:12]  # links the response to the log, which has the details
             _log.exception("%s failed (%s)", self.name, reference)
             return problem(PolyshareError(f"internal error in {self.name}: search its log for {reference}"))

@@ -248,7 +248,7 @@ def test_models_are_found_by_their_metrics(world: World) -> None:
         ("uv:sklearn", 1, "gpytorch-1.14-py3-none-any.whl", None),
     ],
 )
-def test_the_runner_learns_whether_a_job_needs_cuda_13(
+def test_the_runner_learns_whether_a_job_needs_turing(
     world: World, image: str, gpus: int, wheel: str, cuda: str | None
 ) -> None:
     packages = world.dataset({wheel: b"1"}).id

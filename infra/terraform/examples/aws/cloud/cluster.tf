@@ -149,7 +149,7 @@ resource "aws_eks_node_group" "this" {
 
 resource "aws_iam_role_policy_attachment" "volumes" {
   role       = aws_iam_role.this["volumes"].name
-  policy_arn = "${local.policies}/service-role/AmazonEBSCSIDriverPolicy"
+  policy_arn = "${local.policies}/AmazonEBSCSIDriverPolicyV2"
 }
 
 # Without the driver, jobs get no volumes. Without the option, EKS accepts NetworkPolicies and ignores them.

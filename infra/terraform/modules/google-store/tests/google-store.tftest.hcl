@@ -20,7 +20,10 @@ override_resource {
 override_resource {
   target          = google_service_account.push
   override_during = plan
-  values          = { email = "acme-models-push@project.iam.gserviceaccount.com" }
+  values = {
+    name  = "projects/project/serviceAccounts/acme-models-push@project.iam.gserviceaccount.com"
+    email = "acme-models-push@project.iam.gserviceaccount.com"
+  }
 }
 
 variables {
