@@ -88,7 +88,7 @@ def shown(connection: sa.Connection, page: Sequence[Asset], names: Sequence[str]
     """The values of these names, by asset."""
     wanted = [stored for name in names for stored in _ranks(name)]
     rows = connection.execute(_FIELDS, {"assets": [asset.id for asset in page], "names": wanted})
-    values = {(row.asset, row.name): row.text if row.number is None else row.number for row in rows}
+    values = {(row.asset, row.name): row.text if row.number is None else _plain(row.number) for row in rows}
     answer: dict[str, dict[str, FieldValue]] = {asset.id: {} for asset in page}
     for asset in page:
         parameters = asset.parameters
@@ -98,6 +98,11 @@ def shown(connection: sa.Connection, page: Sequence[Asset], names: Sequence[str]
             elif name.removeprefix(_PARAMETER) in parameters:
                 answer[asset.id][name] = FieldValue(parameters[name.removeprefix(_PARAMETER)])
     return answer
+
+
+def _plain(number: float) -> float:
+    """The index stores the year 2024 as 2024.0."""
+    return int(number) if number.is_integer() and abs(number) < 2**53 else number
 
 
 def _ranks(name: str) -> dict[str, int]:

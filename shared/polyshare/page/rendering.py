@@ -40,9 +40,10 @@ def respond(request: Request, answer: Page | Redirect | ShownFile, status: int) 
 
 def refuse(request: Request, error: PolyshareError) -> Response:
     """The page of an error."""
-    page = Page("error.html", {"error": error, "sign_in": isinstance(error, Unauthenticated)})
-    response = respond(request, page, error.status)
-    if isinstance(error, Unauthenticated):  # an expired session must not hide the public assets
+    is_signed_in = bool(getattr(request.state, "caller", ANONYMOUS).subject)  # as after Back to a used sign-in link
+    must_sign_in = isinstance(error, Unauthenticated) and not is_signed_in
+    response = respond(request, Page("error.html", {"error": error, "sign_in": must_sign_in}), error.status)
+    if must_sign_in:  # an expired session must not hide the public assets
         response.delete_cookie(COOKIE, path=_root(request) or "/")
     return response
 

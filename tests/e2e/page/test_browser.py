@@ -29,6 +29,15 @@ from polyshare.toolkit.inference import Predictor
 OWN = re.compile(r"(blob:)?http://(127\.0\.0\.1|[0-9a-f]+\.localhost):")
 expect.set_options(timeout=30_000)  # on a busy machine, a page takes a while
 HOSTILE = '<img src=x onerror="document.title=`owned`"><script>document.title=`owned`</script>'
+LOSE_AN_ANSWER = """() => {
+  const real = fetch;
+  window.fetch = async (url, options) => {
+    const answer = await real(url, options);
+    if (!url.endsWith("/confirm")) return answer;
+    window.fetch = real;
+    throw new Error("lost");
+  };
+}"""
 
 
 @pytest.fixture(scope="module")
@@ -141,6 +150,8 @@ def test_dataset_gets_the_chosen_visibility_or_the_default_of_its_name(machine: 
         page.get_by_role("link", name="Add a dataset").click()
         page.get_by_label("choose files").set_input_files(table)
         page.get_by_label("Name").fill("wages")
+        if version > 1:
+            expect(page.locator("#existing")).to_contain_text(f"local/wages@{version - 1} exists")
         if choice:
             page.get_by_label("Readable by").select_option(label=choice)
         page.get_by_role("button", name="Register").click()
@@ -160,6 +171,8 @@ def test_dropped_folders_keep_their_names_and_download_with_proof(machine: Machi
         drop(page, *dropped)
         left_out = "polyshare.json\ntrain/.env" if dropped == [folder] else "train/.env"
         expect(page.locator("#chosen pre")).to_have_text(["\n".join(kept), left_out])
+        if dropped == [folder]:
+            page.get_by_role("button", name="Remove these files").click()
     page.get_by_label("Name").fill("split")
     page.get_by_role("button", name="Register").click()
     open_tab(page, "Files")
@@ -169,6 +182,58 @@ def test_dropped_folders_keep_their_names_and_download_with_proof(machine: Machi
         assert archive.getnames() == [*kept, "polyshare.json"]
         archive.extractall(machine.home / "unpacked", filter="data")
     assert machine.polyshare("verify", "unpacked").stdout.startswith("VERIFIED")
+
+
+def test_back_after_signing_in_keeps_the_session(page: Page) -> None:
+    page.wait_for_load_state()
+    page.go_back()
+    expect(page.get_by_role("button", name="Sign out")).to_be_visible()
+
+
+def test_second_drop_adds_files_and_a_lost_answer_registers_once(machine: Machine, page: Page) -> None:
+    for name in ("first.csv", "second.csv"):
+        (machine.home / name).write_text(f"{name}\n1\n")
+    machine.polyshare("dataset", "add", "first.csv", "--name", "twice", "--meta", "year=2024")
+    page.get_by_role("link", name="Add a dataset").click()
+    page.wait_for_load_state()
+    drop(page, machine.home / "first.csv")
+    drop(page, machine.home / "second.csv")
+    expect(page.locator("#chosen pre")).to_have_text("first.csv\nsecond.csv")
+    page.get_by_label("Name").fill("twice")
+    expect(page.locator("#existing")).to_contain_text("local/twice@1 exists")
+    page.evaluate(LOSE_AN_ANSWER)
+    page.get_by_role("button", name="Register").click()
+    expect(page.locator("#said")).to_have_text("lost")
+    page.get_by_role("button", name="Register").click()
+    expect(page.get_by_role("heading", name="local/twice@2")).to_be_visible()
+    expect(page.get_by_role("row", name="year 2024", exact=True)).to_be_visible()
+
+
+def test_ticks_last_across_searches(machine: Machine, page: Page) -> None:
+    (machine.home / "ticked.csv").write_text("x\n1\n")
+    for name in ("north", "south"):
+        machine.polyshare("dataset", "add", "ticked.csv", "--name", name)
+        page.goto(urljoin(page.url, f"/page/?q={name}"))
+        page.get_by_label(f"Compare local/{name}@1").check()
+    page.get_by_role("button", name="Compare the ticked").click()
+    expect(page.get_by_role("main")).to_contain_text(re.compile("north@1.*south@1", re.DOTALL))
+
+
+def test_verifier_on_the_disk_takes_dropped_folders_and_forgets_them(machine: Machine, page: Page) -> None:
+    (machine.home / "sent.csv").write_text("x\n1\n")
+    (machine.home / "sent.tar").write_bytes(bytes(1024))
+    machine.polyshare("dataset", "add", "sent.csv", "--name", "sent")
+    machine.polyshare("fetch", "local/sent", "-o", "sent")
+    (machine.home / "whom.json").write_text(machine.polyshare("trust", "show", "--json").stdout)
+    with page.context.new_page() as offline:
+        offline.goto((ROOT / "shared/polyshare/verify/javascript/verify.html").as_uri())
+        drop(offline, machine.home / "sent", machine.home / "whom.json")
+        expect(offline.locator("#verdict")).to_have_text("VERIFIED")
+        drop(offline, machine.home / "sent.tar")
+        expect(offline.locator("#status")).to_contain_text("Unpack sent.tar")
+        offline.dispatch_event("#drop", "drop", {"dataTransfer": offline.evaluate_handle("new DataTransfer()")})
+        expect(offline.locator("#status")).to_contain_text("No file was dropped")
+        expect(offline.locator("#verdict")).to_contain_text("NOT VERIFIED")
 
 
 def test_receiver_with_only_a_browser_learns_of_a_recall(machine: Machine, page: Page) -> None:

@@ -57,19 +57,22 @@ def listing(
     sort: str = "",
     show: Sequence[str] = (),
     view: View = _EVERYTHING,
+    longest: int = MAX_PAGE,
 ) -> Listing:
     """A page of the assets readable by the caller, newest first; erased ones only for their registrant.
 
-    `q` is a part of a name, optionally after `organisation/`.
+    `q` is a part of a name, optionally after `organisation/`, and before `@` with a version or an alias.
     `where` has conditions on metadata, such as accuracy>0.9. `sort` is the name of a number: the largest comes first,
     or with the suffix :asc the smallest. Only the first page is sorted. `show` names further fields of the answer.
     `sha256` is that of a file, in hexadecimal. Only a search by metadata or content finds the examples of translations.
     Raises Invalid.
     """
-    now, size = ports.clock.now(), min(max(limit, 1), MAX_PAGE)
+    now, size = ports.clock.now(), min(max(limit, 1), longest)
     by, is_ascending = _read_sort(sort, cursor)
     filters = _named(kind, organisation, name) | _with_content(sha256, content_root)
-    owner, part_of_name = _read_words(q)
+    owner, part_of_name, version = _read_words(q)
+    if version:
+        filters |= {"version": int(version)} if re.fullmatch("[0-9]{1,9}", version) else {"alias": version}
     if owner and filters.setdefault("organisation", owner) != owner:
         return Listing([], None)
     conditions = tuple(condition for text in where for condition in read_conditions(text))
@@ -128,10 +131,11 @@ def _with_content(sha256: str, content_root: bytes | None) -> dict[str, object]:
     return filters
 
 
-def _read_words(text: str) -> tuple[str, str]:
-    """The organisation, or "", and the part of a name in a search such as `acme/chur` or `acme/churn@2`."""
+def _read_words(text: str) -> tuple[str, str, str]:
+    """The organisation, the part of a name, and the version or alias in a search such as `chur` or `acme/churn@2`."""
     organisation, _, name = text[:100].strip().lower().rpartition("/")  # names are in lower case
-    return organisation, name.partition("@")[0] or name
+    part_of_name, _, version = name.partition("@")
+    return organisation, part_of_name, version
 
 
 def _with_text(connection: sa.Connection, text: str) -> dict[str, object]:

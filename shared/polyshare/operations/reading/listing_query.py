@@ -11,8 +11,9 @@ import sqlalchemy as sa
 
 from polyshare.catalogue import names, search
 from polyshare.catalogue.assets import BRIEF_COLUMNS, BriefAsset, read_brief
+from polyshare.catalogue.moves import CURRENT_MOVES
 from polyshare.catalogue.statements import in_list, one_of, written
-from polyshare.catalogue.tables import assets, field_values, files
+from polyshare.catalogue.tables import aliases, assets, field_values, files
 from polyshare.domain.assets import Caller, Kind
 from polyshare.domain.conditions import Condition
 from polyshare.domain.metadata import EXAMPLE, PURPOSE
@@ -24,6 +25,7 @@ _ROOT = sa.bindparam("content_root", type_=assets.c.content_root.type)
 _WITH_FILE = sa.select(files.c.asset).where(
     files.c.digest == sa.bindparam("digest"), one_of(files.c.part, ("content", "source", "result"))
 )
+_WITH_ALIAS = CURRENT_MOVES.with_only_columns(aliases.c.asset).where(aliases.c.alias == sa.bindparam("alias"))
 _BEFORE = sa.tuple_(sa.bindparam("before_time", type_=sa.Double), sa.bindparam("before_id", type_=sa.Text))
 _FILTERS: Mapping[str, sa.ColumnElement[bool]] = {  # each applies if its parameter is given
     "kind": assets.c.kind == sa.bindparam("kind"),
@@ -31,6 +33,8 @@ _FILTERS: Mapping[str, sa.ColumnElement[bool]] = {  # each applies if its parame
     "name": assets.c.name == sa.bindparam("name"),
     "organisations": in_list(assets.c.organisation, "organisations"),
     "names": in_list(assets.c.name, "names"),
+    "version": assets.c.version == sa.bindparam("version"),
+    "alias": assets.c.id.in_(_WITH_ALIAS),
     "text": names.HAS_TEXT,
     "digest": assets.c.id.in_(_WITH_FILE),
     "content_root": (assets.c.content_root == _ROOT) | (assets.c.result_root == _ROOT),

@@ -97,9 +97,9 @@ def asset(call: Call[None, AssetQuery]) -> Answer:
 
 
 def progress(call: Call) -> Answer:
-    """The part of an asset's page that changes while its job runs."""
+    """The parts of an asset's page that change while its job runs."""
     status = status_of(call.ports, call.caller, call.path["ref"])
-    return Answer(200, Page("progress.html", {"status": status, **_training(call, status)}))
+    return Answer(200, Page("changing.html", {"status": status, **_training(call, status)}))
 
 
 def _tabs(status: api.Status, document: api.AssetDocument | None, *, governs: bool) -> list[str]:

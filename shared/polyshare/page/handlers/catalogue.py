@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Annotated, Any
 from urllib.parse import urlencode
 
-from msgspec import Meta
+from msgspec import Meta, structs
 
 from polyshare import api
 from polyshare.domain.assets import Kind
@@ -29,6 +29,7 @@ from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call
 
 _ROWS, _METRICS, _MOST_COMPARED = 50, 4, 8
+_MOST_SKIPPED, _MOST_COUNTED = 10_000, 500  # assets
 
 
 class HomeQuery(Query, frozen=True):
@@ -38,7 +39,7 @@ class HomeQuery(Query, frozen=True):
     versions: str = ""
     sort: str = ""
     cursor: str = ""
-    start: Annotated[int, Meta(ge=0, le=10_000)] = 0
+    start: Annotated[int, Meta(ge=0, le=10**9)] = 0  # the number of assets on earlier pages
 
     def choices(self) -> dict[str, str]:
         """The parameters that links to other pages of this list keep."""
@@ -58,7 +59,7 @@ def home(call: Call[None, HomeQuery]) -> Answer:
         return Answer(303, Redirect(path_of(text)))
     if re.fullmatch("0x[0-9a-fA-F]{40}", text):
         return Answer(303, Redirect(path_of(_at_address(call, text))))
-    found = _search(call, text, query)
+    found = _search(call, text, query, _ROWS)
     known = summaries(call.ports, found.assets)
     values = {
         "found": found,
@@ -67,7 +68,11 @@ def home(call: Call[None, HomeQuery]) -> Answer:
         "kinds": KINDS,
         "states": list(STATES),
         "chosen": query.choices(),
+        "start": query.start,
+        "total": _total(call, text, query, found),
+        "previous_page": {"start": max(query.start - _ROWS, 0)} if 0 < query.start <= _MOST_SKIPPED else None,
         "next_page": _next_page(found, query.start),
+        "is_sorted_by_value": query.sort not in ("", *ORDERS),
         "summaries": known,
         "columns": _columns(found.assets, known),
     }
@@ -107,15 +112,26 @@ def _job(document: api.AssetDocument) -> dict[str, Any]:
 
 
 def _next_page(found: api.Listing, start: int) -> dict[str, str | int]:
-    """The query parameter that leads to the next page, if there is one. A sorted list has no cursor."""
+    """The query parameters that lead to the next page, if there is one. A sorted list has no cursor."""
     if found.cursor:
-        return {"cursor": found.cursor}
+        return {"cursor": found.cursor, "start": start + _ROWS}
     if found.truncated:
         return {"start": start + _ROWS}
     return {}
 
 
-def _search(call: Call, text: str, query: HomeQuery) -> api.Listing:
+def _total(call: Call, text: str, query: HomeQuery, found: api.Listing) -> str:
+    """The number of matches. Counting all assets of a large registry would take too long."""
+    seen = query.start + len(found.assets)
+    if not (found.cursor or found.truncated):
+        return f"{seen:,}"
+    counted = _search(call, text, structs.replace(query, cursor="", start=0), _MOST_COUNTED)
+    if counted.cursor or counted.truncated:
+        return f"more than {max(seen, _MOST_COUNTED):,}"
+    return f"{len(counted.assets):,}"
+
+
+def _search(call: Call, text: str, query: HomeQuery, rows: int) -> api.Listing:
     if query.versions not in ("", "all", "newest"):
         raise Invalid("versions is all or newest")
     is_digest = re.fullmatch("(sha256:)?[0-9a-f]{64}", text.lower())
@@ -124,10 +140,12 @@ def _search(call: Call, text: str, query: HomeQuery) -> api.Listing:
     column, metric = "", query.sort
     if query.sort in ORDERS:
         column, metric = query.sort, ""
-    view = View(
-        per_name=not is_all, translations=is_all or bool(query.kind), state=query.state, by=column, start=query.start
-    )
-    common: dict[str, Any] = {"kind": query.kind, "cursor": query.cursor, "sort": metric, "limit": _ROWS, "view": view}
+    start = 0 if query.cursor else query.start
+    if start > _MOST_SKIPPED:
+        raise Invalid(f"a sorted list ends after {_MOST_SKIPPED:,} assets: search for fewer")
+    view = View(per_name=not is_all, translations=is_all or bool(query.kind), state=query.state, by=column, start=start)
+    common: dict[str, Any] = {"kind": query.kind, "cursor": query.cursor, "sort": metric, "view": view}
+    common |= {"limit": rows, "longest": rows}
     if is_digest:
         digest = text.lower().removeprefix("sha256:")
         found = listing(call.ports, call.caller, sha256=digest, **common)

@@ -4,11 +4,21 @@ from __future__ import annotations
 
 from urllib.parse import urlsplit
 
+from msgspec import structs
+
 from polyshare import api
+from polyshare.domain import inheritance
+from polyshare.domain.card import CARD_NAMES
 from polyshare.domain.manifest import is_own
+from polyshare.domain.metadata import Metadata
 from polyshare.domain.selection import Selection
+from polyshare.errors import Conflict, Erased, Invalid, NotFound
+from polyshare.operations.access import organisation_of
+from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.registration.files import register_dataset
 from polyshare.page.answers import Page
+from polyshare.page.views.card import card_of
+from polyshare.page.views.sections import sizes
 from polyshare.page.visitors import check_publisher
 from polyshare.web.files.uploads import registration
 from polyshare.web.route import Answer, Call
@@ -29,5 +39,20 @@ def left_out(call: Call[api.Paths]) -> Answer:
 
 
 def add_dataset(call: Call[api.RegisterDataset]) -> Answer:
-    """Register the files that a browser sends: as register_dataset does."""
-    return registration(register_dataset(call.ports, call.caller, call.body, call.idempotency_key))
+    """Register the files that a browser sends: as register_dataset does, but a next version keeps the metadata."""
+    body = structs.replace(call.body, metadata=inheritance.merged(_inherited(call), call.body.metadata))
+    return registration(register_dataset(call.ports, call.caller, body, call.idempotency_key))
+
+
+def _inherited(call: Call[api.RegisterDataset]) -> inheritance.Fields:
+    """The lasting fields of the name's newest version, except those of a README.md that is being replaced."""
+    name = f"{organisation_of(call.caller, call.body.organisation)}/{call.body.name}"
+    try:
+        earlier = document_of(call.ports, call.caller, name)
+    except (NotFound, Erased, Conflict, Invalid):
+        return {}
+    fields = inheritance.lasting(Metadata.from_json(earlier.metadata).values())
+    if not any(file.path in CARD_NAMES for file in call.body.files):
+        return fields
+    card = card_of(call.ports, call.caller, earlier.id, sizes(call.ports, call.caller, earlier))
+    return inheritance.without(fields, card.metadata({})) if card else fields

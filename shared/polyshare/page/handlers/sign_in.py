@@ -54,7 +54,12 @@ def join(call: Call[api.SignInCode]) -> Answer:
 def use_link(call: Call[None, LinkQuery]) -> Answer:
     """Ask whether to sign in with a one-time link: it may be from somebody else, who wants what is then registered."""
     code = call.query.code
-    token = codes.redeem(call.ports, code, keep=True)
+    try:
+        token = codes.redeem(call.ports, code, keep=True)
+    except Unauthenticated:
+        if call.caller.subject:  # the browser's Back button leads to the used link
+            return Answer(303, Redirect("/"))
+        raise
     user = caller_of(call.ports, f"Bearer {token}", call.ports.clock.now())
     values = {"user": user.subject, "organisations": ", ".join(user.organisations), "code": code}
     return Answer(200, Page("sign-in.html", values))

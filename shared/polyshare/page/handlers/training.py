@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
+from uuid import uuid4
 
 from msgspec.json import encode
 
@@ -81,6 +82,7 @@ def _form(known: Mapping[str, str], like: api.AssetDocument | None, problem: str
         "earlier": earlier,
         "channels": {channel: _field(channel) for channel in earlier["inputs"]},
         "problem": problem,
+        "key": str(uuid4()),  # a form that is sent twice registers one model
     }
     return Page("train.html", values)
 

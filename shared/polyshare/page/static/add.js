@@ -44,30 +44,41 @@ const listed = (title, paths) => {
 };
 
 // As on the command line, a single folder is not part of the paths. The registry knows which files to leave out.
-const select = async (found, isOneFolder) => {
-  const all = found.map(({ path, file }) => ({ path: path.slice(isOneFolder ? path.indexOf("/") + 1 : 0).normalize("NFC"), file }));
+const select = async (found) => {
+  const tops = new Set([...found.keys()].map((path) => path.slice(0, path.indexOf("/") + 1)));
+  const folder = tops.size === 1 ? [...tops][0] : "";
+  const all = [...found].map(([path, file]) => ({ path: path.slice(folder.length).normalize("NFC"), file }));
   const { paths } = await call(`${root}/left-out`, { paths: all.map(({ path }) => path).sort() });
   const leftOut = new Set(paths);
   return [all.filter(({ path }) => !leftOut.has(path)), paths];
 };
 
+const offered = new Map(), forget = document.getElementById("forget");  // all dropped and chosen files, by path
 let choice = Promise.resolve([]);  // a promise, so that Register waits for the newest choice
-const choose = (arriving, isOneFolder) => {
+const choose = (arriving) => {
   choice = choice.then(async () => {
     show("Reading …");
-    const [chosen, leftOut] = await select(await arriving, isOneFolder);
+    forget.hidden = false;
+    for (const { path, file } of await arriving) offered.set(path, file);
+    const [chosen, leftOut] = await select(offered);
     const bytes = chosen.reduce((sum, { file }) => sum + file.size, 0).toLocaleString("en");
     const others = leftOut.length ? [listed(`Left out, as hidden, half-written or polyshare's own: ${counted(leftOut.length)}`, leftOut)] : [];
     show(listed(`To register: ${counted(chosen.length)}, ${bytes} bytes`, chosen.map(({ path }) => path).sort()), ...others);
     return chosen;
   }).catch((error) => { show(`The files can't be read: ${error.message}`); return []; });
 };
+forget.addEventListener("click", () => {
+  choice = choice.then(() => {
+    offered.clear();
+    show("No files chosen.");
+    forget.hidden = true;
+    return [];
+  });
+});
 
-const inputs = [...form.querySelectorAll("input[type=file]")];
-const clear = (except) => inputs.forEach((input) => { if (input !== except) input.value = ""; });
-for (const input of inputs) input.addEventListener("change", () => {
-  clear(input);
-  choose([...input.files].map((file) => ({ path: file.webkitRelativePath || file.name, file })), input.webkitdirectory);
+for (const input of form.querySelectorAll("input[type=file]")) input.addEventListener("change", () => {
+  choose([...input.files].map((file) => ({ path: file.webkitRelativePath || file.name, file })));
+  input.value = "";
 });
 const drop = form.querySelector(".drop");
 for (const name of ["dragover", "dragleave", "drop"]) drop.addEventListener(name, (event) => {
@@ -76,20 +87,47 @@ for (const name of ["dragover", "dragleave", "drop"]) drop.addEventListener(name
 });
 drop.addEventListener("drop", (event) => {
   const items = [...event.dataTransfer.items].map((item) => item.webkitGetAsEntry()).filter(Boolean);
-  clear();
-  choose(Promise.all(items.map((item) => entries(item))).then((found) => found.flat()), items.length === 1 && items[0].isDirectory);
+  choose(Promise.all(items.map((item) => entries(item))).then((found) => found.flat()));
 });
+
+// Says if the name exists. Returns whether that is news.
+let announced = "";
+const fullName = () => `${form.organisation?.value ?? form.dataset.organisation}/${form.name.value}`;
+const announce = async () => {
+  const name = fullName();
+  if (name === announced) return false;
+  const { found } = await (await fetch(`${root}/?${new URLSearchParams({ q: name, versions: "newest" })}`, { headers: { accept: "application/json" } })).json();
+  const earlier = found?.assets.find((asset) => `${asset.organisation}/${asset.name}` === name);
+  if (name !== fullName()) return true;
+  document.getElementById("existing").textContent = earlier ? `${name}@${earlier.version} exists. These files become its next version, which keeps its metadata.` : "";
+  announced = name;
+  return Boolean(earlier);
+};
+let typing;
+form.addEventListener("input", () => {
+  clearTimeout(typing);
+  typing = setTimeout(() => announce().catch(() => {}), 200);  // Register asks again
+});
+
+// The same request gets the same key, so that a repetition after a lost answer registers nothing twice.
+const keys = new Map();
+const keyOf = (body) => {
+  const text = JSON.stringify(body);
+  if (!keys.has(text)) keys.set(text, crypto.randomUUID());
+  return keys.get(text);
+};
 
 form.addEventListener("submit", async (event) => {
   event.preventDefault();
-  const button = form.querySelector("button");
+  const button = form.querySelector("button.primary");
+  button.disabled = true;
   try {
     const chosen = await choice;
     if (!chosen.length) throw new Error("Choose files first.");
     if (chosen.length > MOST) throw new Error(`There are ${chosen.length} files: use the command line for more than ${MOST}.`);
     const large = chosen.find(({ file }) => file.size > LARGEST);
     if (large) throw new Error(`${large.path} is larger than 2 GiB: use the command line for it.`);
-    button.disabled = true;
+    if (await announce()) throw new Error("Press Register again to add the next version.");
     const files = [];
     for (const one of chosen) {
       say(`Hashing ${files.length + 1} of ${chosen.length}`);
@@ -98,7 +136,7 @@ form.addEventListener("submit", async (event) => {
     const licence = form.licence.value.trim(), organisation = form.organisation?.value;
     const body = { name: form.name.value, files, metadata: licence ? { licence } : {}, ...(organisation && { organisation }) };
     if (form.visibility.value) body.visibility = form.visibility.value;
-    let answer = await call(`${root}/datasets`, body, { "idempotency-key": crypto.randomUUID() });
+    let answer = await call(`${root}/datasets`, body, { "idempotency-key": keyOf(body) });
     const missing = new Set(answer.missing || []), byPath = new Map(chosen.map(({ path, file }) => [path, file]));
     let sent = 0;
     for (const { path, size, digest, parts } of files.filter(({ path }) => missing.has(path))) {

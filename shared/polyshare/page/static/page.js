@@ -1,4 +1,4 @@
-// What the pages do beyond HTML: search while typing, progress of jobs, and copying.
+// What the pages do beyond HTML: search while typing, progress of jobs, ticks, and copying.
 
 const parse = (text) => new DOMParser().parseFromString(text, "text/html");
 
@@ -15,26 +15,53 @@ search?.addEventListener("input", () => {
     const page = parse(await answer.text()), found = page.getElementById("results");
     if (found) results().replaceWith(found);
     else results().replaceChildren(page.getElementById("problem") ?? answer.statusText);
+    showTicks();
     history.replaceState(null, "", url);
   }, 150);
 });
 
-const follow = (element) => {
-  if (!element?.dataset.live) return;
+const follow = () => {
+  const live = [...document.querySelectorAll("[data-live]")];
+  if (!live.length) return;
   setTimeout(async () => {
     try {
-      const answer = await fetch(element.dataset.live, { headers: { accept: "text/html" } });
-      const next = answer.ok && parse(await answer.text()).getElementById(element.id);
-      if (next && !next.dataset.live) return location.reload();  // finished: the page has more to show
-      if (next) {
+      const answer = await fetch(live[0].dataset.live, { headers: { accept: "text/html" } });
+      const page = parse(await answer.text());
+      for (const element of answer.ok ? live : []) {
+        const next = page.getElementById(element.id);
+        if (next.id === "progress" && !next.dataset.live) return location.reload();  // finished: the page has more to show
         element.replaceWith(next);
         next.querySelector(".log")?.scrollTo(0, 1e9);
       }
-      follow(next || element);
-    } catch { follow(element); }
+    } catch { /* the registry may answer again */ }
+    follow();
   }, 1500);
 };
-follow(document.getElementById("progress"));
+follow();
+
+// Ticks last across the pages and searches of the list, until they are compared.
+const ticked = new Set(JSON.parse(sessionStorage.getItem("ticked") ?? "[]"));
+const saveTicks = () => sessionStorage.setItem("ticked", JSON.stringify([...ticked]));
+function showTicks() {
+  const form = results()?.querySelector("form");
+  if (!form) return;
+  const elsewhere = new Set(ticked);
+  for (const box of form.querySelectorAll("[type=checkbox]")) box.checked = elsewhere.delete(box.value);
+  const hidden = [...elsewhere].map((value) => Object.assign(document.createElement("input"), { type: "hidden", name: "refs", value }));
+  form.querySelector(".elsewhere").replaceChildren(elsewhere.size ? `with ${elsewhere.size} from other pages` : "", ...hidden);
+}
+document.addEventListener("change", ({ target }) => {
+  if (!target.matches("#results [name=refs]")) return;
+  if (target.checked) ticked.add(target.value);
+  else ticked.delete(target.value);
+  saveTicks();
+});
+document.addEventListener("submit", ({ target }) => {
+  if (!target.matches("#results form")) return;
+  ticked.clear();
+  saveTicks();
+});
+showTicks();
 
 for (const button of document.querySelectorAll("[data-copy]")) {
   button.hidden = !navigator.clipboard;
