@@ -100,7 +100,9 @@ class MissingSteps:
     def _threshold(self, place: str, number: float | None, applied: float) -> str:
         seen = f"the program saved {'a threshold' if number is None else f'the threshold {number:g}'} in {place[:200]}"
         is_probability = number is None or 0 < number < 1
-        if len(self.converted.classes) > 2 or self.converted.outputs[0]["name"] == "prediction" or not is_probability:
+        output = self.converted.outputs[0]
+        is_wide = any(isinstance(size, int) and size > 2 for size in output["shape"][1:])  # as an autoencoder is
+        if len(self.converted.classes) > 2 or output["name"] == "prediction" or is_wide or not is_probability:
             return f"{seen}, and the translation applies none. To apply it, {_INTO_THE_MODEL}"
         signature = f'{{"threshold": {0.2 if number is None else number}}}'
         return f"{seen}, and the translation applies {applied:g}. Translate with a --signature such as {signature}"

@@ -173,7 +173,7 @@ def _finished(connection: sa.Connection, model: Asset, now: float) -> list[Asset
     """The usable translations that the model's own organisation requested, newest first."""
     finished = find_assets(connection, _FINISHED, {"model": model.id, **caller_values(pins.registrant_of(model), now)})
     usable = [translation for translation in finished if is_live(translation) and PARTNER not in translation.fields]
-    return list(filter(pins.can_stand_for_model, usable))
+    return pins.standing_for_model(usable)
 
 
 def _replacements(connection: sa.Connection, model: Asset, now: float) -> list[Asset]:

@@ -9,13 +9,13 @@ translation, because a client may have resolved the alias just before it moved.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 import sqlalchemy as sa
 
-from polyshare.catalogue.assets import Asset, get_asset
+from polyshare.catalogue.assets import Asset, find_assets, get_asset
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.stages import last_among
 from polyshare.catalogue.tables import assets
@@ -27,12 +27,13 @@ from polyshare.operations import journal
 from polyshare.operations.evaluations.requirements import guarded_aliases
 from polyshare.operations.journal.changes import Pinned, Unpinned
 from polyshare.operations.rule import READABLE, caller_values, is_offered, models_of, translates
+from polyshare.operations.usable import why_other_answers
 
 PINNED, UNPINNED = Pinned.tag(), Unpinned.tag()  # stages
 
 _MODEL: sa.BindParameter[str] = sa.bindparam("asset")
 _TRANSLATIONS = (
-    sa.select(assets.c.id, assets.c.fields, assets.c.request, assets.c.result_metadata)
+    sa.select(assets)
     .where(translates([_MODEL]), READABLE)
     .order_by(assets.c.state != State.TRANSLATED, assets.c.erased.is_not(None), assets.c.revoked.is_not(None))
     .order_by(assets.c.created.desc())
@@ -66,10 +67,23 @@ def newest_translation(connection: sa.Connection, caller: Caller, model: Asset, 
     """The id of a model's newest usable translation. It is unfinished or has failed if no other is usable."""
     rows = _readable_translations(connection, caller, model, now)
     rows.sort(key=lambda row: "reduced_to" in row.fields)  # a reduced one never replaces an exact one
-    return next((row.id for row in rows if is_offered(row.fields, caller) and can_stand_for_model(row)), None)
+    offered = [row for row in rows if is_offered(row.fields, caller)]
+    return next((row.id for row in standing_for_model(offered)), None)
 
 
-def can_stand_for_model(translation: Asset | sa.Row[Any]) -> bool:
+def standing_for_model(translations: Sequence[Asset]) -> list[Asset]:
+    """Those that a model's name can mean, the best first. Its own outputs never replace the program's answers."""
+    able = list(filter(_can_stand_for_model, translations))
+    with_steps = [translation for translation in able if not (translation.request or {}).get("own_outputs")]
+    return with_steps if with_steps and _gives_final_answers(with_steps[0]) else able
+
+
+def _gives_final_answers(translation: Asset) -> bool:
+    is_usable = translation.state == State.TRANSLATED and translation.revoked is None and translation.erased is None
+    return is_usable and not why_other_answers(translation)
+
+
+def _can_stand_for_model(translation: Asset) -> bool:
     """A smaller model without a bound on its loss, and one that differs from its examples, have only their UUIDs."""
     request: Mapping[str, Any] = translation.request or {}
     if "reduced_to" in (translation.fields or ()) and request.get("max_loss", 1) >= 1:
@@ -143,7 +157,7 @@ def _lacks_pin(connection: sa.Connection, model: Asset) -> bool:
     return model.erased is None and bool(guarded_aliases(connection, model)) and pin_of(connection, model) is None
 
 
-def _readable_translations(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> list[sa.Row[Any]]:
+def _readable_translations(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> list[Asset]:
     if model.kind.noun != "model" or model.state not in COMPLETE:
         return []
-    return list(connection.execute(_TRANSLATIONS, {"asset": model.id, **caller_values(caller, now)}))
+    return find_assets(connection, _TRANSLATIONS, {"asset": model.id, **caller_values(caller, now)})

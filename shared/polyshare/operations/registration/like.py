@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 from polyshare.api import File, RegisterModel
-from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.assets import Asset, get_asset
 from polyshare.catalogue.files import file_rows
 from polyshare.context import Ports
-from polyshare.domain.assets import Caller, Role
+from polyshare.domain.assets import Caller, Role, State
+from polyshare.domain.job_request import TranslationChoices, translation_choices
 from polyshare.domain.like import training_fields
-from polyshare.operations.access import find_content
+from polyshare.operations.access import find, find_content
+from polyshare.operations.evaluations.pins import chosen_translation
 from polyshare.operations.reading.fetch_asset import document
 from polyshare.operations.uploads.blobs import part_digests
 from polyshare.operations.uploads.stored_files import stored_paths
@@ -38,6 +41,21 @@ def with_defaults(ports: Ports, caller: Caller, body: RegisterModel, model: Asse
             earlier["translate"] = model.training_request["translate"]
     chosen = body.choices() | {"source": body.source or None, "visibility_like": body.visibility_like}
     return RegisterModel(**training_fields(earlier, chosen, has_test_folder))
+
+
+def repeated_choices(ports: Ports, caller: Caller, model: str, asked: TranslationChoices) -> TranslationChoices:
+    """How to translate a repeated training: as the earlier model is translated now, unless the request differs."""
+    now = ports.clock.now()
+    with ports.catalogue.reading() as connection:
+        earlier = find(connection, caller, model, now)
+        if earlier.training_request is None or asked not in ({}, earlier.training_request.get("translation")):
+            return asked
+        chosen = chosen_translation(connection, caller, earlier, now).translation
+        translation = get_asset(connection, chosen) if chosen else None
+    if translation is None or translation.state != State.TRANSLATED or translation.request is None:
+        return asked
+    request: Mapping[str, Any] = translation.request
+    return translation_choices(request.get("file"), request.get("signature"), own_outputs=request.get("own_outputs"))
 
 
 def source_of(ports: Ports, model: str) -> list[File]:

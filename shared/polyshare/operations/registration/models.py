@@ -44,7 +44,13 @@ from polyshare.operations.registration.declare import (
     usable_parent,
 )
 from polyshare.operations.registration.environments import pin
-from polyshare.operations.registration.like import earlier_model, find_readable, source_of, with_defaults
+from polyshare.operations.registration.like import (
+    earlier_model,
+    find_readable,
+    repeated_choices,
+    source_of,
+    with_defaults,
+)
 from polyshare.operations.registration.packages import check_packages
 from polyshare.operations.registration.staging import Staging
 from polyshare.operations.rule import READABLE, caller_values
@@ -114,7 +120,7 @@ def training_declaration(ports: Ports, caller: Caller, body: RegisterModel) -> D
         "inputs": {channel: commitment_of(parent) for channel, parent in linked.items()},
         "limits": limits,
         **_gpu_type(ports.settings, body),
-        **_translation(body),
+        **_translation(ports, caller, body),
         "translate": body.translate is not False,
         "allow_revoked": body.allow_revoked,
         "origin": origin,
@@ -156,9 +162,11 @@ def _declare_with_copies(
         return declare(ports, caller, replace(declaration, reserved=staging.id, stored=staging.stored), key)
 
 
-def _translation(body: RegisterModel) -> TranslationDefaults:
+def _translation(ports: Ports, caller: Caller, body: RegisterModel) -> TranslationDefaults:
     requested_signature.check(body.signature or {}, body.file, own_outputs=body.own_outputs)
     choices = translation_choices(body.file, body.signature, own_outputs=body.own_outputs)
+    if body.visibility_like is not None:  # every door names the repeated model there
+        choices = repeated_choices(ports, caller, body.visibility_like, choices)
     return {"translation": choices} if choices else {}
 
 

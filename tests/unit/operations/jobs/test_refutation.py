@@ -99,6 +99,23 @@ def test_stored_warning_of_a_missing_step_stops_an_alias_until_the_owner_wants_o
     assert unanswering(world) == []
 
 
+def test_own_outputs_never_replace_the_programs_answers(world, model):
+    final = translate(world, model, signature={"threshold": 0.2})
+    translate(world, model, own_outputs=True)
+    assert served(world, model) == final.id
+
+
+def test_a_repeated_training_keeps_the_description_of_a_later_translation(world):
+    first = world.model(world.dataset({"rows.csv": b"a\n1\n"}).id, signature={"threshold": 0.4})
+    world.settle()
+    later, other = {"framework": "sklearn", "threshold": 0.2}, {"threshold": 0.3}
+    translate(world, first, signature=later)
+    for asked, expected in (({}, later), ({"signature": other}, other)):
+        again = world.post("register_model", "/", {"like": first.id, **asked})
+        request = world.get("fetch_asset", f"/{again.id}").request.request
+        assert request["translation"] == {"signature": expected}
+
+
 def test_unbounded_loss_and_other_answers_never_stand_for_the_name(world, model):
     small = {"dtype": "int8", "example": world.dataset({"rows.csv": b"a\n1\n"}).id}
     translate(world, model, **small)
