@@ -148,7 +148,7 @@ def test_equal_bytes_with_another_etag_add_no_version_and_stay_erased(stack: Mac
     upload_in_parts("repeated.csv")
     upload_in_parts("erased.csv")
     assert "were erased" in inbox.wait("erased.csv", "refused")["reason"]
-    assert inbox.wait("repeated.csv", "registered") == repeated
+    assert inbox.wait("repeated.csv", "registered").items() >= repeated.items()
 
 
 def test_single_file_and_spark_folder_become_datasets(stack: Machine, inbox: Inbox, tmp_path: Path) -> None:

@@ -59,7 +59,7 @@ def translate(
             data=data_of(job),
             code=job.source if uses_source and job.source.is_dir() else None,
             bases=_bases(layout, model) if uses_source else {},
-            work_files=work_files,
+            work_files=work_files and work_files.resolve(),
             options=replace(options, opset=translator.opset, packages_last=packages_last),
             prepare=lambda name: environment.prepare(environment.resolve(name), cache, say),
             limits=sizing.for_translation(sizing.fit({}, job.estimates(), {}, job.capacity())),
