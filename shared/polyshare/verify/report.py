@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import enum
+import re
 import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -22,6 +23,8 @@ from polyshare.errors import Invalid
 from polyshare.ledger.record import FAILED
 from polyshare.verify.document import arguments_of
 from polyshare.verify.migrated import migration
+
+_IGNORED = re.compile(r"seems to ignore parameters;.* SM_HPS: (.*)")  # in the launcher's warning
 
 
 class Outcome(enum.StrEnum):
@@ -299,12 +302,17 @@ def _origin(report: Report, document: AssetDocument) -> Iterator[Check]:
     if document.kind == Kind.IMPORTED_MODEL.label:
         yield _unproven(_claim(report, "made from", needs, "; ".join(sources)))
         return
+    warning = _IGNORED.search(str(_sealed(document.result).get("warnings")))
+    ignored = warning[1].split(", ") if warning else []
     proven = [one for one in sources if not one.endswith(DECLARED)]
     if document.request is not None:
         request = document.request.request
         parameters = request.get("parameters")
-        chosen = parameters.items() if isinstance(parameters, dict) else ()
+        stated = parameters.items() if isinstance(parameters, dict) else ()
+        chosen = [(name, value) for name, value in stated if name not in ignored]
         proven += [f"by {str(request.get('environment'))[:40]}…", *(f"{name}={value}" for name, value in chosen)]
+    if ignored:
+        proven.append(f"without the parameters that the program seems to ignore ({', '.join(ignored)})")
     if arguments := arguments_of(document):
         proven.append(f"with the arguments {arguments}")
     yield _claim(report, "made from", needs, "; ".join(proven))

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.jobs.launcher.arguments import choose
+from polyshare.jobs.launcher.arguments import choose, misspelt
 
 PARAMETERS = {"epochs": 50, "batch_size": 8, "shift": -1e-05, "cuda": False, "layers": "[8, 4]", "seed": None}
 PARSER = "import argparse; p = argparse.ArgumentParser(); "
@@ -49,6 +49,24 @@ def test_script_sees_its_parameters(tmp_path: Path, script: str, expected: str) 
 def test_unused_parameters_are_named(tmp_path: Path, more: str, unused: list[str]) -> None:
     (tmp_path / "train.py").write_text(PARSER + EPOCHS + more)
     assert choose([tmp_path], tmp_path / "train.py", {"epoch": 5}) == ([], unused)
+
+
+@pytest.mark.parametrize(
+    ("script", "parameters", "expected"),
+    [
+        (PARSER + EPOCHS, ["epohcs"], {"epohcs": "epochs"}),
+        (PARSER + EPOCHS, ["Epoch"], {"Epoch": "epochs"}),
+        ("json.loads(os.environ['SM_HPS']).get('alpha', 1)", ["alhpa"], {"alhpa": "alpha"}),
+        ("os.getenv('SM_HP_ALPHA', 1)", ["alhpa"], {"alhpa": "alpha"}),
+        (PARSER + EPOCHS, ["epochs", "colour"], {}),
+        (PARSER + EPOCHS, ["epohcs", "epochs"], {}),  # --like keeps the mistake beside its correction
+        (f"{PARSER}{EPOCHS}; json.loads(os.environ['SM_HPS'])['epoch']", ["epoch"], {}),
+        ("Ridge(**json.loads(os.environ['SM_HPS'])).fit(table['speed'])", ["seed"], {}),
+    ],
+)
+def test_misspelt_parameters_are_found(tmp_path: Path, script: str, parameters: list[str], expected: object) -> None:
+    (tmp_path / "train.py").write_text(script)
+    assert misspelt([tmp_path], tmp_path / "train.py", dict.fromkeys(parameters, 1)) == expected
 
 
 @pytest.mark.parametrize("value", [True, False])

@@ -114,12 +114,15 @@ def _source_command(name: str, installed: Path, literal: Sequence[str], *, revis
     if program.suffix == ".sh":
         shell = [] if program.read_bytes().startswith(b"#!") else ["/bin/sh"]
         return [*shell, str(program), *literal, *everything]
+    if revision >= 6 and parameters and (typos := arguments.misspelt(start.last, program, parameters)):
+        name, near = min(typos.items())
+        sys.exit(f"{program.name} has no parameter {name}: did you mean {near}? To label a model, use --meta")
     chosen, unused = arguments.choose(start.last, program, parameters, literal, revision=revision)
     if start.module:
         notices.say(f"python -m {shlex.join([start.module, *chosen])}")
     elif chosen not in ([], ["train"]):
         notices.say(f"python {shlex.join([program.name, *chosen])}")
-    if unused:
+    if unused:  # polyshare.verify.report finds these words
         notices.warn(f"{program.name} seems to ignore parameters; declare options, or read SM_HPS: {', '.join(unused)}")
     started = ["-m", start.module] if start.module else [str(program)]
     return [sys.executable, *started, *chosen]

@@ -11,11 +11,13 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from difflib import get_close_matches
 from pathlib import Path
 
 from . import hydra_overrides
 
 WARNING = ".polyshare-warning"  # a file in the output folder
+_SIMILAR = 0.75  # as difflib measures it; alhpa and alpha have 0.8
 _OFF = ("", "0", "false", "no", "off")  # values that turn a switch off
 _TRUTH = {"True": True, "False": False, "'store_true'": True, "'store_false'": False}
 _READS_PARAMETERS = re.compile(r"SM_HP|SM_USER_ARGS|hyperparameters\.json")
@@ -81,6 +83,17 @@ def choose(
         undeclared = {}
     ignored = [] if script.reads_parameters else list(undeclared)
     return [*before_command, *command, *after_command], ignored
+
+
+def misspelt(folders: Sequence[Path], program: Path, parameters: Mapping[str, object]) -> dict[str, str]:
+    """Each parameter that the program doesn't mention, with a similar name that it reads and doesn't get."""
+    script = _Script([node for tree in _modules(folders, program) for node in ast.walk(tree)])
+    if script.has_unknown_options or script.uses_hydra():
+        return {}
+    given = {name.replace("-", "_") for name in parameters}
+    lacking = sorted({name.replace("-", "_") for name in script.wanted_names()} - given)
+    unknown = [name for name in parameters if not script.mentions(name)]
+    return {name: near[0] for name in unknown if (near := get_close_matches(name.lower(), lacking, 1, _SIMILAR))}
 
 
 @dataclass(frozen=True)
@@ -195,6 +208,19 @@ class _Script:
         """The switches that set a variable, such as --shuffle and --no-shuffle."""
         switches = [option for option in self.options.values() if option.stores is not None]
         return [option for option in switches if option.variable == variable.replace("-", "_")]
+
+    def wanted_names(self) -> list[str]:
+        """The options, and if the script reads its parameters itself, the keys that it looks up with a default."""
+        keys = [
+            text for name, call in self._calls if name.endswith((".get", ".getenv")) for text in _texts(call.args[:1])
+        ]
+        own_keys = [key.removeprefix("SM_HP_").lower() for key in keys] if self.reads_parameters else []
+        return [*self.options, *own_keys]
+
+    def mentions(self, parameter: str) -> bool:
+        name = parameter.replace("-", "_")
+        is_read = self.reads_parameters and bool({parameter, f"SM_HP_{name.upper()}"}.intersection(self._texts))
+        return name in self.options or bool(self.switches_of(name)) or is_read
 
     def is_global(self, option: _Option) -> bool:
         """Whether an option belongs to a parser with subcommands, so that it must precede the command."""
@@ -332,7 +358,7 @@ def _items(text: str) -> list[str]:
     return text.split()
 
 
-def _texts(nodes: list[ast.AST]) -> list[str]:
+def _texts(nodes: Sequence[ast.AST]) -> list[str]:
     return [node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)]
 
 
