@@ -55,7 +55,7 @@ class Table:
     def row(self, chance):
         start = datetime.datetime(2024, 1, 1, tzinfo=datetime.UTC)
         return {
-            "mass": chance.choice([round(chance.uniform(0, 50), 2), 65535.0, None]),
+            "mass": chance.choice([round(chance.uniform(0, 50), 2), 6143.0, None]),
             "count": chance.choice([chance.randrange(9), None]),
             **{column: chance.choice(texts) for column, texts in self.CATEGORIES.items()},
             "at": (start + datetime.timedelta(minutes=chance.randrange(300 * 24 * 60))).astimezone(ZONE),

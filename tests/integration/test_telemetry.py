@@ -127,14 +127,14 @@ def test_serve_counts_far_values_of_each_kind_of_request(tmp_path, receiver, mon
     telemetry = Telemetry({"OTEL_EXPORTER_OTLP_ENDPOINT": receiver.url})
     rules = {"encoding": [{"column": "heat", "bounds": [0, 50]}], "target": "y"}
     model = as_model(Predictor(echo_model(tmp_path / "model.onnx", X=("float64", 1)), rules))
-    heat = [20, 65535, -999]
+    heat = [20, 612, -150]
     event = {"ce-specversion": "1.0", "ce-id": "1", "ce-source": "oven", "ce-type": "reading"}
     tensor = {"name": "heat", "datatype": "FP64", "shape": [3], "data": heat}
     send = partial(call, model, telemetry=telemetry)
     caplog.handler.setFormatter(logs.Json())
     with caplog.at_level("INFO", "polyshare"):
         send("/predict", json={"heat": heat})
-        send("/predict", content="heat\n20\n65535\n-999\n", headers={"content-type": "text/csv"})
+        send("/predict", content="heat\n20\n612\n-150\n", headers={"content-type": "text/csv"})
         send("/", json={"heat": heat}, headers=event)
         send("/v2/models/late/infer", json={"inputs": [tensor]})
         send("/predict", json={"heat": 20})

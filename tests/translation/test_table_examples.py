@@ -121,7 +121,7 @@ def test_constant_table_is_refused_before_the_training(trainer, estimator, outco
 @pytest.mark.parametrize(("estimator", "size"), [("random_forest", 1e39), ("gaussian_nb", 1e300)])
 def test_number_beyond_the_arithmetic_is_refused_before_the_training(estimator, size, outcome, tmp_path) -> None:
     columns = [CELSIUS, np.where(CELSIUS > 28, size, CELSIUS)]
-    assert outcome(columns, STATE, estimator=estimator) == Outcome("refused", "a number too large")
+    assert outcome(columns, STATE, estimator=estimator, valid="all") == Outcome("refused", "a number too large")
     assert (tmp_path / "output/failure").read_text().startswith("column 'c1' has a number")
 
 

@@ -441,7 +441,7 @@ def test_zones_far_values_and_empty_categories_are_tried_as_run_reads_them(machi
     expect(page.get_by_label("at", exact=True)).to_have_value("2024-01-01T00:00")
     page.get_by_label("filter").select_option("(empty)")
     drawn = np.random.default_rng(SEED)
-    for degrees, is_far in (("65535", True), ("-999", True), (f"{drawn.uniform(-80, 130):.2f}", False)):
+    for degrees, is_far in (("612", True), ("-150", True), (f"{drawn.uniform(-80, 130):.2f}", False)):
         moment = at[drawn.integers(len(at))] + pd.Timedelta(minutes=drawn.integers(1, 60))
         page.get_by_label("at", exact=True).fill(f"{moment:%Y-%m-%dT%H:%M}")
         page.get_by_label("degrees").fill(degrees)
@@ -453,6 +453,10 @@ def test_zones_far_values_and_empty_categories_are_tried_as_run_reads_them(machi
         assert "filter is empty: the model got the category None" in status
         far = "far outside the training's range of 10 to 40"
         assert (far in status, far in " ".join(ran["notices"])) == (is_far, is_far)
+    page.get_by_label("degrees").fill("-999")
+    page.get_by_role("button", name="Run").click()
+    expect(page.get_by_role("status")).to_contain_text("-999 looks like an error code")
+    page.get_by_label("degrees").fill("20")
     page.get_by_label("at", exact=True).fill("1970-01-01T00:30")
     page.get_by_role("button", name="Run").click()
     expect(page.get_by_role("status")).to_contain_text("at is far outside the training's range of 2024 to 2024")
@@ -519,16 +523,19 @@ def test_readings_get_an_answer_for_each_window(machine: Machine, page: Page) ->
     machine.polyshare("model", "import", "readings", "--name", "readings")
     open_asset(page, "local/readings/try")
     page.get_by_label("File of readings").set_input_files(machine.home / "readings.csv")
-    expect(page.locator("#answers td")).to_have_text([f"logits: {answer:.6g}" for answer in model.answers(table)])
+    is_later = (table.index > 20) & (table.pump == model.table(np.random.default_rng(0)).pump[20])
+    answers = pd.concat([model.answers(table[~is_later]), model.answers(table[is_later])]).sort_index()
+    expect(page.locator("#answers td")).to_have_text([f"logits: {answer:.6g}" for answer in answers])
     expect(page.locator("#answers th").last).to_have_text(f"line 40, {table.pump[39]}, {table['at'][39]}")
-    expect(page.locator("#trial")).to_contain_text("windows span a gap in time")
+    expect(page.locator("#trial")).to_contain_text("windows begin anew after a gap")
     table.assign(note="Plzeň").to_csv(machine.home / "czech.csv", index=False, encoding="cp1250")
     page.get_by_label("File of readings").set_input_files(machine.home / "czech.csv")
     expect(page.locator("#trial")).to_contain_text("Line 2 is not utf-8")
     page.get_by_label("Character set").fill("cp1250")
     page.get_by_label("Character set").blur()
     expect(page.get_by_label("Readings", exact=True)).to_have_value(re.compile("Plzeň"))
-    for rows, refusal in ((table[:2], "needs 3 consecutive rows"), (table[::-1], "is not later than")):
+    renamed = table.rename(columns={"pump": "tag"})
+    for rows, refusal in (table[:2], "needs 3 consecutive"), (table[::-1], "not later than"), (renamed, "but tag"):
         page.get_by_label("Readings", exact=True).fill(rows.to_csv(index=False))
         page.get_by_role("button", name="Run").click()
         expect(page.locator("#trial")).to_contain_text(refusal)

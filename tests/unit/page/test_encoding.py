@@ -126,6 +126,7 @@ def in_javascript(encoding, rows):
         "encoding": encoding,
         "refuses_nan": False,
         "numbers": BY_MARK,
+        "error_codes": bounds.CODES,
         "missing": {feature["column"]: CODES for feature in encoding},
         "limits": [pair if all(map(math.isfinite, pair)) else None for pair in limits],
     }

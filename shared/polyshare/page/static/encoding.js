@@ -8,6 +8,7 @@ const HOUR = 3_600_000; // milliseconds
 const DAY = 24 * HOUR;
 const PERIODS = { hour: 24, weekday: 7, month: 12 };
 const WAVE_DECIMALS = 9;
+const HUGE = 1e30; // as in polyshare.toolkit.data.bounds
 const UNSPACED = /[\p{Script=Han}\p{Script=Hiragana}\p{Script=Katakana}]/gu; // each of these characters is a word
 const BETWEEN_WORDS = /[^\p{L}\p{M}\p{N}]+/u;
 
@@ -65,13 +66,16 @@ export function encodeNumber([feature], typed, trial) {
   if (!text) return encodeGap(feature, "empty", trial);
   const codes = trial.missing[column];
   if (codes.includes(text)) return encodeGap(feature, "missing", trial);
-  const value = readNumber(column, text, trial.numbers, unit);
+  const value = readNumber(column, text, trial.numbers, unit, feature.bounds);
   if (codes.some((code) => code && Number(code) === value)) return encodeGap(feature, "missing", trial);
-  return { values: [value], notices: noticesIfFar(feature, value, trial) };
+  const notices = noticesIfFar(feature, value, trial);
+  const isCode = trial.error_codes.includes(value) || Math.abs(value) >= HUGE;
+  if (notices.length && isCode) throw new Error(`${column}: ${text} looks like an error code. Leave the field empty.`);
+  return { values: [value], notices };
 }
 
 /** A number with either decimal mark. `patterns` are those of polyshare.toolkit.data.cells.spelling; `name` is for errors. */
-export function readNumber(name, typed, patterns, unit = "") {
+export function readNumber(name, typed, patterns, unit = "", bounds = [1]) {
   const whole = typed.normalize("NFKC").trim().toLowerCase().replace(/^[−–]/, "-");
   const hasUnit = unit !== "" && whole.endsWith(unit);
   const text = hasUnit ? whole.slice(0, -unit.length).trim() : whole;
@@ -82,7 +86,8 @@ export function readNumber(name, typed, patterns, unit = "") {
   if (isAmbiguous) throw new Error(`${name}: the comma can mark decimals or thousands. Write ${other} or ${value}.`);
   if (unit !== "%") return value;
   if (hasUnit) return value / 100;
-  if (Math.abs(value) > 1) throw new Error(`${name} is a percentage: write ${value}%.`);
+  const isShare = Math.abs(value) < 1 && Math.abs(value) <= Math.max(...bounds.map(Math.abs));
+  if (!isShare) throw new Error(`${name} is a percentage: write ${value}%.`);
   return value;
 }
 

@@ -1,7 +1,7 @@
 // Cuts a table of readings into windows, by the rules of polyshare.toolkit.data.windows. It uses no DOM.
 import { encodeNumber, readNumber } from "./encoding.js";
 
-const IRREGULAR = 1.5; // the factor by which a step in time may differ from the usual one
+const IRREGULAR = 1.5; // the factor by which a step in time may differ from those of the training
 const MOST_ROWS = 5000;
 const ISO_TIME = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(Z|[-+]\d\d:\d\d)?)?$/;
 
@@ -13,17 +13,21 @@ export function cutWindows(text, trial) {
   } = trial;
   const { names, rows } = readTable(text, trial);
   const notices = new Set();
+  const timeNames = series.time ? [series.time] : [series.day, series.clock].filter(Boolean);
+  const known = [series.group ?? [], timeNames, trial.encoding.map(({ column }) => column)].flat();
   const isPresent = (name, effect) => {
-    if (!names.includes(name)) notices.add(`the table has no column ${name}, so ${effect}`);
-    return names.includes(name);
+    if (names.includes(name)) return true;
+    const other = names.find((column) => !known.includes(column));
+    if (other) throw new Error(`The table has no column ${name}, but ${other}: rename or remove that column.`);
+    notices.add(`the table has no column ${name}, so ${effect}`);
+    return false;
   };
   const group = [series.group ?? []].flat().filter((name) => isPresent(name, "its rows count as one series"));
-  const timeNames = series.time ? [series.time] : [series.day, series.clock].filter(Boolean);
   const time = timeNames.every((name) => isPresent(name, "its order is not checked")) ? timeNames : [];
 
   const windows = [];
-  for (const own of Map.groupBy(rows, (row) => seriesOf(row, group)).values()) {
-    if (time.length) checkSteps(own, time, trial, notices);
+  const machines = [...Map.groupBy(rows, (row) => seriesOf(row, group)).values()];
+  for (const own of time.length ? machines.flatMap((all) => unbroken(all, time, trial, notices)) : machines) {
     const readings = own.map((row) => readingOf(row, trial, notices));
     if (own.length < length) notices.add(`a series with fewer than ${length} rows got no answer`);
     for (let end = length; end <= own.length; end++) {
@@ -37,7 +41,7 @@ export function cutWindows(text, trial) {
       });
     }
   }
-  if (!windows.length) throw new Error(`The model needs ${length} consecutive rows of one series.`);
+  if (!windows.length) throw new Error(`The model needs ${length} consecutive rows of one series, without a gap.`);
   return { windows: windows.sort((first, second) => first.line - second.line), notices };
 }
 
@@ -85,20 +89,21 @@ function readingOf({ line, cells }, trial, notices) {
   }
 }
 
-function checkSteps(rows, names, trial, notices) {
+// The rows in runs that end at each step in time that is unlike those of the training.
+function unbroken(rows, names, trial, notices) {
   const times = rows.map((row) => timeOf(row, names, trial));
   const steps = times.slice(1).map((time, at) => time - times[at]);
   const interval = trial.window.interval ?? steps.toSorted((first, second) => first - second)[steps.length >> 1];
-  const firstLine = (isWrong) => rows.slice(1).find((_, at) => isWrong(steps[at]))?.line;
-  const unordered = firstLine((step) => !(step > 0));
+  const unordered = rows.slice(1).find((_, at) => !(steps[at] > 0))?.line;
   if (unordered) {
     const remedy = `sort the rows by ${names.join(" and ")}. If summer time ended then, add the times' offsets`;
     throw new Error(`Line ${unordered} is not later than the reading before it: ${remedy}.`);
   }
-  const late = firstLine((step) => step > interval * IRREGULAR);
-  if (late) notices.add(`windows span a gap in time, first before line ${late}`);
-  const early = firstLine((step) => step < interval / IRREGULAR);
-  if (early) notices.add(`line ${early} comes after less than the usual interval`);
+  const [shortest, longest] = trial.window.steps ?? [interval, interval];
+  const isUnusual = (step) => step < shortest / IRREGULAR || step > longest * IRREGULAR;
+  const breaks = [...rows.keys()].filter((at) => isUnusual(steps[at - 1]));
+  if (breaks.length) notices.add(`windows begin anew after a gap or a short step, in line ${rows[breaks[0]].line}`);
+  return [0, ...breaks].map((start, at) => rows.slice(start, breaks[at]));
 }
 
 // A date in seconds, or a number as it is.

@@ -57,6 +57,7 @@ class BrowserTrial:
     numbers: Mapping[str, str]  # the patterns of polyshare.toolkit.data, by decimal mark
     missing: Mapping[str, Sequence[str]]  # by column, the training's further words and numbers for a missing value
     limits: Sequence[tuple[float, float] | None]  # by feature; a value beyond them is far outside its bounds
+    error_codes: Sequence[float]  # such a value is refused if it is far
     time_units: Sequence[str | None]  # by feature, such as "duration in seconds"
     preprocessing: BrowserPreprocessing
     window: WindowRules | None
@@ -98,7 +99,8 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial
     refuses_nan = not window.get("takes_missing") if window else rules.get("refuses_nan", False)
     encoding = encoding or examples.encoding
     limits = [_limits(feature) for feature in encoding]
-    missing = _missing(rules, encoding)
+    options = _options(rules)
+    missing = {feature.column: options.for_column(feature.column).missing or () for feature in encoding}
     reading = rules.get("reading") or {}
     decisions = Decisions.of(reading)
     time_units = [_time_unit(decisions, feature.column) for feature in encoding]
@@ -110,6 +112,7 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial
         BY_MARK,
         missing,
         limits,
+        [code for code in bounds.CODES if not options.is_valid(code)],
         time_units,
         _preprocessing(rules),
         window,
@@ -143,12 +146,10 @@ def _time_unit(decisions: Decisions, column: str) -> str | None:
     return None
 
 
-def _missing(rules: Rules, encoding: Sequence[Feature]) -> dict[str, Sequence[str]]:
-    parameters = (rules.get("reading") or {}).get("parameters", {})
-    options = Options()
+def _options(rules: Rules) -> Options:
     with suppress(Unreadable):
-        options = Options.of(parameters)
-    return {column: options.for_column(column).missing or () for column in {one.column for one in encoding}}
+        return Options.of((rules.get("reading") or {}).get("parameters", {}))
+    return Options()
 
 
 def _stated_classes(ports: Ports, caller: Caller, document: AssetDocument) -> Sequence[str | float]:

@@ -13,8 +13,31 @@ _MARGIN = 3  # the distance of the limits from the bounds, as a multiple of thei
 _CLOCK_MARGIN = 100  # likewise for a clock, which runs on. Another unit is a thousand times as far
 _LEAST_YEARS = 10  # of the distance for dates: new rows are always later than the training's
 _YEAR = 365.2425  # days
-# Codes such as -999 are far below a range that is hardly negative, even if that range is wide.
-_NEGATIVE_LIMIT, _NEGATIVE_FACTOR = -100.0, 10
+# Codes such as -99 are far below a range that is hardly negative, even if that range is wide.
+_NEGATIVE_LIMIT, _NEGATIVE_FACTOR = -98.0, 10
+_NINES = (*(10**digits - 1 for digits in range(3, 11)), 999.9, 999.99, 9999.9, 9999.99, 99999.9)
+_LARGEST = (32767, 32768, 65535, 2**31 - 1, 2**31, 2**32 - 1, 1e20, 3276.7, 3276.8, 6553.5, 327.67, 327.68, 655.35)
+_NEGATIVE = (
+    99,
+    99.9,
+    99.99,
+    127,
+    128,
+    273.15,
+    777,
+    888,
+    998,
+    1000,
+    6999,
+    7777,
+    7999,
+    8888,
+    9998,
+    *range(100, 1000, 100),
+)
+# A far value is an error code, and no real extreme, if it is one of these, or if it is at least as large as HUGE.
+CODES = (*_NINES, *_LARGEST, *(-code for code in (*_NINES, *_LARGEST, *_NEGATIVE)))
+HUGE = 1e30
 
 
 def limits(feature: Mapping[str, Any]) -> tuple[float, float]:

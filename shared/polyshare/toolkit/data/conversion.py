@@ -24,8 +24,11 @@ from polyshare.toolkit.data.report import Line, ReadingReport, Topic, Unreadable
 from polyshare.toolkit.data.table import Table, check_size, texts
 from polyshare.toolkit.data.windows import Window
 
-Input = Mapping[str, Any]  # name, dtype, shape and perhaps range, as in signature.json; and the `known` categories
+Input = Mapping[
+    str, Any
+]  # name, dtype, shape and perhaps range, as in signature.json; and `known` categories or `bounds`
 _EXACT_FLOATS = 2**53  # a float64 holds every whole number below this
+_UNKNOWN_TARGET = "target"  # stands for a last column of labels
 _PLANS = 16  # that are kept
 _SPARE_COLUMNS = 1000  # the plan for a header with more unused columns isn't kept
 
@@ -131,6 +134,10 @@ class Conversion:
         is_small = len(header.names) <= len(self.encoding) + _SPARE_COLUMNS
         return self._kept_plan(header) if is_small else self._new_plan(header)
 
+    def input_columns(self, table: Table) -> list[str]:
+        """The columns of a table that the model takes, in its order."""
+        return [name for names in self.plan(table).columns.values() for name in names]
+
     def completed(self, x: np.ndarray, file: str, report: ReadingReport) -> np.ndarray:
         """A copy of an X that the caller has made, with the rules for gaps and bounds applied to its numbers."""
         x = x.astype(np.float64)
@@ -144,7 +151,7 @@ class Conversion:
             return False
         others = [feature for feature in self.encoding if encoding.kind_of(feature) != "numbers"]
         has_codes = others and all(_is_number(feature.get("equals")) for feature in others)
-        can_be_raw = any(len(names) == width for names in self._orders())
+        can_be_raw = any(len(names) == width for names in (self.trained_columns(), *self._orders()))
         if can_be_raw and (has_codes or self.window):
             name = self.inputs[0]["name"]
             raise Unreadable(
@@ -159,11 +166,13 @@ class Conversion:
 
     def trained_columns(self) -> list[str]:
         """The columns of the training data in their order, with the target."""
-        targets = self.targets or [self.target or "target"]
-        whole = list(self.columns or dict.fromkeys([*encoding.columns_of(self.encoding), *targets]))
-        if not self.columns and all(map(str.isdecimal, whole)):  # format 2 doesn't list the columns
-            return [str(at) for at in range(max(map(int, whole)) + 1)]
-        return whole
+        if self.columns:
+            return list(self.columns)
+        names = [*encoding.columns_of(self.encoding), *(self.targets or [self.target or _UNKNOWN_TARGET])]
+        if self._has_positions():  # the columns are not listed, but their names say where they were
+            last = max(int(name) for name in names if name.isdecimal())
+            names = [*map(str, range(last + 1)), *(name for name in names if not name.isdecimal())]
+        return list(dict.fromkeys(names))
 
     def text_columns(self) -> list[str]:
         """The names of the columns of the only input, if it takes texts and the model knows their names."""
@@ -181,8 +190,20 @@ class Conversion:
     def _orders(self) -> list[list[str]]:
         """The columns that a table without a header can have."""
         inputs = encoding.columns_of(self.encoding)
-        unlabelled = [name for name in self.columns if name != self.target or name in inputs]
-        return [self.trained_columns(), unlabelled, inputs]
+        whole = self.trained_columns()
+        unlabelled = [
+            name for name in whole if name in inputs or name not in (self.target or _UNKNOWN_TARGET, *self.targets)
+        ]
+        if self.columns or self.labelled or self._has_positions():
+            return [whole, unlabelled, inputs]
+        return [inputs]  # a further column can be anywhere
+
+    def _has_positions(self) -> bool:
+        """Whether the columns are named by their positions in a table without a header."""
+        names = encoding.columns_of(self.encoding)
+        if not names or not all(map(str.isdecimal, [*names, self.target or "0"])):
+            return False
+        return self.target is not None or max(map(int, names)) <= len(names)  # unlike years
 
     def _as_x(self, rows: Rows, report: ReadingReport) -> Values | None:
         """Rows without names as X itself, if they have a number for each feature, and not a cell for each column."""
@@ -217,7 +238,7 @@ class Conversion:
                 is_one_sample = self._width() not in (None, sum(map(len, groups)))
             columns = {wanted["name"]: names for wanted, names in zip(self.inputs, groups, strict=True)}
             encoders = {
-                wanted["name"]: Encoder([{"column": name} for name in columns[wanted["name"]]], self.options)
+                wanted["name"]: Encoder(_features(wanted, columns[wanted["name"]]), self.options)
                 for wanted in self.inputs
                 if wanted["dtype"] != "string"
             }
@@ -319,6 +340,10 @@ def only(inputs: Sequence[Input], file: str) -> Input:
     if len(inputs) > 1:
         raise Unreadable(f"{file}: name its input (NAME=FILE): {listed(wanted['name'] for wanted in inputs)}")
     return inputs[0]
+
+
+def _features(wanted: Input, columns: Sequence[str]) -> encoding.Encoding:
+    return [{"column": name, "bounds": wanted.get("bounds")} for name in columns]
 
 
 def _whole_numbers(encoder: Encoder, reading: Reading, dtype: str) -> np.ndarray:

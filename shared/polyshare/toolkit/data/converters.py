@@ -24,7 +24,7 @@ from polyshare.toolkit.data import bounds
 from polyshare.toolkit.data.cells import categories, moments, numbers, prose, time_units, times, words, zones
 from polyshare.toolkit.data.object_rows import ObjectRows, Rows, texts_of
 from polyshare.toolkit.data.options import Options
-from polyshare.toolkit.data.report import FarValues, ReadingReport, Unreadable, as_typed, counted
+from polyshare.toolkit.data.report import FarValues, ReadingReport, Unreadable, as_list, as_typed, counted
 from polyshare.toolkit.data.table import Table, as_text
 
 Features = Sequence[Mapping[str, Any]]
@@ -33,6 +33,7 @@ _EPOCH = datetime.date(1970, 1, 1).toordinal()
 _DATES_AT_ONCE = 2**14  # their waves need several times the memory of their features
 _MANY_DATES = 1000
 _CURRENCY_SIGNS = {"usd": "$", "us$": "$", "eur": "€", "gbp": "£"}
+_CODES = np.array([*bounds.CODES, *(np.float32(code) for code in bounds.CODES if code % 1)])
 _MISSING = -2  # instead of the position of a category
 
 
@@ -120,6 +121,7 @@ class Numbers:
             block[words.are_codes(block[:, at], codes), at] = np.nan
         if self._has_bounds:
             for at, marked in _marked_columns((block < self._lowest) | (block > self._highest)):
+                self._refuse_codes(block[:, at], np.frombuffer(marked, bool), reading, at)
                 reading.count_far(marked, reading.names[self.span.start + at], self._features[at])
         is_gap = np.isnan(block)
         if gaps := _marked_columns(is_gap):
@@ -129,6 +131,20 @@ class Numbers:
 
     def write(self, values: np.ndarray, start: int, x: np.ndarray) -> None:
         x[:, self.span] = values[start : start + len(x)]
+
+    def _refuse_codes(self, values: np.ndarray, is_far: np.ndarray, reading: Reading, at: int) -> None:
+        feature, far = self._features[at], values[is_far]
+        is_code = np.isin(far, _CODES) | (np.isfinite(far) & (np.abs(far) >= bounds.HUGE))
+        for code in itertools.filterfalse(self._options.is_valid, np.unique(far[is_code]).tolist()):
+            where = reading.rows.where(int(np.argmax(values == code)), reading.names[self.span.start + at])
+            low, high = feature.get("bounds") or feature["clock"]
+            text = words.spelled_code(code)
+            missing = [*(self._options.missing or ()), f"{feature['column']}:{text}"]
+            raise Unreadable(
+                f"{where} has {text}, which looks like an error code: the training's range is {low:.15g} to "
+                f"{high:.15g}. Read it as a missing value with --param missing={as_typed(as_list(missing))}, or as "
+                f"a real one with valid={','.join([*self._options.valid, text])}"
+            )
 
     def _of_objects(self, reading: Reading, rows: ObjectRows, names: Sequence[str]) -> np.ndarray:
         cells_of = itemgetter(*names) if len(names) > 1 else lambda row: (row[names[0]],)
@@ -145,7 +161,7 @@ class Numbers:
                 packed += self._packed_with_gaps(cells, with_texts)
         block: np.ndarray = np.ndarray((len(rows.cells), len(names)), np.float64, packed)
         for at in self._percentages:
-            if np.any(np.abs(block[:, at]) > 1):  # these lack their unit
+            if not _are_shares(block[:, at], self._features[at]):
                 with_texts.add(at)
         with_texts.update(at for at, unit in self._unix_times if time_units.in_other_unit(block[:, at], unit).any())
         for at in sorted(with_texts):
@@ -168,7 +184,7 @@ class Numbers:
         if found.currency and _currency(found.currency) != _currency(feature.get("currency", found.currency)):
             where = table.where(int(np.argmax(~np.isnan(found.values))), name)
             raise Unreadable(f"{where} is in {found.currency}, but the training data were in {feature['currency']}")
-        return numbers_of(table, name, feature.get("unit", ""), self._options, reading.report, found)
+        return numbers_of(table, name, feature, self._options, reading.report, found)
 
 
 class Categories:
@@ -322,16 +338,22 @@ BY_KIND: dict[str, Callable[[Features, Sequence[int], Options], Converter]] = {
 
 
 def numbers_of(
-    table: Table, name: str, unit: str, options: Options, report: ReadingReport, found: numbers.Numbers | None = None
+    table: Table,
+    name: str,
+    feature: Mapping[str, Any],
+    options: Options,
+    report: ReadingReport,
+    found: numbers.Numbers | None = None,
 ) -> np.ndarray:
-    """A column that must have numbers, in `unit` or without one. True is 1 and false 0."""
+    """A column that must have numbers, in the feature's `unit` or without one. True is 1 and false 0."""
+    unit = feature.get("unit", "")
     found = found or numbers.read(table, name, options)
     if found.ambiguous:
         raise found.ambiguous
     if found.assumed:
         report.notice(found.assumed)
     values, others = found.values, found.others
-    if found.unit not in ("", unit) or (unit == "%" and not found.unit and np.any(np.abs(values) > 1)):
+    if found.unit not in ("", unit) or (unit == "%" and not found.unit and not _are_shares(values, feature)):
         where = table.where(int(np.argmax(~np.isnan(values))), name)
         raise Unreadable(f"{where} has the unit {found.unit or 'none'}, but the training data had {unit or 'none'}")
     if len(others):
@@ -348,6 +370,15 @@ def numbers_of(
             f"categories={as_typed(name)} and drop={as_typed(name)}"
         )
     return values
+
+
+def _are_shares(values: np.ndarray, feature: Mapping[str, Any]) -> bool:
+    """Whether numbers without a percent sign are evidently shares, such as 0.12 for 12%. A lone 1 can mean 1%."""
+    sizes = np.abs(values[np.nan_to_num(values) != 0])
+    if not len(sizes):
+        return True
+    usual = max(map(abs, feature.get("bounds") or [1]))
+    return bool(sizes.min() < 1 and sizes.max() <= 1 and np.median(sizes) <= usual)
 
 
 def _currency(text: str) -> str:

@@ -131,6 +131,8 @@ class Reader:
         return Expected(
             names=names,
             bare=not self.labelled,
+            categories={text for one in self.inputs for known in one.get("known") or () for text in known},
+            below_header=self.options.trained.below_header,
             numbers=takes_numbers,
             texts=takes_one_text,
             every_row=not self.labelled,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
@@ -14,6 +15,9 @@ from polyshare.toolkit.data.report import Unreadable
 
 LAYOUT = ("files", "separator", "skip", "header")  # these hold only for the files of the training's dataset
 TRAINING = ("task", "time", "group", "split", "texts")  # these don't change how further rows are read
+ALL, NONE = "all", "none"  # as the value of `valid`; as that of `time` or `group`, for a model of windows
+# For rows that a program itself has answered: they are what the program got.
+AS_GIVEN = {"valid": ALL, "same_units": "true", "span_gaps": "true"}
 
 
 @dataclass(frozen=True)
@@ -30,6 +34,7 @@ class Options:
     decimal: str | None = None
     dates: str | None = None
     missing: tuple[str, ...] | None = None
+    valid: tuple[str, ...] = ()  # numbers that look like error codes, and are real values; or ALL
     numbers: tuple[str, ...] = ()
     categories: tuple[str, ...] = ()
     texts: tuple[str, ...] = ()
@@ -40,6 +45,8 @@ class Options:
     split: str | None = None
     image_size: int = 64
     prepared: bool = False  # whether values that look raw are prepared ones
+    same_units: bool = False  # whether a row of units means the training's units, whatever it says
+    span_gaps: bool = False  # whether a window may have any steps in time
     trained: Decisions = field(default_factory=Decisions)
     originals: bool = False  # whether tables also keep the values of Parquet and JSON in their own types
 
@@ -62,6 +69,10 @@ class Options:
         own = [value for column, value in self.missing_by_column() if key(column) == key(name)]
         return replace(self, missing=(*(self.missing or ()), *own)) if own else self
 
+    def is_valid(self, number: float) -> bool:
+        """Whether the user has stated that a number is no error code. It may have been rounded to float32."""
+        return ALL in self.valid or any(math.isclose(number, float(text), rel_tol=1e-6) for text in self.valid)
+
     def missing_by_column(self) -> list[tuple[str, str]]:
         """The column and the value of each item COLUMN:VALUE of `missing`. A word such as Err:502 has that form too."""
         parts = [item.rpartition(":") for item in self.missing or ()]
@@ -73,6 +84,10 @@ def _list(text: str) -> tuple[str, ...]:
         raise ValueError("an object is no list")
     items = json.loads(text) if text.startswith("[") else text.split(",")
     return tuple(str(item).strip() for item in items)
+
+
+def _numbers(text: str) -> tuple[str, ...]:
+    return (ALL,) if text == ALL else tuple(str(float(item)) for item in _list(text))
 
 
 def _choice(values: Mapping[str, object]) -> Callable[[str], object]:
@@ -111,9 +126,12 @@ PARAMETERS: dict[str, tuple[Callable[[str], Any], str]] = {
     "skip": (_between(0, 1_000_000), "a number of lines"),
     "header": _FLAG,
     "prepared": _FLAG,
+    "same_units": _FLAG,
+    "span_gaps": _FLAG,
     "decimal": (_choice({"point": ".", ".": ".", "comma": ",", ",": ","}), "point or comma"),
     "dates": _one_of("dmy", "mdy", "ymd"),
     "missing": _LIST,
+    "valid": (_numbers, f"a list of numbers, or {ALL}"),
     "numbers": _LIST,
     "categories": _LIST,
     "texts": _LIST,

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import enum
 import itertools
+import json
 import re
 import shlex
 from collections.abc import Callable, Collection, Iterable, Sequence
@@ -109,6 +110,8 @@ class ReadingReport:
     lines: dict[Line, None] = field(default_factory=dict)
     far_values: dict[tuple[str, str], FarValues] = field(default_factory=dict)  # by file and column
     public_warnings: set[Line] = field(default_factory=set)
+    optimistic: set[str] = field(default_factory=set)  # the splits of a training whose scores may be too high
+    unscored: int = 0  # the files that an evaluation has left out
 
     def add(self, topic: Topic, text: str) -> None:
         self.lines[_line(topic, text)] = None
@@ -123,6 +126,16 @@ class ReadingReport:
         """Add a warning for all readers of the model."""
         self.warn(text)
         self.public_warnings.add(_line(Topic.WARNING, text))
+
+    def doubt(self, split: str, text: str) -> None:
+        """Warn that the score of a split may be too high. It is then not stored under its plain name."""
+        self.warn(text)
+        self.optimistic.add(split)
+
+    def omit(self, text: str) -> None:
+        """Warn of a file that is not scored. Such an evaluation meets no requirement."""
+        self.warn(text)
+        self.unscored += 1
 
     def public(self) -> ReadingReport:
         """The report for the model's readers."""
@@ -206,6 +219,11 @@ def as_typed(value: object) -> str:
     if quoted == text or _ACTIVE_IN_DOUBLE_QUOTES.search(text):
         return quoted
     return f'"{text}"'
+
+
+def as_list(items: Sequence[str]) -> str:
+    """The value of a parameter that takes a list."""
+    return json.dumps(items, ensure_ascii=False) if any("," in item for item in items) else ",".join(items)
 
 
 def respelled(message: str, spell: Callable[[str, str], str]) -> str:

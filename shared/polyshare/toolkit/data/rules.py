@@ -44,6 +44,7 @@ class WindowRules(TypedDict):
     by_column: NotRequired[bool]
     ahead: NotRequired[list[int]]
     interval: NotRequired[float]
+    steps: NotRequired[list[float]]
     takes_missing: NotRequired[bool]
 
 

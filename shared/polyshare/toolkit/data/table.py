@@ -22,6 +22,7 @@ MAX_CELLS = 2_000_000_000
 _FIRST_ROWS = 16  # Python searches so few cells faster than it calls Arrow
 
 Cells: TypeAlias = Any  # a pyarrow.ChunkedArray: of numbers if the format has types, else of strings without nulls
+Piece: TypeAlias = tuple[list[Cells], np.ndarray]  # the columns and the line numbers of consecutive rows
 Row: TypeAlias = tuple[int, list[str]]  # a line's number and its cells
 
 

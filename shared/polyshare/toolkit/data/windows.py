@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from typing import Any
 
 import numpy as np
 import pyarrow as pa
@@ -13,8 +15,8 @@ from numpy.lib.stride_tricks import sliding_window_view
 from polyshare.toolkit.data import converters
 from polyshare.toolkit.data.cells import moments, numbers, words
 from polyshare.toolkit.data.cells import times as clock
-from polyshare.toolkit.data.options import Options
-from polyshare.toolkit.data.report import ReadingReport, Unreadable, as_typed, counted
+from polyshare.toolkit.data.options import NONE, Options
+from polyshare.toolkit.data.report import ReadingReport, Unreadable, as_typed, counted, listed
 from polyshare.toolkit.data.rules import Rules, SeriesRules
 from polyshare.toolkit.data.table import Table, texts
 from polyshare.toolkit.data.training import keys
@@ -24,7 +26,8 @@ _HOUR = 3600  # seconds
 _SECONDS = 24 * _HOUR  # in a day
 _NIGHT = 5 * _HOUR  # from 23:00; clocks are put back in this time
 _ISO_TIMES = pa.timestamp("us"), pa.timestamp("us", "UTC")  # without an offset, and with one
-_IRREGULAR = 1.5  # the factor by which a step in time may differ from the usual one
+_IRREGULAR = 1.5  # the factor by which a step in time may differ from those of the training
+_SPAN = "If windows may span such steps, use --param span_gaps=true"
 
 
 class TooFewRows(Unreadable):
@@ -39,6 +42,7 @@ class Window:
     by_column: bool = False
     ahead: Sequence[int] = (0,)
     interval: float | None = None
+    steps: Sequence[float] = ()
     takes_missing: bool = False
     time: Sequence[str] = ()  # one column, or those of the date and the time of day
     group: Sequence[str] = ()
@@ -53,12 +57,31 @@ class Window:
         series = rules.get("series") or {}
         time = [options.time] if options.time else time_columns(series)
         group = [options.group] if options.group else group_columns(series)
-        return cls(**window, time=time, group=group, order=series.get("order"))
+        time, group = ([] if names == [NONE] else names for names in (time, group))
+        found = cls(**window, time=time, group=group, order=series.get("order"))
+        return replace(found, steps=(0, np.inf)) if options.span_gaps else found
 
     @property
     def keys(self) -> list[str]:
         """The columns that say whose reading a row is, and from when."""
         return [*self.group, *self.time]
+
+    def with_interval(self, series: np.ndarray, times: np.ndarray) -> Window:
+        """If the model states no interval, that of these readings counts."""
+        if self.interval or not len(steps := Ordered(series).steps(times)[1]):
+            return self
+        return replace(self, interval=float(np.median(steps)))
+
+    def unbroken(self, series: np.ndarray, times: np.ndarray) -> Ordered:
+        """The rows in series that also end at each step in time that is unlike those of the training."""
+        ordered = Ordered(series)
+        followers, steps = ordered.steps(times)
+        shortest, longest = self.steps or [self.interval or 0] * 2
+        starts_anew = ordered.earlier == 0
+        starts_anew[followers] = (steps < shortest / _IRREGULAR) | (steps > longest * _IRREGULAR)
+        numbered = np.empty_like(series)
+        numbered[ordered.rows] = np.cumsum(starts_anew[ordered.rows]) - 1
+        return Ordered(numbered)
 
     def readings_of(self, windows: np.ndarray) -> np.ndarray:
         """The rows of some windows, one below the other."""
@@ -82,6 +105,11 @@ class Ordered:
         """The rows that come so many steps after these. Their series must be long enough."""
         return np.asarray(self.rows[self._places[rows] + steps])
 
+    def steps(self, times: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+        """The rows that follow another one, and the time since that one."""
+        followers = np.flatnonzero(self.earlier)
+        return followers, times[followers] - times[self.moved(followers, -1)]
+
     def windows(self, x: np.ndarray, ends: np.ndarray, window: Window, size: int) -> Iterator[np.ndarray]:
         """The flattened windows that end with these rows of `x`, in batches of this size."""
         view = sliding_window_view(np.ascontiguousarray(x[self.rows]), window.rows, axis=0)
@@ -96,11 +124,13 @@ class Ordered:
 class Cutter:
     """Cuts the parts of one file, and keeps the last rows of each series between them. All methods raise Unreadable."""
 
-    def __init__(self, window: Window, options: Options, report: ReadingReport) -> None:
+    def __init__(self, window: Window, known_columns: Sequence[str], options: Options, report: ReadingReport) -> None:
+        self._known_columns = known_columns
         self._window = window
         self._options = options
         self._report = report
-        self._interval = window.interval
+        self._longest = 0  # the most consecutive rows so far
+        self._break = ""  # the place of the first step at which a series began anew
         self._known: dict[tuple[str, ...], int] = {}
         self._kept: list[np.ndarray] = []  # the readings, their series and their times
         self._file = ""
@@ -117,11 +147,10 @@ class Cutter:
         self._kept = [array[ordered.later < self._window.rows] for array in arrays]
 
         first = len(x) - len(table)
-        earlier = ordered.earlier[first:]
-        followers = np.flatnonzero(earlier)
-        own_times = times[first + followers]
-        self._check_steps(table, followers, own_times, own_times - times[ordered.moved(first + followers, -1)])
-        ends = np.flatnonzero(earlier >= self._window.rows - 1)
+        if self._time_columns(table):
+            ordered = self._in_time(table, series, times)
+        self._longest = max(self._longest, int(ordered.earlier.max()) + 1)
+        ends = np.flatnonzero(ordered.earlier[first:] >= self._window.rows - 1)
         if len(ends):
             for number, windows in enumerate(ordered.windows(x, first + ends, self._window, size)):
                 yield windows, ends[number * size : (number + 1) * size]
@@ -134,18 +163,34 @@ class Cutter:
         if len(short) == len(sizes):
             subject = self._file if len(sizes) == 1 else f"the longest series of {self._file}"
             raise TooFewRows(f"{subject} has {counted(sizes.max(), 'row')}, but the model needs {needed}")
+        if self._longest < self._window.rows:
+            raise TooFewRows(f"{self._break} is {self._misfit()}, and leaves no {needed}. {_SPAN}")
         if len(short):
             self._report.notice(
                 f"{len(short):,} of the {len(sizes):,} series in {self._file} got no answer: the model needs {needed}"
             )
 
     def _check_keys(self, table: Table) -> None:
-        for stated in filter(None, (self._options.time, self._options.group)):
-            table.need(stated, ". Choose one of them for the parameter")
-        for name in self._window.keys:
-            if not table.find(name):
-                effect = "its order is not checked" if name in self._window.time else "its rows count as one series"
-                self._report.notice(f"{table.file} has no column {name!r}, so {effect}")
+        """A table may lack the machine or the time, unless they may be there under another name."""
+        for stated in {self._options.time, self._options.group} - {None, "", NONE}:
+            table.need(str(stated), ". Choose one of them for the parameter")
+        is_one_window = len(table) == self._window.rows and self._time_columns(table) and not self._kept
+        for name in itertools.filterfalse(table.find, self._window.keys):
+            is_time = name in self._window.time
+            if not is_one_window and (others := self._possible_keys(table)):
+                parameter = "time" if is_time else "group"
+                raise Unreadable(
+                    f"{table.file} has no column {name!r}, but {listed(map(repr, others))}. Name the column of the "
+                    f"{'time' if is_time else 'machine'} with --param {parameter}=COLUMN, or use {parameter}={NONE}"
+                )
+            effect = "its order is not checked" if is_time else "its rows count as one series"
+            self._report.notice(f"{table.file} has no column {name!r}, so {effect}")
+
+    def _possible_keys(self, table: Table) -> list[str]:
+        """The columns that the model doesn't know, and whose cells differ without being measurements."""
+        known = {*map(table.find, [*self._known_columns, *self._window.keys]), *table.unnamed}
+        varying = (name for name, cells in table.columns.items() if name not in known and len(cells.unique()) > 1)
+        return [name for name in varying if not np.any(numbers.read(table, name, self._options).values % 1 > 0)]
 
     def _time_columns(self, table: Table) -> list[str]:
         """Empty unless the table has all of them."""
@@ -161,11 +206,28 @@ class Cutter:
             raise Unreadable(f"{table.where(row, names[-1])} has no time: add it, or remove the row")
         return times
 
-    def _check_steps(self, table: Table, rows: np.ndarray, times: np.ndarray, steps: np.ndarray) -> None:
+    def _in_time(self, table: Table, series: np.ndarray, times: np.ndarray) -> Ordered:
+        """The kept rows and those of the table, in series without gaps."""
+        first = len(times) - len(table)
+        rows, steps = Ordered(series).steps(times)
+        rows, steps = rows[rows >= first], steps[rows >= first]
+        self._check_order(table, rows - first, times[rows], steps)
+        self._window = self._window.with_interval(series, times)
+        ordered = self._window.unbroken(series, times)
+        if len(breaks := rows[ordered.earlier[rows] == 0]):
+            place = table.where(breaks[0] - first, self._time_columns(table)[-1])
+            self._break = self._break or place
+            self._report.count(
+                len(breaks), "reading", f" {self._misfit()}, where windows begin anew", place, table.file
+            )
+        return ordered
+
+    def _misfit(self) -> str:
+        return f"after a gap, or another step than the usual interval of {self._window.interval:g}"
+
+    def _check_order(self, table: Table, rows: np.ndarray, times: np.ndarray, steps: np.ndarray) -> None:
         """`steps` has the time from the previous reading to each of these rows."""
         names = self._time_columns(table)
-        if not names or not len(rows):
-            return
         name = names[-1]
         for at in np.flatnonzero(steps <= 0)[:1]:
             remedy = f"sort the rows by {' and '.join(map(as_typed, names))}, and remove repeated ones"
@@ -176,14 +238,6 @@ class Cutter:
                 f"{table.where(rows[at], name)} is not later than the reading before it: {remedy}. If they are from "
                 "several machines, add --param group=COLUMN"
             )
-        self._interval = self._interval or float(np.median(steps))
-        usual = f"the usual interval of {self._interval:g}"
-        for noun, detail, is_irregular in (
-            ("gap", f" in time beyond {usual}, which windows span", steps > self._interval * _IRREGULAR),
-            ("reading", f" after less than {usual}", steps < self._interval / _IRREGULAR),
-        ):
-            if len(irregular := rows[is_irregular]):
-                self._report.count(len(irregular), noun, detail, table.where(irregular[0], name), table.file)
 
 
 def series_of(table: Table, group: Sequence[str], known: dict[tuple[str, ...], int]) -> np.ndarray:
@@ -201,6 +255,13 @@ def series_of(table: Table, group: Sequence[str], known: dict[tuple[str, ...], i
         cells = tuple(" ".join(values[codes[row]].split()) for values, codes in columns.values())
         numbered.append(known.setdefault(cells, len(known)))
     return np.asarray(np.array(numbered)[combined])
+
+
+def timing(steps: np.ndarray) -> dict[str, Any]:
+    """The fields `interval` and `steps` of a window, from the steps in time within the training's windows."""
+    shortest, usual, longest = (float(f"{step:.6g}") for step in np.quantile(steps[steps > 0], [0, 0.5, 1]))
+    is_regular = usual / _IRREGULAR <= shortest and longest <= usual * _IRREGULAR
+    return {"interval": usual} if is_regular else {"interval": usual, "steps": [shortest, longest]}
 
 
 def time_columns(series: SeriesRules) -> list[str]:
@@ -229,7 +290,7 @@ def _times_in(table: Table, name: str, options: Options, order: str | None) -> n
     column = numbers.read(table, name, options)
     for row in column.others[:1]:
         raise Unreadable(f"{table.where(row, name)} is no date or number: write it as 2024-01-31 17:30")
-    return converters.numbers_of(table, name, "", options, ReadingReport())
+    return converters.numbers_of(table, name, {}, options, ReadingReport())
 
 
 def sample(table: Table, x: np.ndarray, window: Window, most: int) -> np.ndarray:

@@ -16,6 +16,7 @@ from polyshare.toolkit.data.conversion import Conversion, Values
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.inputs import Reader, first_nan, takes_images
 from polyshare.toolkit.data.object_rows import Rows
+from polyshare.toolkit.data.options import ALL
 from polyshare.toolkit.data.report import ReadingReport, Refused
 from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.data.table import Table
@@ -44,6 +45,8 @@ class Network:
         if self._adds_label([one.shape for one in session.outputs]):
             dtype = "string" if self._classes.dtype.kind == "U" else str(self._classes.dtype)
             self.outputs += (Tensor("label", dtype, (None,)),)
+        has_one_score = len(session.outputs) == 2 and all(one.width == 1 for one in session.outputs)
+        self._finds_outliers = has_one_score and "label" in self._names and not len(self._classes)
         tensors = (*session.inputs, *session.outputs)
         # The sizes show whether the model answers each row for itself.
         self._can_split = all(one.shape[:1] == (None,) for one in tensors)
@@ -56,10 +59,17 @@ class Network:
 
     def reader(self, report: ReadingReport, parameters: Mapping[str, str], *, originals: bool = False) -> Reader:
         ranges, categories = self._rules.get("ranges") or {}, self._rules.get("categories") or {}
+        checked = self._rules.get("preprocessing")
+        observed = (
+            {column.get("name"): column.get("bounds") for column in checked.get("columns", ())} if checked else {}
+        )
         described = [
             {**wanted._asdict(), "shape": list(wanted.shape), "range": ranges.get(name), "known": categories.get(name)}
+            | {"bounds": observed.get(name)}
             for name, wanted in self.inputs.items()
         ]
+        if self._finds_outliers:  # an error code is an outlier too
+            parameters = {"valid": ALL, **parameters}
         reader = Reader.of({**self._rules, "inputs": described}, report, parameters)
         return replace(reader, options=replace(reader.options, originals=originals))
 

@@ -199,7 +199,7 @@ class Predictor:
         if self.has_preprocessor and (stated := parameters.get("text")):
             signature = replace(signature, columns=[stated, *stated.split(",")])  # a name can contain a comma
         if parameters and self.columns:
-            self._note_unknown_columns(parameters, report)
+            self._check_named_columns(parameters)
         return Call(signature, self._conversion(parameters), report, most_rows)
 
     def _conversion(self, parameters: Mapping[str, str]) -> Conversion:
@@ -207,12 +207,14 @@ class Predictor:
             parameters = {name: value for name, value in parameters.items() if name != "text"}
         return self._network.conversion(parameters)
 
-    def _note_unknown_columns(self, parameters: Mapping[str, str], report: ReadingReport) -> None:
-        """A misspelt column would leave its codes in place, and nothing else would say so."""
+    def _check_named_columns(self, parameters: Mapping[str, str]) -> None:
+        """A misspelt column would leave its codes in place."""
         options = Options.of(parameters)
         for name in (*options.numbers, *(column for column, _ in options.missing_by_column())):
             if not self._signature.is_column(name):
-                report.warn(f"a parameter names the column {name[:80]!r}, but the model has {listed(self.columns, 20)}")
+                raise Refused(
+                    f"a parameter names the column {name[:80]!r}, but the model has {listed(self.columns, 20)}"
+                )
 
     def _text_or_path(self, text: str) -> str | Path:
         if self.takes != "texts":

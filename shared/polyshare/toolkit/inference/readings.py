@@ -34,7 +34,7 @@ class WindowNetwork(Network):
         window = conversion.window
         assert window is not None
         (wanted,) = self.inputs.values()
-        cutter = Cutter(window, conversion.options, report)
+        cutter = Cutter(window, conversion.trained_columns(), conversion.options, report)
         size = max(1, BATCH_CELLS // (wanted.width or 1))
         rows_before = 0
         for part in parts:

@@ -53,7 +53,7 @@ def files(draw):
         rows[place % count][column % len(names)] = cell
     lines = list(map(",".join, rows))
     empty, total = "," * (len(names) - 1), ",".join(["Total", *["7"] * (len(names) - 1)])
-    odd_lines = st.sampled_from([*LINES, empty, total, ",".join(names)])
+    odd_lines = st.sampled_from([*LINES, empty, f"South{empty}", total, ",".join(names)])
     for place, line, copies in draw(st.lists(st.tuples(PLACES, odd_lines, st.sampled_from([1, 1, 450])), max_size=3)):
         lines[place:place] = [line] * copies
     lines = [",".join(names)] * draw(st.booleans()) + lines + draw(st.lists(odd_lines, max_size=3))

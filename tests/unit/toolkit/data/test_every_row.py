@@ -91,3 +91,54 @@ def test_file_of_blank_lines_is_refused(content, message):
 def test_training_leaves_out_empty_rows(tmp_path):
     trained, report = read(tmp_path, "a,y\n1.5,no\n,\n2.5,yes\n,\n")
     assert (trained.train.x.tolist(), "1 empty row in a.csv, line 3" in report) == ([[1.5], [2.5]], True)
+
+
+@pytest.mark.parametrize(
+    ("rows", "values"),
+    [
+        ("Shell,1,2\nEni,3,4\nTotal,5,1\n", [1, 3, 5]),
+        ("Shell,1,2\nEni,3,4\nTotal,4,6\n", [1, 3]),
+        ("# 5 bolt,1,\n# checked,,\nnut,3,4\n", [1, 3]),
+        ("Shell,1,2\n,,\nSouth,,\n,,\nname,a,b\nEni,3,4\n", [1, 3]),
+        ("Shell,1,2\nSouth,,\nEni,3,4\n", [1, GAP, 3]),
+    ],
+)
+def test_only_lines_that_cannot_be_rows_are_skipped(rows, values):
+    assert answered(f"name,a,b\n{rows}")[0] == values
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        ("c,a,b\nx,2,3\n" + "x;4;5\n" * 9, "line 2 seems to be a row with another separator"),
+        ("a,b,c\n" + "1,2,x\n" * 12 + "3; 4; New York\n", "line 14 has 1 cell"),
+        ("1,2\n3,4\na,b\n" + "5,6\n" * 9, "line 1 seems to be a row above the header.*skip=2"),
+        ("a,b,a\n1,2,3\n", "several different columns 'a'"),
+    ],
+)
+def test_rows_are_refused_instead_of_dropped(content, message):
+    with pytest.raises(Unreadable, match=message):
+        answered(content)
+
+
+@pytest.mark.parametrize("content", ["Report, 2024\na;b\n1;2\n", "a,b,a\n1,2,1\n", "a,b,c,c\n1,2,3,4\n"])
+def test_title_with_a_comma_and_harmless_repeated_names_are_read(content):
+    assert answered(content)[0] == [1]
+
+
+def sheet_with(rows, *merged):
+    book, file = openpyxl.load_workbook(io.BytesIO(xlsx(rows=rows))), io.BytesIO()
+    for cells in merged:
+        book.active.merge_cells(cells)
+    book.save(file)
+    return file.getvalue()
+
+
+def test_merged_cells_have_their_value_and_a_merged_title_stays_a_title():
+    rows = [["Pumps of the north"], ["b", "a", "c"], [1, 5, 1], [2, None, 1], [3, None, 1], [7, None, 1], [4, None, 1]]
+    assert answered(sheet_with(rows, "A1:C1", "B3:B5", "A6:B6"), name="a.xlsx")[0] == [5, 5, 5, 7, GAP]
+
+
+def test_formula_without_its_value_is_no_gap():
+    with pytest.raises(Unreadable, match="cell A3 has a formula without its value"):
+        answered(sheet_with([["a", "b"], [1, 2], ["=A2+1", 2]]), name="a.xlsx")

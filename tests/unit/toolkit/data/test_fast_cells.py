@@ -52,7 +52,7 @@ def compare(usual, odd, reader):
 def test_decimal_commas():
     def reader(chance):
         options = Options.of(chance.choice([{}, {}, {"decimal": "comma"}, {"decimal": "point"}]))
-        return lambda table, report: converters.numbers_of(table, "c", "", options, report)
+        return lambda table, report: converters.numbers_of(table, "c", {}, options, report)
 
     compare(NUMBERS, ODD_NUMBERS, reader)
 

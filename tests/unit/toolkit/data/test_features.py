@@ -27,6 +27,13 @@ def advice(report):
     return dict([re.search(r"warning: .*--param (\w+)=([^ )\n]+)", report).groups()])
 
 
+def refusal_advice(folder, frame):
+    """The first parameter that the refusal of a training suggests."""
+    with pytest.raises(Unreadable) as refusal:
+        read(folder, csv(frame))
+    return dict([re.search(r"--param (\w+)=(\S+)\. ", str(refusal.value)).groups()])
+
+
 @pytest.mark.parametrize(
     "spelling", ["%Y-%m-%d %H:%M:%S", "%m/%d/%Y %I:%M %p", "%Y-%m-%dT%H:%MZ", "%H:%M", "%I:%M:%S %p"]
 )
@@ -103,11 +110,11 @@ def test_column_that_gives_away_the_target_is_named(name, tmp_path):
 
 @pytest.mark.parametrize("code", [-999, -9999, -200, 9999.9, 999, -99.9, 65535])
 @pytest.mark.parametrize("column", ["a", "y"])
-def test_code_for_a_missing_value_is_named(code, column, tmp_path):
+def test_code_for_a_missing_value_is_refused_until_it_is_stated(code, column, tmp_path):
     frame = ordinary()
     frame.loc[::25, column] = code
     frame.loc[1:9, "town"] = "NA"
-    parameters = advice(read(tmp_path, csv(frame))[1])
+    parameters = refusal_advice(tmp_path, frame)
     assert parameters == {"missing": str(code)}
     mended, report = read(tmp_path, csv(frame), **parameters)
     assert "warning" not in report
@@ -128,7 +135,7 @@ def vitals():
 def test_code_is_advised_and_applied_only_in_its_column(tmp_path):
     frame = vitals()
     frame.loc[1:9, "town"] = "NA"
-    parameters = advice(read(tmp_path, csv(frame))[1])
+    parameters = refusal_advice(tmp_path, frame)
     assert parameters == {"missing": "pain:99"}
     trained, report = read(tmp_path, csv(frame), **parameters)
     assert "warning" not in report
@@ -139,15 +146,36 @@ def test_code_is_advised_and_applied_only_in_its_column(tmp_path):
 
 def test_word_and_label_can_be_missing_in_one_column(tmp_path):
     frame = vitals().assign(c=["lost", "found", "kept"] * 100, d=["lost", "won"] * 150, y=[99, 1.5, 2.5] * 100)
-    trained, _ = read(tmp_path, csv(frame), missing="d:lost,y:99")
+    trained, _ = read(tmp_path, csv(frame), missing="d:lost,y:99", valid="99")
     categories = [(one["column"], one["equals"]) for one in trained.rules["encoding"] if one["column"] in "cd"]
     assert (categories, len(trained.train.y)) == ([("c", "found"), ("c", "kept"), ("d", "won")], 200)
     assert trained.train.x[:, 0].max() == 99
 
 
-def test_mistakes_in_the_parameter_missing_get_a_warning(tmp_path):
+def test_mistakes_in_the_parameter_missing_are_named(tmp_path):
     assert "warning: missing=99 also applies to 'pulse' (75 rows)" in read(tmp_path, csv(vitals()), missing="99")[1]
-    assert "warning: missing=pian:99 has no effect" in read(tmp_path, csv(vitals()), missing="pian:99")[1]
+    with pytest.raises(Unreadable, match="missing=pian:99 has no effect"):
+        read(tmp_path, csv(vitals()), missing="pian:99")
+
+
+def test_number_that_looks_like_a_code_can_be_a_real_value_for_good(tmp_path):
+    frame = ordinary()
+    frame.loc[::25, "a"] = 999
+    trained, _ = read(tmp_path, csv(frame), valid="999")
+    assert as_in_run(tmp_path, trained, csv(frame))[:, 0].max() == 999
+    with pytest.raises(Unreadable, match="has -999, which looks like an error code"):
+        as_in_run(tmp_path, trained, csv(frame.replace(999, -999)))
+
+
+def test_single_small_extreme_is_no_code(tmp_path):
+    assert read(tmp_path, csv(ordinary().assign(a=[99, *range(1, 24), *[0] * 276])))[0].train.x.max() == 99
+
+
+def test_column_that_is_named_like_a_target_must_be_chosen_or_ruled_out(tmp_path):
+    content = csv(ordinary().rename(columns={"town": "class"}))
+    with pytest.raises(Unreadable, match="target=y or target=class"):
+        read(tmp_path, content)
+    assert read(tmp_path, content, target="y")[0].rules["target"] == "y"
 
 
 def test_word_with_a_colon_is_missing_in_every_column(tmp_path):

@@ -107,7 +107,8 @@ def test_code_counts_after_float32_and_json(tmp_path):
 
 def test_code_in_float32_is_suggested(tmp_path):
     frame = pd.DataFrame({"a": np.float32([1, 2, 3, 99.9] * 9), "y": np.sin(range(36))})
-    assert "missing=99.9" in read(tmp_path, {"a.parquet": frame.to_parquet()})[1]
+    with pytest.raises(Unreadable, match=r"missing=99\.9\. "):
+        read(tmp_path, {"a.parquet": frame.to_parquet()})
 
 
 def test_row_alone_does_not_lose_its_mark_of_thousands(tmp_path):
@@ -145,10 +146,25 @@ def test_another_currency_is_refused(tmp_path):
         first_values(rules, [{"a": "€5"}])
 
 
-def test_loggers_other_unit_gets_a_warning(tmp_path):
-    rules = rules_of(tmp_path, np.arange(30) % 7, top="kW,m\nAvg,Smp\n")
-    assert first_values(rules, "a,y\nW,m\nAvg,Smp\n3,\n", report := ReadingReport()) == [3]
-    assert "states 'W' for column 'a', but the training data had 'kW'" in " ".join(report.text())
+@pytest.mark.parametrize(("trained", "other", "same"), [("kW", "W", "[KW]"), ("mW", "MW", "mw"), ("degC", "°F", "℃")])
+def test_loggers_other_unit_is_refused(tmp_path, trained, other, same):
+    rules = rules_of(tmp_path, np.arange(30) % 7, top=f"{trained},m\nAvg,Smp\n")
+    with pytest.raises(Unreadable, match=f"the unit '{other}' for column 'a', but the training data had '{trained}'"):
+        first_values(rules, f"a,y\n{other},m\nAvg,Smp\n3,\n")
+    assert first_values(rules, f"a,y\n{other},m\nAvg,Smp\n3,\n", same_units="true") == [3]
+    assert first_values(rules, f"a,y\n{same},m\nSmp,Smp\n3,\n") == [3]
+
+
+@pytest.mark.parametrize(
+    "form", [lambda cells: "a\n" + "\n".join(map(str, cells)), lambda cells: [{"a": one} for one in cells]]
+)
+def test_number_without_its_percent_sign_must_evidently_be_a_share(tmp_path, form):
+    small, whole = (rules_of(tmp_path, [f"{at * step}%" for at in range(21)] * 3) for step in (1, 5))
+    for rules, cells in (small, [1]), (small, [0.5]), (small, [0.1, 2]), (whole, [0, 1]):
+        with pytest.raises(Unreadable, match="the training data had %"):
+            first_values(rules, form(cells))
+    for rules, cells in (small, [0]), (small, [0.12, 0.05, 0.4]), (whole, [0.5, 1]):
+        assert first_values(rules, form(cells)) == cells
 
 
 def test_month_and_minute_have_their_own_units(tmp_path):

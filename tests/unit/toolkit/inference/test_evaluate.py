@@ -259,7 +259,7 @@ def test_images_in_the_folders_of_their_classes(run, classes):
         (text(parcels(300)), {"by": "price"}, "data: column 'price' has 2"),
         (text(ROWS), {"target": "yes", "blind": True}, "labels: a.csv has no column 'yes'; it has town"),
         (text(ROWS), {"header": "perhaps"}, "data: header is true or false"),
-        *((text(ROWS), {name: 1}, "data: an evaluation has no parameter") for name in ("files", "x")),
+        *((text(ROWS), {name: 1}, "data: an evaluation has no parameter") for name in ("split", "x")),
         ("a,b,y\n1,2,3\n", {"inputs": {"a": ("float32", 1), "b": ("float32", 1)}}, "task: the model has the outputs"),
         (answered([0, 1], width=5), {"inputs": {"X": ("float32", 5)}}, "task: the output 'X_out' has 5 numbers"),
         (text(ROWS), {"task": "regression"}, "task: the model's output 'label' doesn't fit"),

@@ -78,14 +78,18 @@ def test_code_of_one_column_applies_to_its_labels(run):
     assert outcome(run("x,y\n-200,9\n1,1\n", NUMBER, trained(missing="x:-200"))) == (2, 0, {})
 
 
-def test_code_that_the_training_did_not_know_gets_a_warning(run):
-    warnings = " ".join(run(CODED, NUMBER, trained(missing="x:99"))["warnings"])
-    assert "-200 is far from the other values of 'y' (2 rows)" in warnings
-    assert "--param missing=x:99,-200" in warnings
+def test_code_that_the_training_did_not_know_is_refused(run):
+    problem = refusal(run, CODED, NUMBER, trained(missing="x:99"))
+    assert "-200 is far from the other values of 'y' (2 rows)" in problem
+    assert "--param missing=x:99,-200" in problem
 
 
 def test_stated_parameter_replaces_that_of_the_training(run):
-    assert outcome(run(CODED, NUMBER, trained(missing="-200"), missing="3")) == (3, pytest.approx(406 / 3), {})
+    assert outcome(run(CODED, NUMBER, trained(missing="-200"), missing="3", valid="-200")) == (
+        3,
+        pytest.approx(406 / 3),
+        {},
+    )
 
 
 @pytest.mark.parametrize(
@@ -118,7 +122,7 @@ def test_regression_on_zeros_and_ones_stays_a_regression_without_advice(run):
 
 
 def test_partners_model_chooses_no_rows_and_the_owner_is_warned(run):
-    found = run(CODED, NUMBER, trained(missing="-200"), blind=True, target="y")
+    found = run(CODED, NUMBER, trained(missing="-200"), blind=True, target="y", valid="-200")
     assert (found["rows"], found["inherited"]) == (4, {})
     assert any(line.startswith("the model was trained with --param missing=-200") for line in found["warnings"])
     book = xlsx(hard=[["x", "y"], [1, 5], [2, 7]], easy=[["x", "y"], [1, 1], [2, 2]])

@@ -1,6 +1,7 @@
 """What the predictor says about unusual inputs, and what it refuses. test_contract.py compares the answers."""
 
 import io
+import re
 from pathlib import Path
 
 import numpy as np
@@ -38,7 +39,7 @@ def x_of(answers):
     return answers.outputs["X_out"].tolist()
 
 
-READINGS = [[20.0, 0.5], [65535.0, 0.5], [41.0, 0.5], [-999.0, 0.5]]
+READINGS = [[20.0, 0.5], [1e6, 0.5], [41.0, 0.5], [-150.0, 0.5]]
 FRAME = pd.DataFrame(READINGS, columns=["heat", "damp"])
 
 
@@ -53,8 +54,49 @@ def test_far_values_are_answered_named_and_counted(echo, data):
     assert notice.endswith("row 2, column 'heat'")
 
 
+@pytest.mark.parametrize("code", [-999, -99.9, 65535, float(np.float32(999.9)), -3.4e38])
+@pytest.mark.parametrize("form", [np.array, lambda rows: pd.DataFrame(rows, columns=FRAME.columns)])
+def test_error_code_is_refused_with_both_ways_out(echo, code, form):
+    model, rows = echo(SENSORS), form([[30, 0.5], [code, 0.5]])
+    with pytest.raises(Refused, match=r"row 2, column 'heat' has .* error code") as refusal:
+        model.predict(rows)
+    missing, valid = re.search(r"missing=(\S+), .*valid=(\S+)", str(refusal.value)).groups()
+    assert x_of(model.predict(rows, {"missing": missing})) == [[30, 0.5], [20, 0.5]]
+    assert x_of(model.predict(rows, {"valid": valid})) == [[30, 0.5], [code, 0.5]]
+
+
+def test_error_code_is_refused_in_an_input_of_its_own(tmp_path):
+    observed = {"takes": "raw", "reason": "", "columns": [{"name": "heat", "bounds": [10, 40]}]}
+    model = Predictor(echo_model(tmp_path / "m", heat=("float64", 1), town=("string", 1)), {"preprocessing": observed})
+    assert len(model.predict({"heat": 612, "town": "Graz"}).notices) == 1
+    with pytest.raises(Refused, match="error code"):
+        model.predict({"heat": -999, "town": "Graz"})
+
+
+def test_series_of_another_column_is_refused(echo):
+    model = echo(SENSORS[:1])
+    assert x_of(model.predict(pd.Series([21.0]))) == x_of(model.predict(pd.Series([21.0], name="heat"))) == [[21]]
+    with pytest.raises(Refused, match="named 'damp', but the model takes 'heat'"):
+        model.predict(pd.Series([21.0], name="damp"))
+
+
+@pytest.mark.parametrize(
+    ("columns", "cells"),
+    [("12", "7,1,2"), ("12", "1,2"), ("12", "7,1,2,9"), ("02", "1,7,2"), ("10", "2,1"), ("ab", "1,2")],
+)
+def test_table_without_a_header_is_not_shifted(tmp_path, columns, cells):
+    rules = {"encoding": [{"column": name} for name in columns]}
+    model = Predictor(echo_model(tmp_path / "m", X=("float64", 2)), rules)
+    assert x_of(model.predict_file("a.csv", cells.encode())) == [[1, 2]]
+
+
+def test_further_column_of_unknown_place_is_refused(echo):
+    with pytest.raises(Refused, match="no header and 3 columns, not 2"):
+        echo(SENSORS).predict_file("a.csv", b"17,20,0.5\n")
+
+
 def test_far_values_of_a_long_file_have_one_notice(echo):
-    answers = echo(SENSORS).predict_file("a.csv", b"heat,damp\n" + (b"20,0.5\n" * 19_999 + b"-999,0.5\n") * 12)
+    answers = echo(SENSORS).predict_file("a.csv", b"heat,damp\n" + (b"20,0.5\n" * 19_999 + b"-150,0.5\n") * 12)
     lines = ", ".join(str(20_000 * part + 1) for part in range(1, 11))
     assert answers.notices == [
         f"notice: 12 values far outside the training's range of 10 to 40, in lines {lines} and 2 more; "
@@ -77,7 +119,8 @@ def test_reset_clocks_and_lost_zones_are_named(echo, form):
 
 def test_parameters_that_would_have_no_effect_are_named(echo):
     model = echo(SENSORS)
-    assert "names the column 'heet'" in model.predict(FRAME[:1], {"missing": "heet:99"}).notices[0]
+    with pytest.raises(Refused, match="names the column 'heet'"):
+        model.predict(FRAME[:1], {"missing": "heet:99"})
     assert "field 'missing' beside" in model.predict({"inputs": {"X": READINGS[:1]}, "missing": "20"}).notices[0]
     with pytest.raises(Refused, match="missing is a list"):
         model.predict(FRAME, {"missing": '{"heat": 99}'})

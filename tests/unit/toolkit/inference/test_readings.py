@@ -15,6 +15,7 @@ from polyshare.toolkit.data.files import formats
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Refused
+from polyshare.toolkit.data.windows import timing
 from polyshare.toolkit.inference import Predictor, examples
 from polyshare.toolkit.inference.evaluation.evaluating import evaluate
 from polyshare.toolkit.inference.evaluation.failure import Failure
@@ -109,6 +110,9 @@ def test_arrays_are_readings_or_whole_windows(model, table, predictor):
         (lambda table: table.assign(at="2026-10-25 14:00"), "before it: sort the rows"),
         (lambda table: table.assign(at="noon"), "column 'at' is no date or number"),
         (lambda table: table.assign(load=np.inf), "column 'load' has no value"),
+        (lambda table: table.assign(at=table.index / 10), "another step than the usual interval of 60.*span_gaps"),
+        (lambda table: table.rename(columns={"pump": "tag", "at": "ts"}), "no column 'pump', but 'tag', 'ts'.*group="),
+        (lambda table: table.rename(columns={"at": "ts"}), "no column 'at', but 'ts'.*time=COLUMN"),
         (lambda table: np.ones((5, 2, 3)), "transpose them"),
         (lambda table: table.drop(columns="pump"), "is not later than.*group=COLUMN"),
         (lambda table: table.assign(heat=table.heat.drop(7)), "row 8, column 'heat' has no value"),
@@ -124,15 +128,36 @@ def test_refusals(table, predictor, change, message):
 @pytest.mark.parametrize(
     ("change", "notice"),
     [
-        (lambda table: table.drop(index=20), "1 gap in time"),
-        (lambda table: table.assign(at=table.index / 10), "less than the usual interval"),
+        (lambda table: table.drop(index=20), "1 reading after a gap"),
+        (lambda table: table.drop(columns="at").assign(volts=table.load, site="x"), "its order is not checked"),
+        (lambda table: table[table.pump == "A"][:3].rename(columns={"pump": "tag"}).assign(n=[1, 2, 3]), "one series"),
         (lambda table: table.assign(pump=[*table.pump[:39], "C"]), "1 of the 3 series in the table got no answer"),
         (lambda table: table.drop(columns="at"), "its order is not checked"),
     ],
 )
 def test_notices(table, predictor, change, notice):
-    (found,) = predictor.predict(change(table)).notices
+    (found,) = (line for line in predictor.predict(change(table)).notices if not line.startswith("left out"))
     assert notice in found
+
+
+def test_other_names_of_the_machine_and_the_time_can_be_stated(model, table, predictor):
+    renamed = table.rename(columns={"pump": "tag", "at": "ts"})
+    for time in "ts", "none":
+        found = predictor.predict(renamed, {"group": "tag", "time": time})
+        np.testing.assert_allclose(found.to_pandas().logits, model.answers(table))
+        assert scores(model, renamed, group="tag", time=time)["rows"] == 34
+
+
+def test_windows_span_only_such_gaps_as_in_the_training(tmp_path, table):
+    at = pd.to_datetime(table["at"]) + pd.to_timedelta(10 * (table.index >= 20), "min")
+    table = table.assign(at=at.astype(str))
+    model = Readings(tmp_path)
+    apart = pd.concat([model.answers(table[:20]), model.answers(table[20:])])
+    pd.testing.assert_series_equal(Doors(tmp_path).python(table), apart, check_names=False)
+    assert (scores(model, table)["rows"], scores(model, table, span_gaps=True)["rows"]) == (28, 34)
+    assert len(Doors(tmp_path).predictor.predict(table, {"span_gaps": "true"})) == 36
+    Readings(tmp_path, **timing(np.array([60, 60, 600])))
+    assert len(Doors(tmp_path).python(table)) == 36
 
 
 def test_machine_is_the_same_with_another_kind_of_space(table, predictor):

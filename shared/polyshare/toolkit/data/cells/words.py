@@ -19,7 +19,7 @@ _NOT_A_VALUE = (
     "-", "--", "---", "–", "—", ".", "..", "...", ":", "*", "??", "none", "nil", "missing", "unknown", "undefined",
     "n.a.", "n.a", "n.d.", "k.a.", "-nan", "(null)", "(blank)", "not available", "no data",
 )  # fmt: skip
-_MISSING_NUMBER = re.compile(r"-?(\d+\.?\d*|inf)")
+_MISSING_NUMBER = re.compile(r"-?(\d+\.?\d*(e\+?\d+)?|inf)")
 _LARGEST_FLOAT32, _JSON_ERROR = 3.4e38, 1e-9
 NO_VALUE = frozenset(word.lower() for word in (*_MISSING, *_NOT_A_VALUE))  # among numbers and dates, in any case
 
@@ -48,6 +48,13 @@ def are_codes(values: np.ndarray, codes: Sequence[float]) -> np.ndarray:
         if abs(code) < _LARGEST_FLOAT32 and (narrowed := float(np.float32(code))) != code:
             found |= np.abs(values - narrowed) <= _JSON_ERROR * abs(narrowed)
     return found
+
+
+def spelled_code(code: float) -> str:
+    """As the user wrote it: float32 turns 99.9 into 99.9000015."""
+    if code % 1 and float(narrowed := np.float32(code)) == code:
+        return str(narrowed)
+    return repr(code) if abs(code) >= 1e12 else f"{code:.12g}"
 
 
 def read(cells: Cells) -> tuple[list[str], np.ndarray]:

@@ -25,9 +25,8 @@ from polyshare.toolkit.data.files.left_out import LeftOut
 from polyshare.toolkit.data.names import key
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
-from polyshare.toolkit.data.table import MAX_COLUMNS, Row, Table, check_size, columns_of
+from polyshare.toolkit.data.table import MAX_COLUMNS, Piece, Row, Table, check_size, columns_of
 
-_SEPARATORS = "\t;|,"  # of two that fit equally well, the first is less likely to occur in cells
 _NONE = "\x1f"  # the separator of a single column
 _HEAD_SIZE = 256 * 1024  # the characters that are examined for the separator
 _MIN_HEAD_LINES = 4  # are examined even if they are longer
@@ -81,7 +80,7 @@ class _Body:
     size: int  # of a block
     threads: int = 1  # that parse the next blocks
 
-    def pieces(self, left_out: LeftOut) -> Iterator[grid.Piece]:
+    def pieces(self, left_out: LeftOut) -> Iterator[Piece]:
         line = self.top.line
         parsed = map_ahead(self._parse, blocks.blocks(self.file, self.text, line, self.size), self.threads)
         for block, found in parsed:
@@ -96,7 +95,7 @@ class _Body:
     def _parse(self, block: bytes) -> tuple[bytes, regular.Parsed | None]:
         return block, None if self.is_spaced else regular.parse(block, self.separator, self.top)
 
-    def _irregular(self, rest: Iterator[bytes], first: int, left_out: LeftOut) -> Generator[grid.Piece, None, int]:
+    def _irregular(self, rest: Iterator[bytes], first: int, left_out: LeftOut) -> Generator[Piece, None, int]:
         """Read blocks until the last line of one is a whole row. Returns the number of the next line."""
         next_line, last_row = first, 0
 
@@ -122,7 +121,7 @@ class _Body:
         return next_line
 
 
-def _joined(pieces: list[grid.Piece]) -> grid.Piece:
+def _joined(pieces: list[Piece]) -> Piece:
     by_column = zip(*(columns for columns, _ in pieces), strict=True)
     chunks = ([chunk for cells in column for chunk in cells.chunks] for column in by_column)
     return [pa.chunked_array(own, pa.string()) for own in chunks], np.concatenate([rows for _, rows in pieces])
@@ -246,7 +245,7 @@ def _guess_separator(file: str, head: list[str], expected: header.Expected) -> s
         return "\t"
     if _QUOTED_NAMES.fullmatch(head[0]):
         return " "
-    scores = {separator: _score(file, head, separator) for separator in (*_SEPARATORS, " ")}
+    scores = {separator: _score(file, head, separator) for separator in (*header.SEPARATORS, " ")}
     best = max(scores, key=scores.__getitem__)
     return best if scores[best] else ","
 
@@ -263,7 +262,7 @@ def _is_one_column(file: str, head: list[str], expected: header.Expected) -> boo
         return False
     if file.lower().endswith(".txt"):  # usually a list of sentences, which can have commas
         return "\t" not in first
-    return not any(separator in first for separator in _SEPARATORS)
+    return not any(separator in first for separator in header.SEPARATORS)
 
 
 def _score(file: str, head: list[str], separator: str) -> float:

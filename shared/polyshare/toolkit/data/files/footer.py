@@ -10,14 +10,13 @@ from dataclasses import dataclass
 import numpy as np
 import pyarrow.compute as pc
 
+from polyshare.toolkit.data import totals
 from polyshare.toolkit.data.cells import dates, numbers
-from polyshare.toolkit.data.files.header import FEW
+from polyshare.toolkit.data.files.header import FEW, Top
+from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.table import Cells, Table
 
-TOTAL = re.compile(
-    r"(?:grand |sub-?)?(?:totals?|totale|totaal|sum|suma|summe|gesamt\w*|insgesamt|итого|合计|合計):?",
-    re.I,
-)
+TOTAL = re.compile(totals.WORDS, re.IGNORECASE)
 MAX_ROWS = 100
 _EXAMINED_CELLS = 50  # of a row
 _MIN_ROWS_FOR_MEAN = 2 * FEW  # up to this many rows, "mean" can be the name of an ordinary row
@@ -34,7 +33,9 @@ class FooterRow:
     text: str
 
 
-def find(end: Table, filled: np.ndarray, above: int, head: Table, everything: Iterable[Table]) -> list[FooterRow]:
+def find(
+    end: Table, filled: np.ndarray, above: int, head: Table, everything: Iterable[Table], top: Top
+) -> list[FooterRow]:
     """The footer among the `filled` rows of the last part of a table, from the bottom up.
 
     Earlier parts have `above` filled rows, and `head` has the first of them. `everything` yields all parts, and is
@@ -45,22 +46,39 @@ def find(end: Table, filled: np.ndarray, above: int, head: Table, everything: It
         return found
     for rank in reversed(range(len(filled))[-MAX_ROWS:]):
         row = _footer_row(end, int(filled[rank]), above + rank, head)
-        if row is None:
+        if row is None or row.text.strip() in top.categories:
             break
         found.append(row)
     if not found:
         return found
     counts = np.zeros(len(found), int)
+    sums = np.zeros(min(len(end.columns), _EXAMINED_CELLS))
     for part in everything:
+        if top.every_row:
+            sums += np.nansum(_numbers(part)[part.lines < end.lines[found[-1].position]], axis=0)
         counts += [pc.sum(pc.equal(part.columns[row.column], row.text), min_count=0).as_py() for row in found]
-    repeated = np.flatnonzero(counts > 1)
-    return found[: repeated[0]] if len(repeated) else found
+    for at, row in enumerate(found):
+        if counts[at] > 1 or (top.every_row and _has_own_numbers(end, row, sums)):
+            return found[:at]
+    return found
 
 
 def is_note(text: str) -> bool:
     text = text.strip()
     is_value = numbers.looks_like(text) or dates.looks_like(text)
     return not is_value and bool(TOTAL.fullmatch(text) or re.search(r"^[(*©_-]|:( |$)| .+ |^\d+ \w+$", text))
+
+
+def _has_own_numbers(table: Table, row: FooterRow, sums: np.ndarray) -> bool:
+    """Whether a row that is called Total has numbers, but no sums. A model must answer it."""
+    own = _numbers(table)[row.position]
+    adds_up = totals.are_sums(own, sums) | totals.are_sums(sums, own)  # the rows above can include subtotals
+    return bool(TOTAL.fullmatch(row.text.strip())) and not np.isnan(own).all() and not adds_up.any()
+
+
+def _numbers(table: Table) -> np.ndarray:
+    names = itertools.islice(table.columns, _EXAMINED_CELLS)
+    return np.column_stack([numbers.read(table, name, Options()).values for name in names])
 
 
 def _footer_row(table: Table, position: int, above: int, head: Table) -> FooterRow | None:

@@ -9,20 +9,18 @@ import itertools
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from typing import TypeAlias
 
 import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from polyshare.toolkit.data.files import footer
-from polyshare.toolkit.data.files.header import Top, is_comment
+from polyshare.toolkit.data.files import footer, titles
+from polyshare.toolkit.data.files.header import Top, has_other_separator, is_comment, kind_of
 from polyshare.toolkit.data.files.left_out import LeftOut
 from polyshare.toolkit.data.names import is_placeholder
 from polyshare.toolkit.data.report import ReadingReport, Unreadable, counted, listed
-from polyshare.toolkit.data.table import Cells, Row, Table, check_size, flags, texts
+from polyshare.toolkit.data.table import Cells, Piece, Row, Table, check_size, flags, texts
 
-Piece: TypeAlias = tuple[list[Cells], np.ndarray]  # the columns and the line numbers of consecutive rows
 _FIRST_CELLS = 10  # of a column; they show that most columns are not empty
 
 
@@ -35,6 +33,10 @@ def whole_rows(file: str, rows: Iterable[Row], top: Top, left_out: LeftOut) -> I
         is_whole = len(cells) == width or _has_empty_margin(cells, width)
         if _is_blank(cells, width):
             blank.append(line)
+        elif is_whole and notes and [cell.strip() for cell in cells[:width]] == top.names:
+            left_out.add("title", [number for number, _ in notes])
+            left_out.add("repeated header", [line])
+            notes.clear()
         elif is_whole and notes:
             if any(map(str.strip, cells)):
                 raise _ragged(file, notes[0], width)
@@ -88,7 +90,7 @@ def tables(
         raise Unreadable(f"{file} has a header and no rows")
     last = _joined(held)
     everything = (part.table for part in reader.parts(LeftOut())) if above else [last.table]
-    found = footer.find(last.table, np.flatnonzero(last.is_filled), above, head or last.table, everything)
+    found = footer.find(last.table, np.flatnonzero(last.is_filled), above, head or last.table, everything, top)
     last = _without_footer(last, found, left_out)
     if top.needs_values:
         last = _without_empty_end(last, left_out)
@@ -150,7 +152,7 @@ class _PartReader:
     _unused: set[int] | None = None
 
     def parts(self, left_out: LeftOut) -> Iterator[_Part]:
-        for columns, lines in self.pieces(left_out):
+        for columns, lines in titles.undivided(self.pieces(left_out)):
             if not len(lines):
                 continue
             if self._unused is None:
@@ -172,17 +174,18 @@ class _PartReader:
         found = named(self.file, names, columns, lines, self.separator, self.report, self._unused)
         first = pc.utf8_trim_whitespace(columns[0])
         empty = _rows_like(columns, first, [""] * len(columns))
-        dropped = [empty[:0] if self.top.every_row else empty]
-        left_out.empty += lines[dropped[0]].tolist()
+        headers = empty[:0]
         if names and len(columns) > 1 and not all(name.isdecimal() for name in names):
-            dropped.append(_rows_like(columns, first, names))
-            left_out.add("repeated header", lines[dropped[-1]].tolist())
-        if len(columns) > 1:  # a text in a whole row can start like a comment too
-            dropped.append(_comments(first, columns[-1]))
-            left_out.add("comment", lines[dropped[-1]].tolist())
+            headers = _rows_like(columns, first, names)
+        comments = _comments(first, columns)
+        headings = titles.find(first, _lone_rows(columns), empty, headers, self.top)
+        for kind, rows in ("repeated header", headers), ("comment", comments), ("title", headings):
+            left_out.add(kind, lines[rows].tolist())
+        spacers = np.intersect1d(empty, [headings - 1, headings + 1]) if self.top.every_row else empty
+        left_out.empty += lines[spacers].tolist()
         is_filled = np.ones(len(lines), bool)
         is_filled[empty] = False
-        rows = np.concatenate(dropped)
+        rows = np.concatenate([spacers, headers, comments, headings])
         return _Part(replace(found.without(rows), below_header=self.top.below_header), np.delete(is_filled, rows))
 
 
@@ -231,7 +234,7 @@ def _has_empty_margin(cells: list[str], width: int) -> bool:
 
 def _extends_footnotes(notes: list[Row], cells: list[str], width: int) -> bool:
     """Whether a row is a footnote. The first must look like a note; for further ones it is enough to be short."""
-    if len(notes) >= footer.MAX_ROWS or len(cells) > max(1, width / 2):
+    if len(notes) >= footer.MAX_ROWS or len(cells) > max(1, width / 2) or has_other_separator(cells, width):
         return False
     return bool(notes) or footer.is_note(cells[0])
 
@@ -261,10 +264,18 @@ def _is_empty(cells: Cells) -> bool:
     return len(cells) <= _FIRST_CELLS or bool(pc.all(pc.equal(pc.utf8_trim_whitespace(cells), "")).as_py())
 
 
-def _comments(first: Cells, last: Cells) -> np.ndarray:
-    """The rows that start like a comment and end with an empty cell. `first` is the first column, trimmed."""
+def _lone_rows(columns: list[Cells]) -> np.ndarray:
+    """The rows that have at most their first cell."""
+    if len(columns) == 1:
+        return np.zeros(0, int)
+    return _rows_like(columns[:0:-1], columns[-1], [""] * (len(columns) - 1))
+
+
+def _comments(first: Cells, columns: list[Cells]) -> np.ndarray:
+    """The rows that start like a comment, end with an empty cell, and have no value. `first` is trimmed."""
     rows = np.flatnonzero(flags(pc.starts_with(first, "# ")))
-    return rows[flags(pc.equal(pc.utf8_trim_whitespace(last.take(rows)), ""))] if len(rows) else rows
+    rows = rows[flags(pc.equal(pc.utf8_trim_whitespace(columns[-1].take(rows)), ""))] if len(rows) else rows
+    return np.array([row for row in rows if all(kind_of(cells[row].as_py()) != "value" for cells in columns)], int)
 
 
 def _rows_like(columns: list[Cells], first: Cells, wanted: Sequence[str]) -> np.ndarray:

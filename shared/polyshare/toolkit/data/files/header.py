@@ -6,7 +6,7 @@ import itertools
 import re
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Literal
 
@@ -17,6 +17,7 @@ from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Unreadable, counted
 from polyshare.toolkit.data.table import Row, check_size
 
+SEPARATORS = "\t;|,"  # of two that fit equally well, the first is less likely to occur in cells
 ROWS = 200  # the first rows of a file, which are examined
 FEW = 10  # in a table with fewer rows, no row is taken for units or a footnote
 _MAX_CELLS = 200_000  # a wide table is examined only up to this size,
@@ -61,6 +62,8 @@ class Top:
     every_row: bool  # as in Expected
     needs_values: bool = False
     below_header: Sequence[dict[str, str]] = ()
+    categories: Collection[str] = ()  # as in Expected: a row with one of them is neither a title nor a footer
+    starts_with_values: bool = False  # the first of three or more columns has numbers or dates
 
     @property
     def has_blank_rows(self) -> bool:
@@ -94,6 +97,14 @@ def is_comment(cells: list[str]) -> bool:
     return re.match(r"(#+|//) +\S", first) is not None
 
 
+def has_other_separator(cells: list[str], width: int) -> bool:
+    """Whether another separator would make a row of this width from a line, with a number or a date in it."""
+    for separator in SEPARATORS:
+        if sum(cell.count(separator) for cell in cells) == width - 1 > 0:
+            return any(kind_of(part.strip()) == "value" for cell in cells for part in cell.split(separator))
+    return False
+
+
 def _of_empty_rows(file: str, head: list[Row], expected: Expected) -> Top:
     """The start of a table that has no values at all."""
     rows = [(line, cells) for line, cells in head if _is_empty_row(cells)]
@@ -117,12 +128,14 @@ def _of_sample(
     sample = _Sample(file, [cells for _, cells in seen], [line for line, _ in seen])
     at, is_header = sample.start(options.header, expected, report)
     if at:
+        sample.check_skipped(at, is_header=is_header)
         report.notice(f"{file}: skipped {counted(at, 'line')} above the table, which starts in line {seen[at][0]}")
     names = None
     units: list[dict[str, str]] = []
     if is_header:
         names = sample.names(at)
         at += 1
+        sample.check_repeated_names(names, at, expected.names)
         if sample.has_row_names(names, at, quoted=quoted):
             text = f"{file}: the header has one name too few, so each row's first cell is read as its row name"
             if quoted:
@@ -136,7 +149,7 @@ def _of_sample(
                 f"{file}: skipped line {seen[at][0]}, which has units or other texts above columns of numbers"
             )
             at += 1
-        unit_rows.compare(file, units, expected.below_header, report)
+        unit_rows.compare(file, units, expected.below_header, options)
     width = len(names) if names else sample.width
     starts = [line for line, _ in seen[at : at + 1]]
     if expected.every_row and is_header:
@@ -145,7 +158,8 @@ def _of_sample(
         starts += [line for line, cells in head if len(cells) == width and _is_empty_row(cells)]
     if not starts:
         raise Unreadable(f"{file} has a header and no rows")
-    return Top(names, width, min(starts), expected.every_row, expected.needs_values, units)
+    top = Top(names, width, min(starts), expected.every_row, expected.needs_values, units, expected.categories)
+    return replace(top, starts_with_values=width > 2 and 0 in sample.typed)
 
 
 def _is_empty_row(cells: list[str]) -> bool:
@@ -168,7 +182,7 @@ def _head(file: str, rows: Iterator[Row]) -> list[Row]:
     return head
 
 
-def _kind(cell: str) -> Literal["missing", "value", "text"]:
+def kind_of(cell: str) -> Literal["missing", "value", "text"]:
     """Classify a cell. A value is a number or a date."""
     if cell.lower() in words.NO_VALUE:
         return "missing"
@@ -205,7 +219,7 @@ class _Sample:
 
     @cached_property
     def typed(self) -> list[int]:
-        kinds = {column: Counter(_kind(row[column]) for row in self._last) for column in self.examined}
+        kinds = {column: Counter(kind_of(row[column]) for row in self._last) for column in self.examined}
         return [column for column, kind in kinds.items() if kind["value"] > _VALUES_PER_TEXT * kind["text"]]
 
     def start(self, stated: bool | None, expected: Expected, report: ReadingReport) -> tuple[int, bool]:
@@ -238,6 +252,29 @@ class _Sample:
             row.pop()
         return row
 
+    def check_skipped(self, start: int, *, is_header: bool) -> None:
+        """Raises Unreadable if a line above the table is a row of data, with the same separator or with another."""
+        above = [at for at in range(start) if not is_comment(self.rows[at])]
+        separated = [at for at in above if has_other_separator(self.rows[at], self.width)]
+        filled = [at for at in above if len(self.rows[at]) == self.width and all(self.rows[at])]
+        rows = [at for at in filled if self.typed and self._count(self.rows[at], "value") == len(self.typed)]
+        for found, kind in (separated, "with another separator than the table"), (rows, "above the header"):
+            if len(found) > is_header:  # above a header, a single line can be a title
+                raise Unreadable(
+                    f"{self.file}, line {self.lines[found[0]]} seems to be a row {kind}. Correct the file, or "
+                    f"leave out the first lines with --param skip={self.lines[start] - 1}"
+                )
+
+    def check_repeated_names(self, names: list[str], at: int, wanted: Collection[str]) -> None:
+        """Raises Unreadable if different columns have a `wanted` name, and the training didn't number them."""
+        for name in (name for name, count in Counter(names).items() if count > 1):
+            places = [column for column, other in enumerate(names) if other == name]
+            differ = any(
+                len({row[column] for column in places}) > 1 for row in self.rows[at:] if len(row) == len(names)
+            )
+            if differ and name in wanted and f"{name}.1" not in wanted:
+                raise Unreadable(f"{self.file} has several different columns {name[:80]!r}: rename the wrong ones")
+
     def has_row_names(self, names: list[str], at: int, *, quoted: bool) -> bool:
         """Whether the rows from `at` on start with a cell for which the header has no name, as R writes them."""
         rows = [row for row in self.rows[at:] if len(row) == self.width and not is_comment(row)]
@@ -253,7 +290,7 @@ class _Sample:
         texts = {name: cell for name, cell in zip(names, row, strict=True) if cell}
         if unit_rows.are_formats(row, self.rows[at + 1 :]):
             return texts
-        if unit_rows.is_known(texts, expected.below_header) and not any(_kind(cell) == "value" for cell in row):
+        if unit_rows.is_known(texts, expected.below_header) and not any(kind_of(cell) == "value" for cell in row):
             return texts
         return {names[column]: row[column] for column in self.typed if row[column]} if self._has_units(at) else {}
 
@@ -264,7 +301,7 @@ class _Sample:
         row = self.rows[at]
         if any(re.match(r"\W*\d", row[column]) for column in self.typed):
             return False
-        texts = [column for column in self.typed if _kind(row[column]) == "text"]
+        texts = [column for column in self.typed if kind_of(row[column]) == "text"]
         if any(other[column] == row[column] for other in self.full if other != row for column in texts):
             return False
         if any(self._recurs(row).values()):
@@ -288,7 +325,7 @@ class _Sample:
         if is_comment(row) or (row[0].startswith("#") and len(row) != self.width):
             return True
         filled = [cell for cell in row if cell]
-        if _kind(filled[0]) != "text":
+        if kind_of(filled[0]) != "text":
             return False
         if len(row) != self.width:
             is_short = len(filled) <= _TITLE_CELLS and len(filled) + _TITLE_CELLS <= self.used
@@ -355,8 +392,8 @@ class _Sample:
         """Decide on a first row that doesn't have texts in most typed columns. Raises Unreadable if it is ambiguous."""
         row = self.rows[at]
         if len(row) != self.width:
-            return any(_kind(cell) == "text" for cell in row)
-        if expected.numbers and all(_kind(cell) == "text" and cell.lower() not in ("true", "false") for cell in row):
+            return any(kind_of(cell) == "text" for cell in row)
+        if expected.numbers and all(kind_of(cell) == "text" and cell.lower() not in ("true", "false") for cell in row):
             return True
         if expected.bare:
             counts_columns = row in (list(map(str, range(len(row)))), list(expected.positions))
@@ -381,7 +418,7 @@ class _Sample:
     def _is_above_saved_index(self, row: list[str]) -> bool:
         """Whether a row has names for all columns but the typed ones, which are an index as pandas saves it."""
         named = [column for column in self.examined if column not in self.typed]
-        if not named or any(_kind(row[column]) != "text" for column in named):
+        if not named or any(kind_of(row[column]) != "text" for column in named):
             return False
         if any(row[column] for column in self.typed):
             return False
@@ -399,7 +436,7 @@ class _Sample:
         return self._count(self.rows[at], "text")
 
     def _count(self, row: list[str], kind: Literal["value", "text"]) -> int:
-        return sum(_kind(row[column]) == kind for column in self.typed if column < len(row))
+        return sum(kind_of(row[column]) == kind for column in self.typed if column < len(row))
 
     def _variety(self, at: int) -> int:
         """The number of different names in a row. An empty first cell counts, because a saved index has no name."""

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import io
 import itertools
+import re
 import warnings
 from collections.abc import Iterator
 from typing import Any
 
 import openpyxl
+from openpyxl.utils import range_boundaries
 
-from polyshare.toolkit.data.files import grid, header
+from polyshare.toolkit.data.files import footer, grid, header
 from polyshare.toolkit.data.files.left_out import LeftOut
 from polyshare.toolkit.data.files.sources import Bytes, check_container
 from polyshare.toolkit.data.options import Options
@@ -19,6 +21,10 @@ from polyshare.toolkit.data.table import Row, Table, as_text, columns_of
 
 _SIZE_RATIO = 5  # a sheet is a note if another has more than this many times its rows
 _MAX_EMPTY_CELLS = 1_000_000  # in empty rows, which take memory but no room in the file
+# openpyxl reports neither of these in its mode for large files. A formula whose value is an empty text has t="str".
+_MERGED = re.compile(rb'mergeCell\s+ref="([A-Z]+\d+:[A-Z]+\d+)"')
+_UNCOMPUTED = re.compile(rb'<c r="(\w+)"(?: s="\d+")?><f[^<]*(?:</f>)?(?:<v ?/>|<v></v>)?</c>')
+_CHUNK, _OVERLAP = 2**22, 2**14  # bytes; a formula has at most 8,192 characters
 
 
 def read(
@@ -30,12 +36,47 @@ def read(
     with warnings.catch_warnings(action="ignore"):  # about styles and extensions
         book = openpyxl.load_workbook(packed, read_only=True, data_only=True, keep_links=False)
         sheet, width = _choose(file, book.worksheets, options.sheet, report)
-        padded = ((line, cells + [""] * (width - len(cells))) for line, cells in _rows(sheet) if line > options.skip)
+        filled = _with_merged_cells(_rows(sheet), _merged_ranges(file, sheet))
+        padded = ((line, cells + [""] * (width - len(cells))) for line, cells in filled if line > options.skip)
         complete = _with_empty_rows(file, padded, width) if expected.every_row else padded
         top, rows = header.find(file, complete, options, report, expected)
         left_out = LeftOut()
         piece = columns_of(grid.whole_rows(file, itertools.islice(rows, most), top, left_out), top.width)
     return grid.table(file, top, piece, left_out, "", report)
+
+
+def _merged_ranges(file: str, sheet: Any) -> list[tuple[int, int, int, int]]:
+    """The left, top, right and bottom of each range. Raises Unreadable for a formula that was saved without a value."""
+    found: set[bytes] = set()
+    text = b""
+    with sheet._get_source() as source:
+        while chunk := source.read(_CHUNK):
+            text = text[-_OVERLAP:] + chunk
+            found.update(_MERGED.findall(text))
+            if b"<f" in text and (formula := _UNCOMPUTED.search(text)):
+                raise Unreadable(
+                    f"{file}, cell {formula[1].decode()} has a formula without its value: open the file in a "
+                    "spreadsheet program, and save it again"
+                )
+    return [range_boundaries(reference.decode()) for reference in sorted(found)]
+
+
+def _with_merged_cells(rows: Iterator[Row], ranges: list[tuple[int, int, int, int]]) -> Iterator[Row]:
+    """Repeat the value of a merged range in all its cells. A title or a label that spans columns stays one cell."""
+    waiting = sorted(ranges, key=lambda merged: -merged[1])
+    repeated: dict[int, tuple[str, int]] = {}  # by position in the row: the value, and its last line
+    for line, cells in rows:
+        while waiting and waiting[-1][1] <= line:
+            left, top, right, bottom = waiting.pop()
+            if top == line and left <= len(cells):
+                has_values = any(header.kind_of(cell) == "value" for cell in cells)
+                end = right if has_values and not any(map(footer.TOTAL.fullmatch, cells[left - 1].split())) else left
+                repeated |= dict.fromkeys(range(left - 1, end), (cells[left - 1], bottom))
+        repeated = {at: merged for at, merged in repeated.items() if line <= merged[1]}
+        for at, (value, _) in repeated.items():
+            cells += [""] * (at + 1 - len(cells))
+            cells[at] = value
+        yield line, cells
 
 
 def _with_empty_rows(file: str, rows: Iterator[Row], width: int) -> Iterator[Row]:

@@ -1,59 +1,64 @@
-"""Warns of numbers such as -999 that may stand for a missing value, and of mistakes in the parameter `missing`."""
+"""Refuses numbers such as -999 that may stand for a missing value, and mistakes in the parameter `missing`."""
 
 from __future__ import annotations
 
-import json
+import itertools
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 import numpy as np
 
+from polyshare.toolkit.data import bounds
 from polyshare.toolkit.data.cells import numbers, words
+from polyshare.toolkit.data.cells.words import spelled_code
 from polyshare.toolkit.data.options import Options
-from polyshare.toolkit.data.report import ReadingReport, as_typed, counted, listed
+from polyshare.toolkit.data.report import ReadingReport, Unreadable, as_list, as_typed, counted, listed
 from polyshare.toolkit.data.table import Table
 
-_CODE = re.compile(r"-?(9+[89]|8{3,}|7{3,})(\.9+)?|-9|-[1-9]0{2,}|-?3276[78]|65535|-?214748364[78]|4294967295|-127")
+_CODE = re.compile(r"-?(9+[89]|8{3,}|7{3,})(\.9+)?|-9|-[1-9]0{2,}")  # besides bounds.CODES
 _CODE_GAP = 1  # the least distance of a code from the other values, as a multiple of their range
+_LEAST_SINGLE, _MIN_REPEATS = 100, 3  # a smaller number, such as 99, is a code only if it repeats
 
 
 def check(tables: Sequence[Table], columns: Mapping[str, np.ndarray], options: Options, report: ReadingReport) -> None:
     """`columns` has the values of the training tables' columns of numbers."""
-    check_unstated(columns, options, report)
-    _check_named_columns(tables, options, report)
+    _check_named_columns(tables, options)
+    check_unstated(columns, options)
     for code in words.missing_numbers(options):
         _check_ordinary_values(tables, columns, code, options, report)
 
 
-def check_unstated(columns: Mapping[str, np.ndarray], options: Options, report: ReadingReport) -> None:
-    """Warn of codes that the parameter `missing` lacks."""
+def check_unstated(columns: Mapping[str, np.ndarray], options: Options) -> None:
+    """Raises Unreadable for codes that are neither in the parameter `missing` nor in `valid`."""
     places: dict[float, list[str]] = {}
     for name, values in columns.items():
-        for code in among(values):
-            places.setdefault(code, []).append(name)
-    items = list(options.missing or ())
+        for code in itertools.filterfalse(options.is_valid, among(values)):
+            if not 0 < code < _LEAST_SINGLE or np.count_nonzero(values == code) >= _MIN_REPEATS:
+                places.setdefault(code, []).append(name)
+    missing, problems = list(options.missing or ()), []
     for code, names in places.items():
         is_ordinary_elsewhere = any(not _is_far(code, values) for name, values in columns.items() if name not in names)
-        items += [f"{name}:{_text(code)}" for name in names] if is_ordinary_elsewhere else [_text(code)]
-    advice = json.dumps(items, ensure_ascii=False) if any("," in item for item in items) else ",".join(items)
-    for code, names in places.items():
+        text = spelled_code(code)
+        missing += [f"{name}:{text}" for name in names] if is_ordinary_elsewhere else [text]
         counts = (f"{name!r} ({counted(int(np.sum(columns[name] == code)), 'row')})" for name in names)
-        report.warn(
-            f"{_text(code)} is far from the other values of {listed(counts, 4)}. If it is a code for a missing value, "
-            f"use --param missing={as_typed(advice)}"
+        problems.append(f"{text} is far from the other values of {listed(counts, 4)}")
+    if problems:
+        raise Unreadable(
+            f"{'; '.join(problems[:5])}. For codes of a missing value, use --param missing={as_typed(as_list(missing))}"
+            f". For real values, use valid={','.join([*options.valid, *map(spelled_code, places)])}"
         )
 
 
-def _check_named_columns(tables: Sequence[Table], options: Options, report: ReadingReport) -> None:
-    """Warn of an item COLUMN:VALUE without such a column, unless the whole item is a word in the tables."""
+def _check_named_columns(tables: Sequence[Table], options: Options) -> None:
+    """Refuse an item COLUMN:VALUE without such a column, unless the whole item is a word in the tables."""
     first = tables[0]
     for column, value in options.missing_by_column():
         if first.find(column):
             continue
         item = f"{column}:{value}"
         if not any(item in words.count(tables, name, Options()) for name in first.columns):
-            report.warn(f"missing={item} has no effect: {first.file} has no column {column!r}, and no such cell")
+            raise Unreadable(f"missing={item} has no effect: {first.file} has no column {column!r}, and no such cell")
 
 
 def _check_ordinary_values(
@@ -70,29 +75,27 @@ def _check_ordinary_values(
                 removed.append(f"{name!r} ({counted(rows, 'row')})")
     if removed:
         report.warn(
-            f"missing={_text(code)} also applies to {listed(removed, 4)}, where that number lies among the other "
-            f"values. To name its column, use --param missing=COLUMN:{_text(code)}"
+            f"missing={spelled_code(code)} also applies to {listed(removed, 4)}, where that number lies among the "
+            f"other values. To name its column, use --param missing=COLUMN:{spelled_code(code)}"
         )
 
 
 def among(values: np.ndarray) -> list[float]:
     """The smallest and the largest value, if they look like codes and are far from the others."""
     extremes = sorted({float(np.fmin.reduce(values)), float(np.fmax.reduce(values))})
-    suspects = [one for one in extremes if _CODE.fullmatch(_text(one))]
+    suspects = [one for one in extremes if _looks_like_code(one)]
     if not suspects:
         return []
     others = values[np.isfinite(values) & ~np.isin(values, suspects)]
     return [one for one in suspects if len(others) and _is_far(one, others)]
 
 
+def _looks_like_code(number: float) -> bool:
+    text = spelled_code(number)
+    return bool(_CODE.fullmatch(text)) or float(text) in bounds.CODES or bounds.HUGE <= abs(number) < np.inf
+
+
 def _is_far(code: float, values: np.ndarray) -> bool:
     low, high = np.fmin.reduce(values), np.fmax.reduce(values)
     margin = _CODE_GAP * (high - low)
     return bool(code < 0 <= low or not low - margin <= code <= high + margin)
-
-
-def _text(code: float) -> str:
-    """As the user wrote it: float32 turns 99.9 into 99.9000015."""
-    if code % 1 and float(narrowed := np.float32(code)) == code:
-        return str(narrowed)
-    return f"{code:.12g}"

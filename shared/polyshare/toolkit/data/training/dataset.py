@@ -208,6 +208,7 @@ class Dataset:
                 self._check_labels(split, rows[split], classes)
             own, trained = (fingerprints(rows[name].x, words.get(name)) for name in (split, "train"))
             if same := repeats.among(own, trained):
+                self.report.optimistic.add(split)
                 self.report.warn_publicly(
                     f"{same:,} of {counted(len(own), f'{split} row')} are also training rows: the score may be too high"
                 )

@@ -16,7 +16,6 @@ from polyshare.toolkit.data import encoding
 from polyshare.toolkit.data.cells import categories, dates, moments, numbers, times, words
 from polyshare.toolkit.data.cells.numbers import Numbers
 from polyshare.toolkit.data.encoding import Encoding, Feature
-from polyshare.toolkit.data.files.footer import TOTAL
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Topic, as_typed, counted, listed
 from polyshare.toolkit.data.table import Table
@@ -34,7 +33,7 @@ _MAX_MISSING_WORDS, _MISSING_PER_NUMBER = 5, 4
 _TEXTS_PER_NUMBER = 10  # with more texts, the numbers among them get no warning
 _DATE_TABLES, _DATE_TEXTS = 20, 50  # the tables, and the different texts of each, that are examined for dates
 _CYCLES = {"hour": 4, "weekday": 3, "month": 2}  # the most waves per day, week and year
-_MIN_SPANS = {"hour": 1, "weekday": 6, "month": 330}  # days; a cycle that the data don't go round would mislead
+MIN_SPANS = {"hour": 1, "weekday": 6, "month": 330}  # days; a cycle that the data don't go round would mislead
 _MIN_MONTH = 28  # days
 _MEDIAN_OF = 10_000  # evenly spaced rows of a column without gaps
 _DIGIT_DATES = [(1900_00_00 * unit, 2100_00_00 * unit) for unit in (1, 1e2, 1e4, 1e6)]  # with hours, minutes, seconds
@@ -214,7 +213,7 @@ def _date(tables: Sequence[Table], name: str, common_order: Callable[[], str | N
     found = [first]
     different = np.unique(days[~np.isnan(days)])
     is_monthly = len(different) > 1 and np.diff(different).min() >= _MIN_MONTH  # its weekdays are accidents
-    for cycle, span in _MIN_SPANS.items():
+    for cycle, span in MIN_SPANS.items():
         if np.ptp(different) >= span and not (cycle == "weekday" and is_monthly):
             found += _waves(name, cycle, different)
     return found
@@ -251,8 +250,6 @@ def _categories(tables: Sequence[Table], name: str, options: Options, report: Re
         report.add(Topic.LEFT_OUT, f"column {name!r} has texts that hardly repeat ({advice})")
         return []
     frequencies = dict(counts) if stated else _merge_spellings(name, counts, report)
-    if any(map(TOTAL.fullmatch, counts)):
-        report.warn(f"column {name!r} seems to mark rows of totals, which are used like other rows")
     if not stated and sum(map(len, tables)) >= _MIN_ROWS:
         # A text that occurs once teaches nothing, and the model's readers would see it.
         frequencies = {text: count for text, count in frequencies.items() if count > 1}

@@ -74,7 +74,7 @@ def times_of(tables: Sequence[Table], name: str, options: Options, order: str | 
         return inference.joined([moments.moments_of(table, name, {"order": order}, options) for table in tables])
     if inference.has_times([table.head(_HEAD) for table in tables], name, options):
         return times.alone(column(tables, name))
-    return inference.joined([converters.numbers_of(table, name, "", options, ReadingReport()) for table in tables])
+    return inference.joined([converters.numbers_of(table, name, {}, options, ReadingReport()) for table in tables])
 
 
 def instants_of(tables: Sequence[Table], name: str, options: Options, order: str | None = None) -> np.ndarray:

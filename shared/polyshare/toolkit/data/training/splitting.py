@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 
 import numpy as np
 
@@ -89,15 +90,17 @@ class Chooser:
             return self._by_files(time, of_files)
         split = self._by_columns(time, resembling, neighbours)
         if of_files:
-            self._report.warn(
+            self._report.doubt(
+                "validation",
                 f"rows of the same {of_files.name} resemble each other, so the score may be too high for a new one. "
-                "Add a column that identifies each one, and use --param group=COLUMN"
+                "Add a column that identifies each one, and use --param group=COLUMN",
             )
         elif split.is_random and (name := files.leaking_column(neighbours)):
-            self._report.warn(
+            self._report.doubt(
+                "validation",
                 f"each file has one {name!r}, and its rows have similar targets, so the score may be too high for a "
                 f"new file. Use --param group={as_typed(name)}, or split=random if the model will meet only the "
-                "same ones"
+                "same ones",
             )
         return split
 
@@ -129,24 +132,26 @@ class Chooser:
             )
             return Split("its rows resemble each other", groups=resembling)
         if neighbours.follow_each_other():
-            self._report.warn(
+            self._report.doubt(
+                "validation",
                 "neighbouring rows resemble each other, as in a log, so even this score may be too high. Use --param "
-                "time=COLUMN or group=COLUMN if a column tells that, or split=order to hold out the last rows"
+                "time=COLUMN or group=COLUMN if a column tells that, or split=order to hold out the last rows",
             )
             return Split("they resemble each other", groups=_blocks(sum(map(len, self._tables))))
         return Split("no column tells a time or a group (--param time=COLUMN, group=COLUMN)")
 
     def _check_unreadable_times(self) -> None:
         for name in time_column.unreadable(self._tables, self._names, self._options):
-            self._report.warn(
+            self._report.doubt(
+                "validation",
                 f"column {name!r} seems to have times in an unknown spelling, so the score may be too high for later "
-                f"rows. {_UNKNOWN_TIMES}"
+                f"rows. {_UNKNOWN_TIMES}",
             )
 
     def _check_other_groups(self) -> None:
         """Name the groups that the split doesn't keep together. If a parameter decided that, it is only a notice."""
         chosen = self._groups()
-        tell = self._report.notice if self._is_stated else self._report.warn
+        tell = self._report.notice if self._is_stated else partial(self._report.doubt, "validation")
         for columns, add in (self._named.confirmed, tell), (self._named.doubtful, self._report.notice):
             for other in columns:
                 if chosen is None or not groups.is_part_of(other, chosen):
@@ -160,18 +165,20 @@ class Chooser:
         numbered = keys.groups_of([*self._tables, *tables], self.group, self._options)
         trained, held_out = np.split(numbered, [sum(map(len, self._tables))])
         if shared := int(np.isin(held_out, trained).sum()):
-            self._report.warn(
+            self._report.doubt(
+                split,
                 f"{shared:,} of {len(held_out):,} {split} rows share their {self.group!r} with training rows, so "
-                f"the score may be too high for a new one. Without {split} files, whole groups are held out"
+                f"the score may be too high for a new one. Without {split} files, whole groups are held out",
             )
 
     def _check_times_of(self, split: str, own: np.ndarray, time: RowKey, neighbours: Neighbours) -> None:
         """Warn if the user's own validation or test rows lie between training rows that resemble their neighbours."""
         between = int(np.sum((own > np.nanmin(time.values)) & (own < np.nanmax(time.values))))
         if between > len(own) / 2 and neighbours.follow_each_other():
-            self._report.warn(
+            self._report.doubt(
+                split,
                 f"{between:,} of {len(own):,} {split} rows lie between training rows by {time.column!r}, so the score "
-                f"may be too high for later rows. Without {split} files, the latest rows are held out"
+                f"may be too high for later rows. Without {split} files, the latest rows are held out",
             )
 
     def _check_known_groups(self, time: RowKey, resembling: RowKey) -> None:
@@ -179,10 +186,11 @@ class Chooser:
         late = latest(time.values)
         name = resembling.column
         if np.isin(resembling.values[late], resembling.values[~late]).mean() > 1 / 2:
-            self._report.warn(
+            self._report.doubt(
+                "validation",
                 f"rows with the same {name!r} resemble each other, so the score may be too high for a new "
                 f"one. Use --param group={as_typed(name)}, or time={as_typed(time.column)} if the model will "
-                "meet only the same ones"
+                "meet only the same ones",
             )
 
     def _groups(self) -> RowKey | None:

@@ -8,7 +8,7 @@ from functools import partial
 
 import numpy as np
 
-from polyshare.toolkit.data import encoding, layout
+from polyshare.toolkit.data import encoding, layout, totals
 from polyshare.toolkit.data.cells import moments
 from polyshare.toolkit.data.cells.prose import Weights
 from polyshare.toolkit.data.decisions import Decisions
@@ -32,9 +32,6 @@ from polyshare.toolkit.data.training import (
 )
 from polyshare.toolkit.data.training.splitting import Chooser
 from polyshare.toolkit.data.training.target import TargetColumn, has_classes
-
-_MIN_SUMMED = 11  # values in a column, with their sum; fewer can add up by chance
-_SUM_TOLERANCE = 1e-6  # relative
 
 
 @dataclass(frozen=True)
@@ -81,13 +78,13 @@ class Tables:
         self.spellings = spellings.record(first, options, base)
         self.options = replace(options, trained=Decisions.of(self.spellings))
         for table in training[1:]:
-            unit_rows.compare(table.file, table.below_header, self.options.trained.below_header, report)
+            unit_rows.compare(table.file, table.below_header, self.options.trained.below_header, options)
         dropped = self._dropped_columns(first)
         usable = [name for name in self.columns if name not in dropped]
         held_out = {split: self._read_held_out(files) for split, files in splits.items() if split != "train"}
 
         tests = held_out.get("test", [])
-        name, self.reason = target_column.choose(first, usable, tests, everything, self.options, report)
+        name, self.reason = target_column.choose(first, usable, tests, everything, self.options)
         self.target = TargetColumn.infer(training, name, self.options, report)
         if dropped:
             report.add(Topic.LEFT_OUT, f"column {listed(map(repr, sorted(dropped)))}, as the parameter drop says")
@@ -221,9 +218,12 @@ class Tables:
             notes = ReadingReport()  # kept only if the file can be read
             try:
                 table = formats.read(source, self.options, notes, expected)
+                table = totals.without_totals(table, self.options, notes)
             except Unreadable as error:
                 if required:
                     raise
+                if layout.rank(source) < layout.DOUBTFUL_RANK:
+                    raise Unreadable(f"{error}. To leave out this file, use --param files=PATTERN") from error
                 self.report.warn(f"a file is not used: {error}")
             else:
                 found.append(_File(table, required))
@@ -290,7 +290,7 @@ class Tables:
                 )
 
     def _check_values(self, table: Table, x: np.ndarray, used: Encoding, *, finite: bool) -> None:
-        """Warn of infinities, or refuse them if X must be `finite`. Warn of a last row that is an unlabelled total."""
+        """Warn of infinities, or refuse them if X must be `finite`."""
         with np.errstate(all="ignore"):
             sums = x.sum(axis=0)
         for at in np.flatnonzero(~np.isfinite(sums)):
@@ -300,12 +300,6 @@ class Tables:
                 if finite:
                     raise Unreadable(problem)
                 self.report.warn(problem)
-        ends_with_total = np.isclose(sums, 2 * x[-1], rtol=_SUM_TOLERANCE) & (x[-1] > 0)
-        for at in np.flatnonzero(ends_with_total):
-            if np.count_nonzero(x[:, at]) >= _MIN_SUMMED and x[:, at].min() >= 0:
-                where = table.where(len(table) - 1, used[at]["column"])
-                self.report.warn(f"{where} is the sum of the rows above, and is used like them")
-                break
 
 
 def _with_columns_of(main: Table, table: Table) -> Table:

@@ -53,7 +53,7 @@ class TargetColumn:
         """The rows that have a label, and their labels."""
         name = table.need(self.name)
         if self.classes is None:
-            labels = converters.numbers_of(table, name, self.unit, options, report)
+            labels = converters.numbers_of(table, name, {"unit": self.unit}, options, report)
             missing = ~np.isfinite(labels)
         else:
             texts, codes = words.read(table.columns[name])

@@ -22,7 +22,6 @@ def choose(
     tests: list[Table],
     everything: Sequence[Source],
     options: Options,
-    report: ReadingReport,
 ) -> tuple[str, str]:
     """The name of the target among the `usable` columns, and the reason for the report. Raises Unreadable."""
     if options.target is not None:
@@ -30,10 +29,10 @@ def choose(
     for source in everything:
         if tests and (name := _submission_target(source, usable, tests[0])) is not None:
             return name, "as in the sample submission"
-    return _likely_target(table, usable, options, report)
+    return _likely_target(table, usable, options)
 
 
-def _likely_target(table: Table, usable: list[str], options: Options, report: ReadingReport) -> tuple[str, str]:
+def _likely_target(table: Table, usable: list[str], options: Options) -> tuple[str, str]:
     """The last column, unless it has free text."""
     named = [name for name in usable if name not in table.unnamed] or usable
     if not named:
@@ -45,7 +44,10 @@ def _likely_target(table: Table, usable: list[str], options: Options, report: Re
         if len(named) == 2:
             return named[0], "the only column beside the free text"
     if likely and named[-1] not in likely:
-        report.warn(f"the target is the last column, not {likely[0]!r} (--param target={as_typed(likely[0])})")
+        raise Unreadable(
+            f"the target of {table.file} can be the last column or {likely[0]!r}. Choose with --param "
+            f"target={as_typed(named[-1])} or target={as_typed(likely[0])}"
+        )
     return named[-1], "the last column"
 
 

@@ -25,7 +25,7 @@ _MEDIA = (*SUFFIXES["image"], *SUFFIXES["sound"])
 def read(folder: Path, predictor: Predictor, request: ScoringRequest, report: ReadingReport) -> LabelledRows:
     """The labelled rows in a folder. Raises Failure or Unreadable."""
     everything = files_in(folder)
-    rows = _rows(everything, predictor, request, report)
+    rows = _rows(layout.chosen(everything, Options.of(request.reading)), predictor, request, report)
     used = set(rows.files)
     if unused := [one.name for one in everything if one.name not in used]:
         report.add(Topic.FILES, listed(rows.files))
@@ -43,7 +43,7 @@ def _rows(
     if in_folders := _in_class_folders(files, predictor, request):
         _refuse_columns(request, "files in the folders of their classes")
         return samples.of_folders(_first_split(in_folders), predictor, request.parameters.get("charset"), report)
-    splits = layout.tables(files, report)
+    splits = layout.tables(files, report, stated="files" in request.parameters)
     if not splits:
         raise _no_data(files, predictor)
     scored = _first_split(splits)
@@ -55,7 +55,7 @@ def _rows(
         )
     _refuse_columns(request, "arrays")
     if beside := [one.name for one in scored if one.suffix == ".csv"]:
-        report.warn(f"only the arrays are scored, and not {listed(beside)}")
+        report.omit(f"only the arrays are scored, and not {listed(beside)}")
     return samples.of_arrays(arrays, predictor, report)
 
 

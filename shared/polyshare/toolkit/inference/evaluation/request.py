@@ -13,8 +13,9 @@ from polyshare.toolkit.inference.evaluation.failure import Failure, reported_as
 
 # The reader's other parameters only concern a training.
 PARAMETERS = ("target", "task", "text", "drop", "numbers", "categories", "missing", "decimal", "dates", "prepared")
+PARAMETERS_OF_DOUBTS = ("valid", "same_units", "span_gaps")
 PARAMETERS_OF_SCORES = ("positive", "time", "group")
-PARAMETERS_OF_FILES = ("sheet", "charset", "separator", "skip", "header")
+PARAMETERS_OF_FILES = ("files", "sheet", "charset", "separator", "skip", "header")
 
 
 @dataclass(frozen=True)
@@ -67,7 +68,7 @@ class ScoringRequest:
 
 def check_parameters(parameters: Mapping[str, str]) -> None:
     """Raises Failure naming a parameter that is unknown or invalid."""
-    allowed = (*PARAMETERS, *PARAMETERS_OF_FILES, *PARAMETERS_OF_SCORES)
+    allowed = (*PARAMETERS, *PARAMETERS_OF_DOUBTS, *PARAMETERS_OF_FILES, *PARAMETERS_OF_SCORES)
     for name in parameters:
         if name not in allowed:
             raise Failure("data", f"an evaluation has no parameter {name!r}; use {', '.join(allowed)}")

@@ -82,7 +82,7 @@ def _is_intact(source: Source, report: ReadingReport) -> bool:
     try:
         images.read(source, None)
     except Unreadable as error:
-        report.warn(f"an image is left out: {error}")
+        report.omit(f"an image is left out: {error}")
         return False
     return True
 

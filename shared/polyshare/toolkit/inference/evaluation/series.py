@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from polyshare.toolkit.data.options import Options
+from polyshare.toolkit.data.options import NONE, Options
 from polyshare.toolkit.data.previous import previous_rows
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
 from polyshare.toolkit.data.table import Table
@@ -30,7 +30,7 @@ class SeriesColumns:
     def of(cls, request: ScoringRequest) -> SeriesColumns:
         recorded = request.rules.get("series") or {}
         time, group = request.parameters.get("time"), request.parameters.get("group")
-        stated = tuple(name for name in (time, group) if name)
+        stated = tuple(name for name in (time, group) if name and name != NONE)
         group_names = [group] if group else group_columns(recorded)
         by_file = bool(request.rules.get("window")) or (not group and recorded.get("by_file", False))
         return cls(time or recorded.get("time"), group_names, recorded.get("order"), by_file, stated)

@@ -10,7 +10,7 @@ from functools import partial
 import numpy as np
 import pyarrow as pa
 
-from polyshare.toolkit.data import encoding, layout
+from polyshare.toolkit.data import encoding, layout, totals
 from polyshare.toolkit.data.files import parts
 from polyshare.toolkit.data.files.header import Expected
 from polyshare.toolkit.data.files.sources import BEGINNING, Source
@@ -55,7 +55,7 @@ class EvaluationTables:
         self._features = FeatureReader(predictor, self._model, request)
         self._series = SeriesColumns.of(request)
         self._stated_keys = {name: value for name in ("time", "group") if (value := request.parameters.get(name))}
-        self._window = Window.of(request.rules, Options.of(self._stated_keys))
+        self._window = Window.of(request.rules, Options.of(request.reading | self._stated_keys))
         self._targets = [] if self._options.target is None else [self._options.target]
         self._trained: list[str] = []  # the columns of the training data, if they locate the target
         if not request.blind and self._model.encoding:
@@ -66,7 +66,7 @@ class EvaluationTables:
             self._targets = own
         self._expected = self._expected_header()
         self._first: Table | None = None  # the beginning of the first file that has labels
-        self._unlabelled: list[Table] = []
+        self._unlabelled: dict[Source, Table] = {}
         self._bytes_read = 0
 
     def read(self, splits: layout.Splits, everything: Sequence[Source]) -> LabelledRows:
@@ -77,8 +77,12 @@ class EvaluationTables:
             self._targets = self._stated_targets(splits)
             self._expected = self._expected_header()
         files = self._first_labelled(splits)
-        for table in self._unlabelled:
-            self._report.warn(f"{table.file} has no column {self._targets[0]!r}, so its rows are not scored")
+        for source, table in self._unlabelled.items():
+            # Rows to predict have a column fewer. Otherwise, the labels can be there under another name.
+            are_to_predict = self._first is not None and len(table.columns) < len(self._first.columns)
+            is_set_apart = layout.split_of(source) != layout.split_of(files[0].source)
+            tell = self._report.warn if are_to_predict and is_set_apart else self._report.omit
+            tell(f"{table.file} has no column {self._targets[0]!r}, so its rows are not scored")
         targets = self._targets
         if self._window:
             files = self._by_window(files, self._window)
@@ -99,11 +103,11 @@ class EvaluationTables:
         needed = f"the model needs {window.rows + max(window.ahead):,} consecutive rows for an answer with its label"
         found = []
         for file in files:
-            paired = windows.Paired.of(file.columns, self._targets, window)
+            paired = windows.Paired.of(file.columns, self._targets, window, self._model.options)
             if len(paired.ends):
                 found.append(replace(file, columns=paired.columns, ends=paired.ends))
             else:
-                self._report.warn(f"{file.source.name} is not scored: {needed}")
+                self._report.omit(f"{file.source.name} is not scored: {needed}")
         if not found:
             raise Failure("rows", f"no series is long enough: {needed}")
         return found
@@ -122,7 +126,7 @@ class EvaluationTables:
         found = self._inheritance.labels(tables, partial(Labels.read, tables, f"column {name!r}", classes=classes))
         if len(found) and not self._predictor.classes:  # a label that is no class gets another warning
             options = self._options if self._request.blind else self._model.options
-            codes.check_unstated({name: found.values}, options, self._report)
+            codes.check_unstated({name: found.values}, options)
         return found
 
     def _groups(self, files: Sequence[_File], is_scored: np.ndarray) -> Cells | None:
@@ -150,7 +154,9 @@ class EvaluationTables:
         return Expected(names=[name for name in self._targets if name and not name.isdecimal()])
 
     def _parts(self, source: Source, options: Options, report: ReadingReport) -> Iterator[Table]:
-        return parts.read(source, options, report, self._expected)
+        found = parts.read(source, options, report, self._expected)
+        # Which rows are totals must not depend on the parameters of the model's training.
+        return (totals.without_totals(part, Options.of(self._request.reading), report) for part in found)
 
     def _first_part(self, source: Source, options: Options) -> Table:
         return next(parts.read(source, options, ReadingReport(), self._expected, BEGINNING))
@@ -175,7 +181,7 @@ class EvaluationTables:
         tests = [self._first_part(source, self._options) for source in splits.get("test", [])[:1]]
         dropped = set(map(table.need, self._options.drop))
         usable = [name for name in table.columns if name not in dropped]
-        name, reason = target_column.choose(table, usable, tests, everything, self._options, self._report)
+        name, reason = target_column.choose(table, usable, tests, everything, self._options)
         self._report.warn(f"the labels are taken from column {name!r}, {reason} (--param target={as_typed(name)})")
         return name
 
@@ -196,7 +202,8 @@ class EvaluationTables:
             except Unreadable as error:
                 if is_required:
                     raise
-                self._report.warn(f"a file is not used: {error}")
+                tell = self._report.omit if layout.rank(source) < layout.DOUBTFUL_RANK else self._report.warn
+                tell(f"a file is not used: {error}")
             else:
                 if file is not None:
                     found.append(file)
@@ -213,8 +220,8 @@ class EvaluationTables:
             if name is None and pieces:
                 raise Unreadable(f"the rows from {table.where(0)} on have no column {self._targets[0]!r}: add it")
             if name is None:
-                if is_required:
-                    self._unlabelled.append(table.head(0))
+                if is_required or layout.rank(source) < layout.DOUBTFUL_RANK:
+                    self._unlabelled[source] = table.head(0)
                 return None
             if self._first is None:
                 self._first = table.head(0)
@@ -240,7 +247,8 @@ class EvaluationTables:
 
     def _key_columns(self, table: Table) -> dict[str, str]:
         """The table's own names for the columns of the groups and the time. Those of the training are optional."""
-        found = {name: own for name in self._series.columns if (own := table.find(name))}
+        optional = [*self._series.columns, *(self._window.time if self._window else ())]
+        found = {name: own for name in optional if (own := table.find(name))}
         found |= {name: table.need(name, ". Choose one of them for the parameter") for name in self._series.stated}
         if (by := self._request.by) is not None:
             found[by] = table.need(by, ". Choose one of them for --by")
@@ -265,7 +273,7 @@ class EvaluationTables:
         target = self._targets[0]
         if not self._unlabelled:
             return Failure("labels", f"no table has a column {target!r}: name one with --param target=COLUMN")
-        table = self._unlabelled[0]
+        table = next(iter(self._unlabelled.values()))
         purpose = ", which the model was trained to predict" if self._is_model_target else ""
         return Failure(
             "labels",

@@ -7,8 +7,9 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
+from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.table import Table
-from polyshare.toolkit.data.windows import Ordered, Window, series_of
+from polyshare.toolkit.data.windows import Ordered, Window, series_of, times_of
 from polyshare.toolkit.inference.answers import Batch
 from polyshare.toolkit.inference.evaluation.rows import Piece
 
@@ -21,10 +22,15 @@ class Paired:
     columns: dict[str, Table]  # tables of one column, with a row for each window
 
     @classmethod
-    def of(cls, columns: Mapping[str, Table], targets: Sequence[str], window: Window) -> Paired:
+    def of(cls, columns: Mapping[str, Table], targets: Sequence[str], window: Window, options: Options) -> Paired:
         """`columns` has the labels, the groups and the time of each row. Raises Unreadable."""
         cells = {name: next(iter(table.columns.values())) for name, table in columns.items()}
-        ordered = Ordered(series_of(replace(columns[targets[0]], columns=cells), window.group, {}))
+        table = replace(columns[targets[0]], columns=cells)
+        series = series_of(table, window.group, {})
+        ordered = Ordered(series)
+        if window.time and all(map(table.find, window.time)):
+            times = times_of(table, window.time, options, window.order)
+            ordered = window.with_interval(series, times).unbroken(series, times)
         ends = np.flatnonzero((ordered.earlier >= window.rows - 1) & (ordered.later >= max(window.ahead)))
         paired = {name: table.take(ends) for name, table in columns.items()}
         for name, (target, steps) in labels_of(targets, window).items():

@@ -86,7 +86,9 @@ def _of_series(call: Call, series: Any) -> Taken:
         row = objects.items(series) if fields is None else fields
         return Taken(_of_items(call, [row]).value, None if series.name is None else [series.name])
     if call.model.takes == "rows" and isinstance(series.name, str) and not call.model.is_column(series.name):
-        call.report.notice(f"the series {series.name[:80]!r} is taken as the model's column {call.model.columns[0]!r}")
+        raise Refused(
+            f"the series is named {series.name[:80]!r}, but the model takes {call.model.columns[0]!r}: rename it"
+        )
     return Taken(_of_items(call, objects.items(series) or []).value, series.index)
 
 
