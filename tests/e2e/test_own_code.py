@@ -11,6 +11,7 @@ import pytest
 
 from harness.machines.machine import Machine
 from harness.samples import wheels
+from harness.samples.parcels import text as as_csv
 from polyshare.errors import Mismatch
 from polyshare.verify.document import signed_by
 
@@ -129,6 +130,47 @@ def test_arguments_are_signed_and_repeated(stack: Machine, add: tuple[str, ...],
         with pytest.raises(Mismatch, match="other arguments"):
             signed_by(document)
     assert "takes no arguments" in stack.polyshare(*add[:7], "--", "fit", expect=1).stderr
+
+
+def test_record_shows_only_parameters_that_the_program_got(stack: Machine, add: tuple[str, ...], code: Path) -> None:
+    parser = "import argparse; parser = argparse.ArgumentParser(); parser.add_argument('--alpha')\n"
+    (code / "train.py").write_text(f"{SAVE}{parser}save(parser.parse_args().alpha)")
+    failed = stack.polyshare(*add, "--param=alhpa=9", expect=None)
+    assert failed.returncode
+    assert "has no parameter alhpa: did you mean alpha?" in failed.stdout + failed.stderr
+    model = stack.json(*add, "--param=alpha=9", "--param=colour=red")["id"]
+    assert seen(stack, model) == ["9"]
+    assert (
+        "; alpha=9; without the parameters that the program seems to ignore (colour)"
+        in stack.polyshare("verify", model).stdout
+    )
+
+
+def test_models_of_own_code_keep_the_header_of_examples_and_the_units(
+    stack: Machine, add: tuple[str, ...], code: Path
+) -> None:
+    """One training gives both models: the observed one, and its file as an import without names."""
+    rows = [(heat / 7, heat * 5 % 23) for heat in range(150, 210)]
+    (stack.home / "pumps.csv").write_text(
+        as_csv([["degC", "s", "kW"], *([*row, 3 * row[0] + row[1]] for row in rows)], ["heat", "wait", "y"])
+    )
+    (code / "train.py").write_text(
+        "import joblib, numpy, sklearn.linear_model as linear\n"
+        "rows = numpy.loadtxt('/opt/ml/input/data/train/pumps.csv', delimiter=',', skiprows=2)\n"
+        "joblib.dump(linear.LinearRegression().fit(rows[:, :2], rows[:, 2]), '/opt/ml/model/model.pkl')"
+    )
+    observed = stack.json("model", "add", "--dataset", stack.json("dataset", "add", "pumps.csv")["id"], *add[5:])["id"]
+    (stack.home / "hot.csv").write_text("heat,wait\ndegF,s\n77,4\n")
+    stack.polyshare("translate", observed, "--wait")
+    assert "the unit 'degF'" in stack.polyshare("run", observed, "--input", "hot.csv", expect=None).stderr
+
+    stack.polyshare("fetch", observed, "-o", observed)
+    imported = stack.json("model", "import", f"{observed}/model.pkl")["id"]
+    examples = as_csv([[*row, 3 * row[0] + row[1]] for row in rows], ["heat", "wait", "polyshare_answer"])
+    (stack.home / "pump-examples.csv").write_text(examples)
+    stack.polyshare("translate", imported, "--example", "pump-examples.csv", "--wait")
+    with stack.client() as client:
+        assert client.load(imported).predict({"wait": 4, "heat": 25}).records() == [{"prediction": pytest.approx(79)}]
 
 
 def test_misplaced_examples_are_private(stack: Machine, add: tuple[str, ...], code: Path) -> None:

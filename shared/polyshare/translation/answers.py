@@ -26,6 +26,7 @@ class Checked(msgspec.Struct, frozen=True):
     has_numbers: bool = False
     labels: int = 0  # different ones that were compared
     scores: list[float] = []  # of the examples with such a label: the probability of the second of two classes
+    columns: list[str] = []  # the examples' header, if the model took their columns by position
     refusal: str = ""
 
     @property

@@ -164,6 +164,8 @@ class Window(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fie
     # From the window's last row to each row whose targets the model predicts; without it, that is the last row itself.
     ahead: Annotated[list[_Distance], msgspec.Meta(min_length=1, max_length=1024)] | UnsetType = UNSET
     interval: Annotated[float, msgspec.Meta(gt=0)] | UnsetType = UNSET  # between two rows; in seconds for dates
+    # The shortest and the longest time between two rows of a window, if the training had others than the interval.
+    steps: tuple[float, float] | UnsetType = UNSET
     takes_missing: bool = False  # else a missing reading is refused
 
 

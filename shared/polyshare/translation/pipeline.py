@@ -147,6 +147,10 @@ def _translate(runs: Runs, options: ConversionOptions, work_files: Path | None) 
     evidence = _with_checked_answers(runs, evidence, document, result, work_files, gated.facts.has_answers)
     if (findings := evidence.missing_steps()) and not options.compares_files:
         raise MissingStep(findings, OWN_OUTPUTS)
+    checked = evidence.checked
+    if checked and not checked.problem and len(checked.columns) == gated.converted.width():
+        named = msgspec.structs.replace(document.inputs, encoding=list(map(certificate.Feature, checked.columns)))
+        document = msgspec.structs.replace(document, inputs=named)
     document = _write(document, evidence, path)
     metadata = certify.metadata_of(document, evidence.notes())
     if evidence.checked and evidence.checked.problem:

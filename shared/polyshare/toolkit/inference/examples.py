@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from decimal import Decimal
 from itertools import islice
 from pathlib import Path, PurePosixPath
@@ -16,7 +16,7 @@ from polyshare.toolkit.data.examples import ANSWER, answer_names, without_answer
 from polyshare.toolkit.data.files import formats, sources
 from polyshare.toolkit.data.files.charsets import OtherCharset
 from polyshare.toolkit.data.files.sources import Source
-from polyshare.toolkit.data.options import Options
+from polyshare.toolkit.data.options import AS_GIVEN, Options
 from polyshare.toolkit.data.report import ReadingReport, Refused, Unreadable, counted
 from polyshare.toolkit.data.table import Table, texts
 from polyshare.toolkit.inference import readings
@@ -44,6 +44,7 @@ class Comparison:
     are_numbers: bool = False
     labels: frozenset[str] = frozenset()  # the different ones, if labels are compared
     scores: Sequence[float] = ()  # beside such labels: the probabilities of the second of two classes
+    columns: Sequence[str] = ()  # the header of the inputs, if the model took them by their position
 
 
 def files_with_answers(folder: Path, charset: str | None = None) -> list[Source]:
@@ -64,10 +65,11 @@ def files_with_answers(folder: Path, charset: str | None = None) -> list[Source]
 
 def compare(predictor: Predictor, file: Source, folder: Path, charset: str | None = None) -> Comparison:
     """Answer one of the folder's `files_with_answers`. Raises Refused."""
+    columns = []
     if file.suffix == ".npz":
         arrays = {name: np.atleast_1d(array)[:MAX_EXAMPLES] for name, array in formats.arrays(file).items()}
         expected = np.column_stack([arrays.pop(name) for name in answer_names(arrays)])
-        answers = predictor.predict(next(iter(arrays.values())) if len(arrays) == 1 else arrays)
+        answers = predictor.predict(next(iter(arrays.values())) if len(arrays) == 1 else arrays, AS_GIVEN)
         places = [f"{file.name}, row {row + 1}" for row in range(len(expected))]
     else:
         table = _table(file, charset, MAX_EXAMPLES + (predictor.window or 1) - 1)
@@ -75,11 +77,13 @@ def compare(predictor: Predictor, file: Source, folder: Path, charset: str | Non
             table, answers = _of_windows(predictor, table)
         else:
             answers = _answers(predictor, without_answers(table), folder)
+            if predictor.takes == "tensors" and [len(one.shape) for one in predictor.inputs] == [2]:
+                columns = predictor.reader(ReadingReport(), {}).conversion.input_columns(without_answers(table))
         expected = np.column_stack([_cells(table, name) for name in answer_names(table.columns)])
         places = list(map(table.where, range(len(table))))
     if not places or len(answers) != len(places):
         raise Refused(f"{file.name} expects {counted(len(places), 'answer')}, and the model gives {len(answers)}")
-    return against(answers, expected.reshape(len(places), -1), places)
+    return replace(against(answers, expected.reshape(len(places), -1), places), columns=columns)
 
 
 def against(answers: Answers, expected: np.ndarray, places: Sequence[str]) -> Comparison:
@@ -165,13 +169,13 @@ def _answers(predictor: Predictor, table: Table, folder: Path) -> Answers:
         files = _named_files(table, column, folder)
         batches = [batch for file in files for batch in predictor.stream([Given(file.name, [file])], report, {})]
     else:
-        batches = list(predictor.stream_table(table, report, {}))
+        batches = list(predictor.stream_table(table, report, AS_GIVEN))
     return Answers(joined([batch.outputs for batch in batches]))
 
 
 def _of_windows(predictor: Predictor, table: Table) -> tuple[Table, Answers]:
     """The rows that have an expected answer, and the answers to the windows that end with them."""
-    batches = list(predictor.stream_table(without_answers(table), ReadingReport(), {}))
+    batches = list(predictor.stream_table(without_answers(table), ReadingReport(), AS_GIVEN))
     ends = readings.last_rows(batches)
     assert ends is not None
     rows = np.flatnonzero(texts(table.columns[answer_names(table.columns)[0]]).to_numpy() != "")

@@ -29,7 +29,8 @@ class Received:
         self._steps = rules.get("image") or []
         self._inputs, self._columns = _aligned(checked.get("columns", []), inputs)
         self._limits = np.array(list(map(bounds.limits, self._columns))).T
-        if rules.get("encoding"):  # the reader reports far values, with their places
+        are_named = self._inputs == [column.get("name") for column in self._columns]
+        if rules.get("encoding") or are_named:  # the reader reports far values, with their places
             self._inputs = []
 
     def check_declared(self, options: Options) -> None:

@@ -38,6 +38,11 @@ class RawTable:
     is_array: bool = False  # such files have no columns that a description could name
     parts: Sequence[Table] = ()  # as they were read
 
+    def units(self, names: Sequence[str]) -> list[dict[str, str]]:
+        """The rows of units below the header, for these columns."""
+        rows = self.parts[0].below_header if self.parts else ()
+        return [{name: row[name] for name in names if name in row} for row in rows]
+
 
 class Registered:
     """Each kind of data is read when it is first needed. `known_text` has the names that the program knows."""

@@ -52,16 +52,16 @@ class RawSeries:
                     seen.add(digest)
                     yield Order(ordered, columns)
 
-    def described(self, order: Order, rows: np.ndarray, used: Collection[str]) -> tuple[dict[str, Any], float | None]:
-        """The field `series`, and the interval. `rows` has the rows of some windows, and `used` the model's columns."""
+    def described(self, order: Order, rows: np.ndarray, used: Collection[str]) -> tuple[dict[str, Any], dict[str, Any]]:
+        """The field `series`, and the window's timing. `rows` has some windows, and `used` the model's columns."""
         found: dict[str, Any] = {}
         if group := self._machines(order, rows, used):
             found["group"] = group[0] if len(group) == 1 else group
         for fields, times in self._times:
             steps = np.diff(times[rows])
             if np.mean(steps > 0) >= _MIN_RISING:
-                return found | fields, float(f"{np.nanmedian(steps):.6g}")
-        return found, None
+                return found | fields, windows.timing(steps)
+        return found, {}
 
     def dropped(self, order: Order, rows: np.ndarray, used: Collection[str]) -> str:
         """The rows that the program has left out, and that a prediction would take. Empty if there are none."""

@@ -151,9 +151,11 @@ def _of_table(
         outcome.signature["columns"] = [
             {"name": column.name, "dtype": "string" if column in texts else "float64"} for column in plan.columns
         ]
-    if not (table.has_header or table.is_array) and len(table.columns) > len(plan.columns) + 1:
+    if not (table.has_header or table.is_array) and len(table.columns) > len(plan.columns):
         own_names = None if "columns" in outcome.signature else sample.names
         outcome.signature["reading"] = _places(table, dict(zip(plan.columns, own_names or (), strict=False)))
+    if units := table.units([column.name for column in plan.columns]):
+        outcome.signature.setdefault("reading", {})["below_header"] = units
     if plan.steps:
         outcome.signature["steps"] = [steps.as_one_scale(plan)] if model.is_network else plan.steps
         if model.received.is_sparse is not None:

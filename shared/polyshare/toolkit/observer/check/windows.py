@@ -62,12 +62,12 @@ def check(
     dropped = series.dropped(found.order, rows, outcome.signature["columns"])
     if dropped and not _predicts_dropped_rows(model, found, series, rows):
         outcome.preprocessing |= {"takes": "prepared", "reason": _DROPPED.format(dropped)}
-    keys, interval = series.described(found.order, rows, [*outcome.signature["columns"], *_labels(outcome)])
+    keys, timing = series.described(found.order, rows, [*outcome.signature["columns"], *_labels(outcome)])
     if keys:
         outcome.signature["series"] = keys
     outcome.signature["reading"] = public_reading(outcome.signature, [*outcome.signature["columns"], *_labels(outcome)])
     takes_missing = any(np.isnan(values).any() for values in sample.columns)
-    fields = {"by_column": found.by_column, "ahead": ahead, "interval": interval, "takes_missing": takes_missing}
+    fields = {"by_column": found.by_column, "ahead": ahead, **timing, "takes_missing": takes_missing}
     outcome.signature["window"] = {"rows": found.rows, **{name: value for name, value in fields.items() if value}}
     return outcome
 
@@ -84,6 +84,8 @@ def _matched(found: Found, table: RawTable, *, is_complete: bool) -> Outcome:
     outcome.used = used
     outcome.signature["columns"] = [one.column.name for one in found.columns]
     outcome.signature["reading"] = {"columns": [one.name for one in table.columns], "header": table.has_header}
+    if units := table.units(outcome.signature["columns"]):
+        outcome.signature["reading"]["below_header"] = units
     return outcome
 
 

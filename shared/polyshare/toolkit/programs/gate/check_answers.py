@@ -46,6 +46,7 @@ def _checked(predictor: Predictor, folder: Path, charset: str | None) -> dict[st
         "examples": sum(one.examples for one in found),
         "compared": ", ".join(sorted({one.compared for one in found}))[:300],
         "differences": [line[:500] for one in found for line in one.differences],
+        "columns": next((one.columns for one in found if one.columns), []),
         "is_whole_answer": any(one.is_whole_answer for one in found),
         "has_numbers": any(one.are_numbers for one in found),
         "labels": len({label for one in found for label in one.labels}),

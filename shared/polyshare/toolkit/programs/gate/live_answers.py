@@ -10,6 +10,7 @@ from typing import Any
 
 import numpy as np
 
+from polyshare.toolkit.data.options import AS_GIVEN
 from polyshare.toolkit.data.report import Refused
 from polyshare.toolkit.inference.predictor import Predictor
 from polyshare.toolkit.programs import answer_scale
@@ -28,7 +29,7 @@ def compare(predictor: Predictor, file: Path, steps: Mapping[str, Any]) -> dict[
     found = []
     for call in _calls(file):
         with suppress(Refused):  # such as for rows with an error code
-            own = predictor.predict(_input(predictor, call)).outputs
+            own = predictor.predict(_input(predictor, call), AS_GIVEN).outputs
             results = (array for name, array in call.items() if name.startswith("output/"))
             counts = [min(counts) for result in results if (counts := list(_differing(own, result, steps)))]
             if counts:

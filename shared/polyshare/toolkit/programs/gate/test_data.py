@@ -14,6 +14,7 @@ from polyshare.toolkit.data import layout, windows
 from polyshare.toolkit.data.conversion import Input, Values
 from polyshare.toolkit.data.files import formats, sources
 from polyshare.toolkit.data.inputs import Reader, RulesWithInputs, takes_images
+from polyshare.toolkit.data.options import AS_GIVEN
 from polyshare.toolkit.data.report import ReadingReport, Unreadable, listed
 from polyshare.toolkit.data.table import Table
 from polyshare.toolkit.programs.gate.file_rows import FileRows
@@ -58,7 +59,7 @@ def read(folder: Path, task: Task) -> Registered:
     inputs, is_example = task.inputs, task.example
     rules = typing.cast(RulesWithInputs, task.rules)
     try:
-        reader = replace(Reader.of(rules, ReadingReport(), task.reading, own=not is_example), labelled=True)
+        reader = replace(Reader.of(rules, ReadingReport(), AS_GIVEN | task.reading, own=not is_example), labelled=True)
         pieces, ignored = _read_files(
             _files(folder, reader), reader, is_example=is_example, with_cells=task.reads_cells
         )
