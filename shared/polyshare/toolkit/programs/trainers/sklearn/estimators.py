@@ -32,7 +32,7 @@ from polyshare.toolkit.data.training.rows import Rows
 from polyshare.toolkit.programs import sklearn_internals
 from polyshare.toolkit.programs.trainers.common import data, validation
 from polyshare.toolkit.programs.trainers.common.data import Refused
-from polyshare.toolkit.programs.trainers.sklearn import rounding
+from polyshare.toolkit.programs.trainers.sklearn import rounding, seasons
 
 
 @dataclass(frozen=True)
@@ -72,6 +72,7 @@ ESTIMATORS = {
     "svr": Estimator(None, "svm.SVR", scaled=True),
     **{f"{name}_regressor": replace(one, classifier=None) for name, one in _BY_TARGET.items()},
 }
+_LINEAR = ("logistic_regression", "linear_svc", "linear_regression", "ridge", "lasso")
 _C_FOR_WORDS = 5.0  # their weights are small, so they need less regularisation than standardised features
 
 
@@ -101,7 +102,8 @@ def train() -> None:
 
     def fit(attempt: validation.Attempt) -> validation.Fitted:
         try:
-            model = _fit(clone(estimator), attempt.trained, words, scale=scale)
+            unused = seasons.misleading(attempt.trained, rows) if name in _LINEAR else []
+            model = _fit(clone(estimator), attempt.trained, words, unused, scale=scale)
             _answer(model, "predict", attempt.trained.x[:1])  # some estimators check their parameters only now
         except ValueError as error:
             raise Refused(f"{name} can't be trained on these data with these parameters: {error}") from error
@@ -154,13 +156,15 @@ def _make(name: str, path: str, parameters: dict[str, Any]) -> Any:
     return estimator
 
 
-def _fit(estimator: Any, rows: Rows, words: list[int], *, scale: bool) -> Any:
-    """The trained model. With `scale`, it standardises all features but the `words`."""
+def _fit(estimator: Any, rows: Rows, words: list[int], unused: list[int], *, scale: bool) -> Any:
+    """The trained model. With `scale`, it standardises all features but the `words`. `unused` ones get no weight."""
     x, steps = rows.x, []
     if scale and len(words) < x.shape[1]:
         scaler = StandardScaler(with_mean=not issparse(x)).fit(x).set_params(with_mean=True)
         scaler.mean_[words], scaler.scale_[words] = 0, 1
         x, steps = _standardised(scaler, x), [scaler]
+    if unused:
+        x = x @ diags(np.isin(np.arange(x.shape[1]), unused, invert=True).astype(float))
     if hasattr(estimator, "n_neighbors"):
         x = rounding.shifted(x, words)
         if steps:
