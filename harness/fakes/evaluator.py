@@ -30,8 +30,8 @@ def evaluate(options, inputs):
             found = score(layout.channel("translation"), layout.channel("test"), request, trained)
         except Failure as failure:
             return {}, {PROBLEM: failure.problem}, str(failure)
-        if trained:
-            (layout.output / "seen.json").write_text(json.dumps(found.pop("seen")))
+        for name in found.keys() & {"seen", "unseen"}:
+            (layout.output / f"{name}.json").write_text(json.dumps(found.pop(name)))
         (layout.output / FILE).write_text(json.dumps(found))
         metadata = evaluation.keep_result(layout)
         return {FILE: (layout.model / FILE).read_bytes()}, metadata, ""

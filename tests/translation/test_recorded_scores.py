@@ -1,5 +1,7 @@
 """The score that a built-in trainer records is that of rows which the model will meet."""
 
+import numpy as np
+import pandas as pd
 import pytest
 
 from harness.samples.measurements import csv, drift, meter, notes, ordinary, patients, two_sites
@@ -64,6 +66,29 @@ def test_free_text_is_learnt(image, parameters, train):
     assert found["metric_validation_roc_auc"] > 0.99
     assert found["metric_validation_average_precision_baseline"] == 0.125
     assert "recall / precision on the validation rows" in found["data_report"]
+
+
+def year(level):
+    """Daily readings whose target is their column x, plus a level that depends on the day."""
+    days, random = np.arange(365), np.random.default_rng(0)
+    x = random.normal(0, 4, 365)
+    return pd.DataFrame(
+        {"at": pd.date_range("2025", periods=365), "x": x, "y": x + level(days) + random.normal(size=365)}
+    )
+
+
+@pytest.mark.parametrize(
+    "level",
+    [lambda days: 3 * np.clip(np.minimum(days - 150, 290 - days) / 20, 0, 1), lambda days: days / 10],
+    ids=["a summer is no trend", "a real trend continues"],
+)
+def test_default_model_of_one_year_predicts_later_rows(level, train):
+    assert train(year(level))["metric_validation_r2"] > 0.8
+
+
+def test_score_that_may_be_too_high_has_no_plain_name(train):
+    frame = drift().drop(columns="at")
+    assert [name for name in train(frame) if name.endswith("_r2")] == ["metric_optimistic_validation_r2"]
 
 
 def test_forecast_that_is_worse_than_the_previous_value_of_its_site_gets_a_warning(train):

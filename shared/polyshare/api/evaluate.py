@@ -73,6 +73,8 @@ class Scoring(Struct, kw_only=True):
     """The scores of each target, if there are several. Then `scores` has their means."""
     by: str | None = None
     groups: list[Group] = []
+    unscored_files: Size = 0
+    """The number of files that could have labelled rows, and were left out. The warnings name them."""
     notices: list[str] = []
     warnings: list[str] = []
 
@@ -160,7 +162,7 @@ class Ranked(Struct):
     """A place in a ranking."""
 
     rank: int | None
-    """Equal scores share a rank. A model that is revoked, or has a revoked source, has none."""
+    """Equal scores share a rank. A model has none if it is recalled, or was trained on scored rows."""
     evaluation: Evaluation
     """Its `scores` also has the ranking's metric, even if that is the metric of one class."""
     overlaps: list[int] = []

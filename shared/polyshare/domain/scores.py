@@ -29,6 +29,8 @@ CLASS = "scores_of_class_"  # with a number from 0: the field with the name, the
 # Fields of an evaluation: how its dataset is related to the model's training data. The job compares the rows of those
 # that are RELATED, and its result has the number of SEEN_ROWS. For others, the OVERLAP is all that is known.
 OVERLAP, RELATED, SEEN_ROWS = "trained_on", "compared_with", "seen_rows"
+UNSEEN = "unseen_"  # begins the field of each metric on the other rows, if the model has seen some
+UNSCORED = "unscored_files"  # their number, if there are any
 INHERITED = "inherited_"  # begins the field of each parameter of a training that changed the scored rows or labels
 _LOWEST_ROUNDED_R2 = -1.0
 

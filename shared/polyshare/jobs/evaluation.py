@@ -14,7 +14,7 @@ from polyshare.domain.channels import TEST, TRAINED, TRANSLATION
 from polyshare.domain.evaluation import FILE, MAX_BYTES, OPTIONS
 from polyshare.domain.metadata import Scalar
 from polyshare.domain.metrics import as_field
-from polyshare.domain.scores import CLASS, FIELDS, INHERITED, POSITIVE, SEEN_ROWS
+from polyshare.domain.scores import CLASS, FIELDS, INHERITED, METRICS, POSITIVE, SEEN_ROWS, UNSCORED, UNSEEN
 from polyshare.errors import Invalid, printable
 from polyshare.hardware.model_folder import read_certificate
 from polyshare.jobs.contract import JobFolders
@@ -23,7 +23,8 @@ from polyshare.sandbox.run import PROGRAMS, Finished, Mount, Prepared, Run
 from polyshare.translation import untrusted_files
 from polyshare.translation.runs import REPEATABLE
 
-_SEEN_FILE = "seen.json"  # apart from the result, which can then be repeated without the training's datasets
+# These are apart from the result, which can then be repeated without the training's datasets.
+_SEEN_FILE, _UNSEEN_FILE = "seen.json", "unseen.json"
 _IN, _OUT = "/opt/ml/input", "/opt/ml/output"
 _MOST_WARNINGS, _LONGEST_TEXT = 8, 300
 
@@ -76,6 +77,11 @@ def keep_result(layout: JobFolders) -> dict[str, Scalar]:
         fields[f"{CLASS}{at}"] = msgspec.json.encode(one).decode()
     if (layout.output / _SEEN_FILE).exists():
         fields[SEEN_ROWS] = untrusted_files.decode(layout.output / _SEEN_FILE, MAX_BYTES, int)
+    if (layout.output / _UNSEEN_FILE).exists():
+        unseen = untrusted_files.decode(layout.output / _UNSEEN_FILE, MAX_BYTES, dict[str, float])
+        fields |= {UNSEEN + metric: as_field(unseen[metric]) for metric in METRICS if metric in unseen}
+    if scoring.unscored_files:
+        fields[UNSCORED] = scoring.unscored_files
     if scoring.warnings:
         fields["warnings"] = "\n".join(map(_short, scoring.warnings[:_MOST_WARNINGS]))
     return fields

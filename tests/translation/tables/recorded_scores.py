@@ -146,7 +146,8 @@ def _scores(fleet: fleets.Fleet, folder: Path, *, classes: bool) -> tuple[float,
 
     The score is the accuracy, or else R² with the variance of the fresh rows.
     """
-    metrics = json.loads((folder / "output/metrics.json").read_bytes())
+    stored = json.loads((folder / "output/metrics.json").read_bytes())
+    metrics = {name.removeprefix("optimistic_"): value for name, value in stored.items()}
     answers = np.load(folder / "native.npz")
     true = fleet.fresh[TARGET].to_numpy()
     if classes:

@@ -13,14 +13,15 @@ from polyshare.catalogue.assets import Asset, find_assets, get_asset
 from polyshare.catalogue.tables import aliases, assets
 from polyshare.domain.assets import Caller, State
 from polyshare.domain.bounds import ScoreBound, read_bounds
-from polyshare.domain.scores import OF_POSITIVE, POSITIVE, merit
+from polyshare.domain.scores import OF_POSITIVE, OVERLAP, POSITIVE, SEEN_ROWS, UNSCORED, UNSEEN, merit
 from polyshare.errors import Conflict
 from polyshare.operations.access import find_where
-from polyshare.operations.evaluation_rule import READABLE_EVALUATION, has_input, requested_by
+from polyshare.operations.evaluation_rule import HAS_INPUT, READABLE_EVALUATION, has_input, requested_by
 from polyshare.operations.evaluations import pins
 from polyshare.operations.evaluations.missing_metric import why_missing
 from polyshare.operations.evaluations.requirements import guarding_names
 from polyshare.operations.evaluations.views import result_of, view_of
+from polyshare.operations.rule import translates
 from polyshare.operations.usable import is_usable
 
 
@@ -40,6 +41,7 @@ class _Scored:
     scores: Mapping[str, float]
     labels: tuple[object, ...]  # their column, their number, and the positive class if a compared metric needs it
     is_shown: bool  # whether a message to the caller may contain the scores
+    flaw: str  # why the scores may be too high; empty if there is no such reason
 
     def show(self, metric: str) -> str:
         value = f" ({self.scores[metric]:.6g})" if self.is_shown else ""
@@ -98,6 +100,8 @@ def _check(
     if not is_live(get_asset(connection, requirement.dataset_id)):
         raise Conflict("that dataset was revoked or erased, so an admin must change the requirement")
     challenger = _scored(connection, caller, requirement, candidate, now)
+    if challenger.flaw:
+        raise Conflict(f"the evaluation of {challenger.name} doesn't count: {challenger.flaw}")
     for bound in _bounds(requirement):
         if not bound.holds_for(challenger.scores[bound.metric]):
             raise Conflict(f"{challenger.show(bound.metric)} is not {bound.operator} {bound.value}")
@@ -135,15 +139,43 @@ def _scored(
     view = view_of(connection, caller, found, now, for_partner=requirement.rounded_for is not None)
     metrics = [*(bound.metric for bound in _bounds(requirement)), *requirement.no_worse]
     _check_rows(view, model, metrics, is_shown=is_shown)
+    _check_target(connection, requirement, model, found)
+    result = result_of(found)
     scores = {}
     for metric in metrics:
         if (score := view.score(metric)) is None:
             reason = why_missing(view, metric, command) if is_shown else f"ask a reader of the dataset to run {command}"
             raise Conflict(f"{name} has no {metric}: {reason}")
-        scores[metric] = score.value
-    result = result_of(found)
+        scores[metric] = float(str(result.get(UNSEEN + metric, score.value)))
     positive = result.get(POSITIVE) if _need_positive(requirement.no_worse) else None
-    return _Scored(name, scores, (result.get("target"), result.get("rows"), positive), is_shown)
+    labels = result.get("target"), result.get("rows"), positive
+    return _Scored(name, scores, labels, is_shown, _flaw(found, metrics))
+
+
+def _flaw(evaluation: Asset, metrics: Sequence[str]) -> str:
+    """A requirement that chooses its files accepts that some of them are not scored."""
+    result = result_of(evaluation)
+    if overlap := evaluation.fields.get(OVERLAP):
+        return f"the model was trained on {overlap}, whose rows could not be compared. Require a dataset of new rows"
+    if result.get(SEEN_ROWS) and not all(UNSEEN + metric in result for metric in metrics):
+        return "the model was trained on scored rows, and the others give no score. Require a dataset of new rows"
+    if result.get(UNSCORED) and "files" not in evaluation.parameters:
+        return "some files were not scored. Correct them, or add --param files=PATTERN to the requirement"
+    return ""
+
+
+def _check_target(connection: sa.Connection, requirement: Requirement, model: Asset, evaluation: Asset) -> None:
+    """Unless the requirement names the column of the labels, the first evaluated version decides it for all."""
+    versions = sa.select(assets.c.id).where(assets.c.organisation == model.organisation, assets.c.name == model.name)
+    translations = connection.scalars(sa.select(assets.c.id).where(translates(versions)))
+    query = sa.select(assets).where(HAS_INPUT, has_input(requirement.dataset_id), assets.c.state == State.EVALUATED)
+    earlier = find_assets(connection, query.order_by(assets.c.created), {"inputs": list(translations)})
+    first = next((one for one in earlier if is_live(one) and one.parameters == evaluation.parameters), evaluation)
+    if "target" not in evaluation.parameters and result_of(first).get("target") != result_of(evaluation).get("target"):
+        raise Conflict(
+            f"{model.reference} and an earlier version were scored on different columns of labels. An admin must add "
+            "--param target=COLUMN to the requirement"
+        )
 
 
 def _check_rows(view: Evaluation, model: Asset, metrics: Sequence[str], *, is_shown: bool) -> None:

@@ -64,17 +64,17 @@ def _ranking(comparable: list[Evaluation], wanted: str) -> Ranking:
     ranks: dict[float, int] = {}
     better: list[tuple[int, Score]] = []
     places: list[Ranked] = []
-    recalled: list[Ranked] = []
+    left_out: list[Ranked] = []
     for place in unranked:
-        if {"model", "source"}.intersection(place.evaluation.revoked):
-            recalled.append(place)
+        if {"model", "source"}.intersection(place.evaluation.revoked) or place.evaluation.trained_on:
+            left_out.append(place)
             continue
         score = place.scores[metric]
         rank = ranks.setdefault(score.value, len(places) + 1)
         overlaps = {other_rank for other_rank, other in better if other_rank < rank and _overlap(score, other)}
         places.append(replace(place, rank=rank, overlaps=sorted(overlaps)))
         better.append((rank, score))
-    return Ranking(metric, places + recalled)
+    return Ranking(metric, places + left_out)
 
 
 def _places(comparable: list[Evaluation], metric: str) -> list[Ranked]:

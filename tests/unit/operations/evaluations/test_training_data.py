@@ -1,4 +1,4 @@
-"""An evaluation warns of the scored rows that the model's training has seen, and only of those."""
+"""An evaluation warns of the scored rows that the model's training has seen, and only of those. They earn no alias."""
 
 import io
 
@@ -7,7 +7,8 @@ import pytest
 
 from harness.samples.parcels import HEADER, changed, from_german_excel, parcels, parquet, text
 from harness.worlds.scored_models import ROWS, add_model, add_rows, evaluate, translation
-from harness.worlds.world import CAROL, World
+from harness.worlds.world import ADMIN, BOB, CAROL, World
+from polyshare.errors import Conflict
 
 pytestmark = pytest.mark.slow
 
@@ -116,3 +117,71 @@ def test_rows_are_recognised_with_fewer_digits_and_with_gaps_for_their_codes(wor
     files = translation(reading={"columns": HEADER, "parameters": {"missing": "-200"}})
     model = add_model(world, files=files, trained_on=[add_rows(world, rows=exact).id])
     assert "50 of the 50" in warning_of(evaluate(world, model, add_rows(world, rows=saved[:50])))
+
+
+def promote(world, model, dataset, bound="accuracy>=0.5", **parameters):
+    """Require a score, evaluate the model, and move the alias to it."""
+    terms = {"alias": "production", "dataset": dataset.id, "where": [bound], "parameters": parameters}
+    world.govern("require", "acme%2Flate", terms, ADMIN)
+    evaluate(world, model, dataset, parameters=parameters)
+    return world.govern("alias", model.id, {"alias": "production"})
+
+
+def test_training_rows_earn_neither_an_alias_nor_a_rank(world):
+    dataset, fair = add_rows(world), add_model(world)
+    with pytest.raises(Conflict, match="doesn't count: the model was trained on scored rows"):
+        promote(world, add_model(world, trained_on=[dataset.id]), dataset)
+    promote(world, fair, dataset)
+    (ranking,) = world.get("evaluate", f"/{dataset.id}/leaderboard").rankings
+    assert [(place.rank, place.evaluation.model) for place in ranking.places] == [
+        (1, "acme/late@1"),
+        (None, "acme/late@2"),
+    ]
+
+
+def test_requirement_counts_only_the_rows_that_the_model_has_not_seen(world):
+    model, dataset = add_model(world, trained_on=[add_rows(world, rows=ROWS[40:]).id]), add_rows(world, name="all")
+    with pytest.raises(Conflict, match=r"\(0\.7\) is not >= 0.9"):  # 12 of the first 40 labels are wrong
+        promote(world, model, dataset, "accuracy>=0.9")
+    assert promote(world, model, dataset, "accuracy>=0.7").moves[0].version == 1
+
+
+def test_training_data_that_cannot_be_compared_earn_no_alias(world):
+    hidden = add_rows(world, visibility="private")
+    model, later = (
+        add_model(world, trained_on=[hidden.id], visibility="organisation"),
+        add_rows(world, visibility="organisation"),
+    )
+    world.govern(
+        "require", "acme%2Flate", {"alias": "production", "dataset": later.id, "where": ["accuracy>=0.5"]}, ADMIN
+    )
+    evaluate(world, model, later, BOB)
+    with pytest.raises(Conflict, match="another version of this dataset, whose rows could not be compared"):
+        world.govern("alias", model.id, {"alias": "production"})
+
+
+@pytest.mark.parametrize(
+    "other",
+    [{"b.csv": text(NEW, [*HEADER[:-1], "delayed"])}, {"b.parquet": b"PAR1 damaged"}],
+    ids=["renamed", "damaged"],
+)
+def test_file_that_is_not_scored_earns_no_alias_until_the_requirement_chooses(other, world):
+    model, dataset = add_model(world), dataset_of(world, {"a.csv": text(ROWS), **other}, name="march")
+    with pytest.raises(Conflict, match="some files were not scored"):
+        promote(world, model, dataset)
+    assert promote(world, model, dataset, files="a.csv").moves[0].version == 1
+
+
+def test_notes_and_rows_to_predict_are_no_unscored_files(world):
+    files = {"train.csv": text(ROWS), "test.csv": text([row[:-1] for row in NEW], HEADER[:-1]), "train.txt": "By Eva"}
+    assert promote(world, add_model(world), dataset_of(world, files, name="march")).moves[0].version == 1
+
+
+def test_version_cannot_choose_an_easier_column_of_labels(world):
+    rows = [[*row, "yes" if row[2] > 20 else "no"] for row in ROWS]
+    dataset = dataset_of(world, {"a.csv": text(rows, [*HEADER, "heavy"])}, name="march")
+    promote(world, add_model(world), dataset)
+    other = add_model(world, files=translation(target="heavy"))
+    with pytest.raises(Conflict, match="different columns of labels"):
+        promote(world, other, dataset)
+    assert promote(world, other, dataset, target="heavy").moves[0].version == 2

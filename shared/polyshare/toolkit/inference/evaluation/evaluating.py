@@ -20,7 +20,8 @@ from polyshare.toolkit.inference.predictor import Predictor
 from polyshare.toolkit.inference.session import RunFailed
 
 SCHEMA = "polyshare/evaluation/1"
-SEEN = "seen"
+SEEN, UNSEEN = "seen", "unseen"
+_MIN_UNSEEN = 30  # rows; fewer can get a good score by chance
 _MAX_LINE = 1000  # characters; the limit keeps the result below 1 MiB
 
 
@@ -28,6 +29,7 @@ def evaluate(model: Path, data: Path, request: ScoringRequest, trained: Sequence
     """The content of evaluation.json for a translation's folder and a dataset's folder. Raises Failure.
 
     With the folders of the datasets that the model was `trained` on, the further key SEEN counts the rows in both.
+    UNSEEN then has the metrics of the other rows, if there are enough.
     """
     report = Totals()
     findings = ReadingReport()  # apart, so that many warnings about single rows can't crowd them out
@@ -50,7 +52,11 @@ def evaluate(model: Path, data: Path, request: ScoringRequest, trained: Sequence
         details = {"targets": result.of_each_target(names, answers, findings)}
 
     if trained:
-        details[SEEN] = seen.count(rows, data, trained, list(predictor.columns), request)
+        details[SEEN], new = seen.find(rows, data, trained, list(predictor.columns), request)
+        if details[SEEN] and len(new) >= _MIN_UNSEEN:
+            details[UNSEEN] = {name: one["value"] for name, one in result.of_group("", answers, new)["scores"].items()}
+    if report.unscored:
+        details["unscored_files"] = report.unscored
 
     inherited = rows.inherited | comparisons[0].inherited
     return {

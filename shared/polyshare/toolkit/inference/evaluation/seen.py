@@ -26,19 +26,23 @@ from polyshare.toolkit.inference.evaluation.rows import LabelledRows
 
 _SECONDS = 24 * 3600  # in a day
 _BITS = 12  # of a fraction, which are between three and four digits
+_NONE = np.zeros(0, int)
 _MIXER = np.uint64(0x9E3779B97F4A7C15)  # odd, with evenly spread bits
 
 
-def count(
+def find(
     rows: LabelledRows, data: Path, datasets: Sequence[Path], inputs: Sequence[str], request: ScoringRequest
-) -> int:
-    """`data` is the folder of the `rows`, and `inputs` are the columns that the model takes by name."""
+) -> tuple[int, np.ndarray]:
+    """The number of seen rows, and the positions of those that are known to be new.
+
+    `data` is the folder of the `rows`, and `inputs` are the columns that the model takes by name.
+    """
     reading = request.rules.get("reading") or {}
     trained = [source for folder in datasets for source in _training_files(folder, reading)]
     by_name = {source.name: source for source in dataset.files_in(data)}
     scored = [by_name[name] for name in rows.files]
     if not rows.target:
-        return _in_same_files(scored, trained, len(rows))
+        return _in_same_files(scored, trained, len(rows)), _NONE
 
     columns = [*inputs, *(labels.name for labels in rows.labels)] if inputs else []
     orders = [one["order"] for one in request.rules.get("encoding") or [] if one.get("order")]
@@ -53,8 +57,10 @@ def count(
     if len(everything) == len(rows.labels[0].is_present):
         everything = everything[rows.labels[0].is_present]
     if all(len(one) and any(np.array_equal(one, other) for other in known) for one in own):
-        return len(rows)  # even a table with few different rows is no coincidence as a whole
-    return min(len(rows), repeats.among(everything, np.concatenate([everything[:0], *known])))
+        return len(rows), _NONE  # even a table with few different rows is no coincidence as a whole
+    learnt = np.concatenate([everything[:0], *known])
+    new = np.flatnonzero(~np.isin(everything, learnt)) if len(everything) == len(rows) else _NONE
+    return min(len(rows), repeats.among(everything, learnt)), new
 
 
 def _training_files(folder: Path, reading: ReadingRules) -> list[Source]:

@@ -3,7 +3,8 @@
 The options are the fields of polyshare.toolkit.inference.evaluation.request.Request. Writes evaluation.json. If the
 evaluation is refused, the problem and its message go to failure.json, with exit code 1.
 
-Each `--trained FOLDER` is a dataset of the model's training. seen.json then gets the number of scored rows among them.
+Each `--trained FOLDER` is a dataset of the model's training. seen.json then gets the number of scored rows among them,
+and unseen.json the metrics of the others.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ import json
 import sys
 from pathlib import Path
 
-from polyshare.toolkit.inference.evaluation.evaluating import SEEN, evaluate
+from polyshare.toolkit.inference.evaluation.evaluating import SEEN, UNSEEN, evaluate
 from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest
 
@@ -29,8 +30,8 @@ def main() -> None:
     except Failure as failure:
         _write(args.out / "failure.json", {"problem": failure.problem, "message": str(failure)})
         sys.exit(1)
-    if SEEN in found:
-        _write(args.out / "seen.json", found.pop(SEEN))
+    for name in found.keys() & {SEEN, UNSEEN}:
+        _write(args.out / f"{name}.json", found.pop(name))
     _write(args.out / "evaluation.json", found)
 
 

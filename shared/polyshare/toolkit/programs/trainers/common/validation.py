@@ -84,6 +84,8 @@ def train(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[s
     metrics = {"train_rows": len(rows.train.y), "train_score": own[scores.main_metric(classifies=rows.classifies)]}
     for split, answers in found.items():
         prefix = "" if split == "test" else f"{split}_"
+        if split in rows.report.optimistic:
+            prefix = f"optimistic_{prefix}"
         metrics |= {prefix + name: value for name, value in answers.metrics().items()}
         metrics[f"{split}_rows"] = len(answers.true)
         _report_score(split, answers, rows.report)
@@ -120,6 +122,7 @@ def _validate(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, di
     rows.report.add(Topic.VALIDATION, rows.split.describe(folds))
     _check_steadiness(parts, folds, rows)
     if data.base() and rows.test is None:
+        rows.report.optimistic.add("validation")
         rows.report.warn_publicly(
             "if the base model has learnt some of these rows, the score is too high: pass new rows as test"
         )
