@@ -100,11 +100,14 @@ class MissingSteps:
     def _threshold(self, place: str, number: float | None, applied: float) -> str:
         seen = f"the program saved {'a threshold' if number is None else f'the threshold {number:g}'} in {place[:200]}"
         is_probability = number is None or 0 < number < 1
-        output = self.converted.outputs[0]
-        is_wide = any(isinstance(size, int) and size > 2 for size in output["shape"][1:])  # as an autoencoder is
-        if len(self.converted.classes) > 2 or output["name"] == "prediction" or is_wide or not is_probability:
+        if len(self.converted.classes) > 2 or self.converted.outputs[0]["name"] == "prediction" or not is_probability:
             return f"{seen}, and the translation applies none. To apply it, {_INTO_THE_MODEL}"
         signature = f'{{"threshold": {0.2 if number is None else number}}}'
+        if not (self.converted.classes or self.native.signature.threshold):  # a network, perhaps an autoencoder
+            return (
+                f"{seen}, and the translation applies none. If it is one for a probability, translate with a "
+                f"--signature such as {signature}. Otherwise, {_INTO_THE_MODEL}"
+            )
         return f"{seen}, and the translation applies {applied:g}. Translate with a --signature such as {signature}"
 
     def _other_models(self) -> Iterator[str]:
