@@ -135,7 +135,7 @@ def _read_words(text: str) -> tuple[str, str, str]:
     """The organisation, the part of a name, and the version or alias in a search such as `chur` or `acme/churn@2`."""
     organisation, _, name = text[:100].strip().lower().rpartition("/")  # names are in lower case
     part_of_name, _, version = name.partition("@")
-    return organisation, part_of_name, version
+    return organisation, part_of_name or name, version
 
 
 def _with_text(connection: sa.Connection, text: str) -> dict[str, object]:

@@ -48,4 +48,4 @@ def test_the_history_of_aliases(server, alice, capsys):
 
 def test_a_long_card(server):
     asset = server.world.dataset({"README.md": b"word " * 10_000}).id
-    assert "only the beginning of README.md" in page(server, f"/assets/{asset}")
+    assert "only the beginning of the card" in page(server, f"/assets/{asset}")
