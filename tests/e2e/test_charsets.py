@@ -11,6 +11,7 @@ CHARSET = ("--param", "charset=cp1250")
 ADVICE = "use --param charset=cp1252 in western Europe and the Americas, or charset=cp1250 in central Europe"
 PRICES = [round(random.Random(row).gauss(50, 9), 1) for row in range(200)]
 TOWNS = text([[price, "Plzeň" if price > 50 else "Třebíč"] for price in PRICES], ["peněz", "town"])
+LATER_TOWNS = text([[price - 0.25, "Plzeň" if price > 50 else "Třebíč"] for price in range(20, 80)], ["peněz", "town"])
 NEW = "peněz\n20.5\n80.5\n"
 PROGRAM = """
 import joblib, pandas
@@ -49,9 +50,11 @@ def test_each_command_needs_the_character_set(stack, dataset, tmp_path):
     assert ADVICE in printed(stack.polyshare("run", "local/czech", "--input", str(tmp_path / "new.csv"), expect=1))
 
     assert ADVICE in printed(stack.polyshare("evaluate", "local/czech", "--dataset", dataset, "--wait", expect=1))
-    required = ("local/czech@production", "--dataset", dataset, "--where", "accuracy>0.9")
+    later = write(tmp_path / "later", {"towns.csv": LATER_TOWNS.encode("cp1250")})
+    new_rows = stack.json("dataset", "add", str(later))["id"]
+    required = ("local/czech@production", "--dataset", new_rows, "--where", "accuracy>0.9")
     stack.polyshare("alias", "require", *required, *CHARSET)
-    stack.polyshare("evaluate", "local/czech", "--dataset", dataset, "--wait", *CHARSET)
+    stack.polyshare("evaluate", "local/czech", "--dataset", new_rows, "--wait", *CHARSET)
     stack.polyshare("alias", "set", "local/czech@1", "production")
 
 
