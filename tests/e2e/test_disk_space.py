@@ -16,7 +16,7 @@ from botocore.exceptions import ClientError, ConnectionError, HTTPClientError
 
 from harness.machines.machine import Machine, wait_until
 from harness.machines.small_disk import fill, mounted
-from polyshare.errors import TooLarge
+from polyshare.errors import PolyshareError, TooLarge
 from polyshare.store.volumes import list_volumes
 
 pytestmark = pytest.mark.slow
@@ -129,3 +129,17 @@ def test_pruning_frees_the_space_and_interrupts_nobody(tmp_path: Path) -> None:
         machine.polyshare("erase", pruned, "--yes", pruned)
         with machine.client() as client:
             wait_until(lambda: client.status(pruned).erasure_complete, 180)
+
+
+@pytest.mark.exhaustive
+def test_a_disk_without_its_reserve_is_named(small_disk: Machine) -> None:
+    recalled, filler = add(small_disk, "recalled", 1000), small_disk.layout.data / "filler"
+    fill(filler, leave=MIB)
+    os.truncate(small_disk.layout.volumes / "reserve", 0)
+    fill(filler)
+    revoked = small_disk.polyshare("revoke", recalled, "--reason", "wrong", expect=None)
+    assert revoked.returncode == 0 or "disk" in revoked.stderr, "its rows may fit into blocks that are in use"
+    with pytest.raises(PolyshareError, match=r"disk .*is full"):
+        add(small_disk, "new", 1000)
+    filler.unlink()
+    small_disk.polyshare("revoke", recalled, "--reason", "wrong")

@@ -13,6 +13,7 @@ from sqlalchemy.exc import TimeoutError as PoolTimeout
 
 from polyshare.catalogue import tables
 from polyshare.catalogue.engine import make_engine, purpose
+from polyshare.disk.full import full_disk
 from polyshare.errors import Misconfigured, Unavailable
 
 _DISK_FULL = "53100"
@@ -88,5 +89,5 @@ def _unavailable(error: Exception) -> Unavailable:
     _log.warning("catalogue: %s", str(getattr(error, "orig", None) or error).strip())
     cause = getattr(error, "orig", None)
     if getattr(cause, "sqlite_errorname", "") == "SQLITE_FULL" or getattr(cause, "sqlstate", "") == _DISK_FULL:
-        return Unavailable("the disk of the catalogue's database is full: its operator must free some space on it")
+        return full_disk("the catalogue's database")
     return Unavailable("the catalogue's database is not available: its operator finds the reason in the log")

@@ -8,7 +8,6 @@ import time
 import urllib.parse
 from collections.abc import Mapping
 from dataclasses import replace
-from functools import partial
 from typing import NamedTuple, TypeVar
 
 import httpx
@@ -27,6 +26,7 @@ from polyshare.transport.tls import LOCAL
 _T = TypeVar("_T")
 _BRIEF = 2.0  # seconds to wait for an unreachable server
 _BUSY = 60.0  # seconds to wait for a server that sends Retry-After
+_FULL_DISK = 10.0  # seconds to wait for a registry to release its reserve
 _BACKOFF = Backoff(first=0.4, longest=4.0)
 _KINDS = {one.slug: one for one in vars(errors).values() if isinstance(one, type) and issubclass(one, PolyshareError)}
 _RETRIED = {kind.status: kind for kind in (TooManyRequests, Unavailable)}
@@ -103,7 +103,14 @@ class Endpoint:
             limit = max(_BUSY, patience) if outage.has_delay and patience else patience
             return time.monotonic() + outage.pause <= started + limit
 
-        send = partial(self._send, method, url, headers, data)
+        def send() -> Reply:
+            try:
+                return self._send(method, url, headers, data)
+            except Temporary as failure:
+                if failure.error.fields.get("disk_full") and time.monotonic() > started + _FULL_DISK:
+                    raise failure.error from None
+                raise
+
         return retry(send, _BACKOFF, continues=continues, sleep=self.connections.pause)
 
     def _headers(self, url: str, key: str | None) -> dict[str, str]:

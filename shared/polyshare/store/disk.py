@@ -32,6 +32,12 @@ def free_bytes(folder: str) -> int:
     return Space.of(Path(folder)).for_uploads
 
 
+def is_starved(folder: str) -> bool:
+    """Whether the disk is so full that a store in this folder writes nothing."""
+    space = Space.of(Path(folder))
+    return space.free < space.store_minimum
+
+
 def remote_free_bytes(url: str) -> int | None:
     """The `free_bytes` of a store in another pod, where store.sync runs; None if that doesn't answer."""
     import httpx

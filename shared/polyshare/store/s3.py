@@ -14,10 +14,11 @@ from os.path import commonprefix
 from typing import IO, Any, Literal
 from urllib.parse import urlsplit
 
+from polyshare.disk.full import full_disk
 from polyshare.errors import Conflict, Misconfigured, Mismatch, NotFound, PolyshareError, Unavailable
 from polyshare.ports import LARGEST_DOCUMENT, Bucket, Head, Intake, Signed, StoredObject
 from polyshare.store import CHECK_STORE, check_size
-from polyshare.store.disk import Disk, RemoteDisk
+from polyshare.store.disk import Disk, RemoteDisk, is_starved
 from polyshare.store.keys import RoleCredentials, StaticCredentials
 from polyshare.store.sign import UrlSigner
 
@@ -58,7 +59,7 @@ class S3Store:
     ) -> None:
         """SeaweedFS needs the `folder` of its files, or the `sync_url` of store.sync. `verify`: its certificate."""
         self.endpoint = endpoint
-        self._region, self._buckets = region, dict(buckets)
+        self._region, self._buckets, self._folder = region, dict(buckets), folder
         self._checks_digests = True
         self._keys, self._verify = keys, verify
         self._signer = UrlSigner(public_endpoint or endpoint, region, keys)
@@ -424,6 +425,8 @@ class S3Store:
             return Misconfigured(f"the object store at {self.endpoint} doesn't support {operation} as S3 does")
         if code == "RequestTimeTooSkewed":
             return Unavailable("the clocks of this machine and the object store differ by minutes: synchronise them")
+        if status >= 500 and self._folder and is_starved(self._folder):
+            return full_disk("the registry")
         if status >= 500 or code in ("SlowDown", "ConditionalRequestConflict"):
             return Unavailable(
                 f"the object store at {self.endpoint} answered {status} {code}: if this continues, its disk may be"

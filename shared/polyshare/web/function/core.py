@@ -15,8 +15,8 @@ from starlette.responses import Response
 from polyshare import bootstrap
 from polyshare.catalogue.relay import send_now
 from polyshare.context import Ports
-from polyshare.disk.full import NO_SPACE
-from polyshare.errors import PolyshareError, TooLarge
+from polyshare.disk.full import NO_SPACE, full_disk
+from polyshare.errors import PolyshareError
 from polyshare.telemetry import logs
 from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.web.access.callers import check_site
@@ -103,7 +103,7 @@ class Function(ABC):
                 log.fields["problem"] = error.message[:500]
                 return self.refuse(request, error)
             if isinstance(error, OSError) and error.errno in NO_SPACE:
-                return self.refuse(request, TooLarge("the registry's disk is full: its operator must free some space"))
+                return self.refuse(request, full_disk("the registry"))
             reference = uuid.uuid4().hex[:12]  # links the response to the log, which has the details
             _log.exception("%s failed (%s)", self.name, reference)
             return problem(PolyshareError(f"internal error in {self.name}: search its log for {reference}"))
