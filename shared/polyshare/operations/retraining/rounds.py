@@ -88,7 +88,7 @@ def _next_state(ports: Ports, rule: Rule, last: Round | None) -> Round | None:
 
 
 def _new_round(ports: Ports, rule: Rule, last: Round | None) -> Round | None:
-    """A stopped rule gets rounds too. They fail at once, which tells the webhooks."""
+    """A stopped rule gets rounds too. They fail at once, so that webhooks report that."""
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
         try:

@@ -226,6 +226,12 @@ def test_arrays_and_samples_in_folders(run):
     assert refusal(run, {"a.npz": array(X=np.eye(3), y=[0, 1, 0])}, SCORES).startswith("inputs: a.npz has rows of [3]")
 
 
+def test_arrays_can_be_declared_as_prepared(run):
+    files, rules = {"a.npz": array(X=np.eye(2), y=[0, 1])}, {"preprocessing": {"takes": "prepared", "reason": ""}}
+    assert "prepared=true" in refusal(run, files, SCORES, rules)
+    assert accuracy(run(files, SCORES, rules, prepared="true")) == 1
+
+
 @pytest.mark.parametrize("classes", [["red", "green", "blue"], []])
 def test_images_in_the_folders_of_their_classes(run, classes):
     colours = classes or ["a", "b", "c"]  # without names, the classes are the folders in their order

@@ -42,7 +42,7 @@ def _rows(
 ) -> LabelledRows:
     if in_folders := _in_class_folders(files, predictor, request):
         _refuse_columns(request, "files in the folders of their classes")
-        return samples.of_folders(_first_split(in_folders), predictor, request.parameters.get("charset"), report)
+        return samples.of_folders(_first_split(in_folders), predictor, request, report)
     splits = layout.tables(files, report, stated="files" in request.parameters)
     if not splits:
         raise _no_data(files, predictor)
@@ -56,7 +56,7 @@ def _rows(
     _refuse_columns(request, "arrays")
     if beside := [one.name for one in scored if one.suffix == ".csv"]:
         report.omit(f"only the arrays are scored, and not {listed(beside)}")
-    return samples.of_arrays(arrays, predictor, report)
+    return samples.of_arrays(arrays, predictor, request, report)
 
 
 def _in_class_folders(files: Sequence[Source], predictor: Predictor, request: ScoringRequest) -> layout.Splits:

@@ -36,6 +36,11 @@ class ScoringRequest:
         return cls(document["rules"], parameters, document["by"], document["least_rows"], document["blind"])
 
     @property
+    def declaration(self) -> dict[str, str]:
+        """The only parameter of a prediction that also concerns arrays, images and texts."""
+        return {name: value for name, value in self.parameters.items() if name == "prepared"}
+
+    @property
     def reading(self) -> dict[str, str]:
         """The parameters that the reader of files knows."""
         return reading_of(self.parameters)

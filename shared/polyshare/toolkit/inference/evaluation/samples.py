@@ -19,6 +19,7 @@ from polyshare.toolkit.inference.evaluation import labels
 from polyshare.toolkit.inference.evaluation.classes import FOLDERS
 from polyshare.toolkit.inference.evaluation.failure import Failure, reported_as
 from polyshare.toolkit.inference.evaluation.labels import Labels
+from polyshare.toolkit.inference.evaluation.request import ScoringRequest
 from polyshare.toolkit.inference.evaluation.rows import LabelledRows, Piece
 from polyshare.toolkit.inference.files import Given
 from polyshare.toolkit.inference.network import BATCH_CELLS
@@ -31,7 +32,7 @@ _EVERY_NAME = Options(missing=("\0",))  # a folder named NA is a class
 
 
 def of_folders(
-    files: Sequence[Source], predictor: Predictor, charset: str | None, report: ReadingReport
+    files: Sequence[Source], predictor: Predictor, request: ScoringRequest, report: ReadingReport
 ) -> LabelledRows:
     """Images, sounds, texts or arrays, whose labels are the names of their folders. Raises Failure or Unreadable."""
     usable = [one for one in files if _is_intact(one, report)]
@@ -43,11 +44,13 @@ def of_folders(
     found = Labels.read([labels.table_of("the folders", names)], FOLDERS, _EVERY_NAME, report, set(names))
     labelled = [one for one, has_label in zip(shuffled, found.is_present, strict=True) if has_label]
     return LabelledRows(
-        [found], lambda: _answer_files(labelled, predictor, charset, report), [one.name for one in files]
+        [found], lambda: _answer_files(labelled, predictor, request, report), [one.name for one in files]
     )
 
 
-def of_arrays(files: Sequence[Source], predictor: Predictor, report: ReadingReport) -> LabelledRows:
+def of_arrays(
+    files: Sequence[Source], predictor: Predictor, request: ScoringRequest, report: ReadingReport
+) -> LabelledRows:
     """The rows of .npz files. Raises Failure or Unreadable."""
     arrays = [_x_and_y(source)[1] for source in files]
     if len({y.shape[1] for y in arrays}) > 1:
@@ -61,7 +64,7 @@ def of_arrays(files: Sequence[Source], predictor: Predictor, report: ReadingRepo
 
     def answer() -> Iterator[Piece]:
         for source, is_present in zip(files, masks, strict=True):
-            yield from _answer_array(source, _x_and_y(source)[0][is_present], predictor, report)
+            yield from _answer_array(source, _x_and_y(source)[0][is_present], predictor, request, report)
 
     return LabelledRows(found, answer, [one.name for one in files])
 
@@ -88,17 +91,18 @@ def _is_intact(source: Source, report: ReadingReport) -> bool:
 
 
 def _answer_files(
-    files: Sequence[Source], predictor: Predictor, charset: str | None, report: ReadingReport
+    files: Sequence[Source], predictor: Predictor, request: ScoringRequest, report: ReadingReport
 ) -> Iterator[Piece]:
     for start in range(0, len(files), _FILES):
         some = files[start : start + _FILES]
         if some[0].suffix in (*layout.ARRAYS, ".csv"):
-            yield from _answer_array(some[0], _stacked(some, report), predictor, report)
+            yield from _answer_array(some[0], _stacked(some, report), predictor, request, report)
             continue
         if some[0].suffix == ".txt":
-            batches = predictor.stream_table(_texts(some, start, charset), report, {})
+            texts = _texts(some, start, request.parameters.get("charset"))
+            batches = predictor.stream_table(texts, report, request.declaration)
         else:
-            batches = predictor.stream([Given("the data", some)], report, {})
+            batches = predictor.stream([Given("the data", some)], report, request.declaration)
         yield len(some), [batch.outputs for batch in batches]
 
 
@@ -135,7 +139,9 @@ def _x_and_y(source: Source) -> tuple[np.ndarray, np.ndarray]:
     return x, y.reshape(len(x), -1).astype(np.float64 if y.dtype.kind in "fiu" else str)
 
 
-def _answer_array(source: Source, x: np.ndarray, predictor: Predictor, report: ReadingReport) -> Iterator[Piece]:
+def _answer_array(
+    source: Source, x: np.ndarray, predictor: Predictor, request: ScoringRequest, report: ReadingReport
+) -> Iterator[Piece]:
     if not len(x):
         return
     if x.ndim == 1:
@@ -144,7 +150,7 @@ def _answer_array(source: Source, x: np.ndarray, predictor: Predictor, report: R
     size = max(1, BATCH_CELLS // max(1, x[0].size))
     for start in range(0, len(x), size):
         rows = x[start : start + size]
-        answers = predictor.predict(rows)
+        answers = predictor.predict(rows, request.declaration)
         for topic, text in map(Line.parse, answers.notices):
             report.add(Topic(topic), text)
         yield len(rows), [answers.outputs]
