@@ -75,7 +75,7 @@ def bundle():
     x = scaler.fit_transform(table[NUMBERS])
     names = LabelEncoder().fit([*table.state, "melted"])
     model = LogisticRegression().fit(x, names.transform(table.state))
-    spare = [MinMaxScaler().fit(x), MinMaxScaler()]
+    spare = [MinMaxScaler(), MinMaxScaler()]
     joblib.dump({"model": model, "scaler": scaler, "names": names, "spare": spare}, "bundle.pkl")
     describe(key=["model"], steps=[{"file": "bundle.pkl", "key": ["scaler"]}], labels=names.classes_.tolist())
     record({"label": names.inverse_transform(model.predict(x)), "probabilities": model.predict_proba(x)})

@@ -154,7 +154,9 @@ def check_assets(registry: Embedded, before: Before) -> None:
             with pytest.raises(Erased):
                 me.document(ids[name])
         for name, id in ids.items():
-            assert to_builtins(me.grants(id)).items() >= before["grants"][name].items()
+            grants = to_builtins(me.grants(id))
+            assert not any(grant.pop("aliases") for grant in grants["grants"])
+            assert grants.items() >= before["grants"][name].items()
         assert {asset.id for asset in partner.list().assets} == {ids["public"], ids["shared"]}
         with pytest.raises(NotFound):
             partner.document(before["documents"]["private"]["address"])

@@ -53,7 +53,7 @@ MISTAKES = [
     ("bundle", {"columns": ["minutes", "heat"]}, "puts 'heat' in another place"),
     ("bundle", {"columns": ["heat", "heat"]}, "lists 'heat' more than once"),
     ("bundle", {"columns": ["heat", {"name": "clay", "dtype": "string"}]}, "in the column 'clay' as numbers"),
-    ("bundle", {"labels": ["a", "b", "c"]}, "name the codes 0 to 2, but the model's classes are 0, 2, 3"),
+    ("bundle", {"labels": ["a", "b"]}, "name the codes 0 to 1, but the model's classes are 0, 2, 3"),
     ("imputed_and_scaled_by_hand", {"labels": ["a"]}, "not a classifier"),
     ("xgboost_sparse", {"sparse": None}, 'add "sparse": true'),
     ("xgboost_file_with_names", {"columns": ["heat"]}, "the model takes 2 columns"),
@@ -87,18 +87,10 @@ def test_translation_gives_the_answers_of_the_program(name, trained, residents, 
     assert document.inputs.answered["test"].both == 300
 
 
-@pytest.mark.parametrize(
-    ("changes", "unused", "classes"),
-    [
-        ({}, ["[spare][0]"], ["crazed", "split", "whole"]),
-        ({"steps": [], "labels": []}, ["[scaler]", "[names]", "[spare][0]"], [0, 2, 3]),
-    ],
-)
-def test_signature_has_unused_transformers_and_classes(changes, unused, classes, trained, residents, tmp_path):
-    residents.translate(described_otherwise(trained / "bundle", changes, tmp_path), None, tmp_path / "work")
-    signature = json.loads(next(tmp_path.glob("work/convert-1*/**/signature.json")).read_text())
-    assert signature["unused"] == [f"bundle.pkl{key}" for key in unused]
-    assert signature["classes"] == classes
+def test_unused_transformers_fail_the_translation(trained, residents, tmp_path):
+    model = described_otherwise(trained / "bundle", {"steps": [], "labels": []}, tmp_path)
+    with pytest.raises(TranslationFailed, match=r"bundle\.pkl\[names\], bundle\.pkl\[scaler\]\."):
+        residents.translate(model, None, tmp_path / "work")
 
 
 @pytest.mark.parametrize(("name", "changes", "message"), MISTAKES)

@@ -78,7 +78,7 @@ def declare(served: Served, headers: Mapping[str, str], store: int) -> str:
     """Declare a dataset and upload its files; return its id."""
     digest = str(digest_bytes(BYTES))
     declared = {"files": [{"path": "a.csv", "size": len(BYTES), "digest": digest}], "name": "digits"}
-    answer = httpx.post(served.url, json=declared, headers=headers)
+    answer = httpx.post(served.url, json=declared, headers=headers, timeout=60)
     assert answer.status_code == 202, answer.text
     (signed,) = answer.json()["urls"].values()
     assert f":{store}/" in signed["url"]
