@@ -26,6 +26,7 @@ def faults_of(trainings, folder, counts, environment, program, ending, write, re
     return [] if after == ("right", "") else [f"after the advice, {after}"]
 
 
+@pytest.mark.timeout(1800)
 @pytest.mark.parametrize("rounds", [1, pytest.param(8, marks=pytest.mark.exhaustive)])
 def test_steps_after_the_model(trainings, tmp_path, rounds):
     counts, faults = Counter(), []
