@@ -105,7 +105,7 @@ run "private_images_kafka_and_cilium" {
   assert {
     condition = [
       for name, m in module.functions.manifests : name if strcontains(jsonencode(m), "DOCKER_CONFIG") && strcontains(jsonencode(m), ".dockerconfigjson")
-    ] == ["service/evaluate", "service/mlaas", "service/page", "service/register_model", "service/translate"]
+    ] == ["service/evaluate", "service/mlaas", "service/page", "service/register_model", "service/sweep", "service/translate"]
     error_message = "The functions that read the pull secret are not those that resolve tags."
   }
   assert {
