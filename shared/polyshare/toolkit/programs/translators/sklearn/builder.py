@@ -8,20 +8,14 @@ from typing import Any
 
 import numpy as np
 import onnx
-from onnx import TensorProto, compose, helper, numpy_helper
+from onnx import TensorProto, compose, helper
 
+from polyshare.toolkit.programs.onnx_files.graph_builder import GraphBuilder
 from polyshare.toolkit.programs.translators.common import exact_scales
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 from polyshare.toolkit.programs.translators.sklearn.categories import Categories
 
 ML = 3  # the version of ai.onnx.ml: skl2onnx 1.20.0 does not know version 4
-KINDS = {
-    "float32": TensorProto.FLOAT,
-    "float64": TensorProto.DOUBLE,
-    "int64": TensorProto.INT64,
-    "bool": TensorProto.BOOL,
-    "string": TensorProto.STRING,
-}
 
 
 @dataclass(frozen=True)
@@ -39,51 +33,19 @@ class Block:
 Table = Sequence[Block]
 
 
-class Builder:
-    """The nodes and constants of a graph. It computes in `dtype`: float32 or float64."""
+class Builder(GraphBuilder):
+    """A graph that computes in `dtype`: float32 or float64."""
 
     def __init__(self, dtype: str, opset: int) -> None:
-        self.dtype, self.opset = dtype, opset
-        self.nodes: list[onnx.NodeProto] = []
-        self.constants: list[TensorProto] = []
-        self.domains = {"": opset, "ai.onnx.ml": ML}
+        super().__init__(dtype, {"": opset, "ai.onnx.ml": ML})
+        self.opset = opset
         self.limits: list[str] = []  # facts that the certificate must name
         self.narrow: list[str] = []  # parts that compute in float32, whatever the graph's type
-        self._known: dict[bytes, str] = {}  # names by serialised node or constant
         self._parts = 0
-
-    def node(self, operator: str, *inputs: str, called: str = "", domain: str = "", **attributes: Any) -> str:
-        """Add an operator with one output, unless the graph has the same one; returns the output's name."""
-        node = helper.make_node(operator, list(inputs), [called], domain=domain, **attributes)
-        key = node.SerializeToString(deterministic=True)
-        if key not in self._known:
-            node.output[0] = self._known[key] = called or f"value/{len(self.nodes)}"
-            self.nodes.append(node)
-            self.domains.setdefault(domain, 1)
-        return self._known[key]
-
-    def constant(self, value: Any) -> str:
-        array = np.asarray(value)
-        tensor = numpy_helper.from_array(array.astype(object) if array.dtype.kind == "U" else array)
-        key = tensor.SerializeToString(deterministic=True)
-        if key not in self._known:
-            tensor.name = self._known[key] = f"constant/{len(self.constants)}"
-            self.constants.append(tensor)
-        return self._known[key]
-
-    def number(self, value: Any) -> str:
-        """A constant of the graph's floating-point type."""
-        return self.constant(np.asarray(value, dtype=self.dtype))
-
-    def cast(self, name: str, kind: str) -> str:
-        return self.node("Cast", name, to=KINDS[kind])
 
     def rounded(self, name: str) -> str:
         """The numbers rounded to float32: for formulas that magnify the rounding errors of float64."""
         return self.cast(self.cast(name, "float32"), self.dtype)
-
-    def shaped(self, name: str, *shape: int) -> str:
-        return self.node("Reshape", name, self.constant(np.array(shape, dtype=np.int64)))
 
     def affine(self, rows: str, weights: Any, bias: Any) -> str:
         """rows × weights + bias"""

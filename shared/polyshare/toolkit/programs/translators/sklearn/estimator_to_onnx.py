@@ -13,6 +13,7 @@ import skl2onnx
 import sklearn
 from onnx import helper
 
+from polyshare.toolkit.programs.onnx_files.graph_builder import KINDS
 from polyshare.toolkit.programs.signature import Conversion
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.sklearn import (
@@ -24,7 +25,7 @@ from polyshare.toolkit.programs.translators.sklearn import (
     estimator_parts,
     estimators,
 )
-from polyshare.toolkit.programs.translators.sklearn.builder import KINDS, Block, Builder, Table
+from polyshare.toolkit.programs.translators.sklearn.builder import Block, Builder, Table
 from polyshare.toolkit.programs.translators.sklearn.saved_objects import SavedObjects
 
 NEWEST_OPSET = 22  # of skl2onnx 1.20.0

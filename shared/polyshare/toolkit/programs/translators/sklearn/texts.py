@@ -14,9 +14,10 @@ from functools import cache
 from typing import Any
 
 import numpy as np
-from onnx import TensorProto, helper, numpy_helper
+from onnx import helper
 
 from polyshare.toolkit.programs import sklearn_internals
+from polyshare.toolkit.programs.onnx_files import strings
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 from polyshare.toolkit.programs.translators.sklearn import token_patterns
 from polyshare.toolkit.programs.translators.sklearn.builder import Block, Builder
@@ -91,32 +92,27 @@ def _normalised(build: Builder, step: Any, text: str) -> str:
     if not step.lowercase and step.strip_accents is None:
         return text
     changed = _changed(step.lowercase, step.strip_accents)
-    characters = _split(build, text, separators=[""])
-    known = _codes(build, characters, dict.fromkeys(changed, 1))
-    new = build.node(
-        "LabelEncoder", characters, domain="ai.onnx.ml", keys_strings=list(changed),
-        values_strings=list(changed.values()), default_string="",
-    )  # fmt: skip
-    lowered = build.node("Where", build.cast(known, "bool"), new, characters)
+    characters = strings.split(build, text, separators=[""])
+    lowered = strings.replaced(build, characters, changed)
     if step.lowercase and any(letter in gram for gram in step.vocabulary_ for letter in "σς"):
         lowered = build.node("Where", _is_final_sigma(build, characters), build.constant(np.array("ς")), lowered)
-    return _joined(build, lowered)
+    return strings.joined(build, lowered)
 
 
 def _is_final_sigma(build: Builder, characters: str) -> str:
     """Python lowers Σ to ς after a letter, unless one follows. It skips accents and apostrophes in between."""
-    kinds = _codes(build, characters, _kinds_of_characters())
+    kinds = strings.codes(build, characters, _kinds_of_characters())
     second, zero = build.constant(np.array(1)), build.constant(np.array(0))
     is_counted = build.cast(build.node("Not", build.node("Equal", kinds, build.constant(np.array(_SKIPPED)))), "int64")
     places = build.node("CumSum", is_counted, second)  # from 1
-    room = build.node("Mul", _padded(build, _padded(build, kinds, zero), zero), zero)
+    room = build.node("Mul", strings.padded(build, strings.padded(build, kinds, zero), zero), zero)
     is_letter = build.cast(build.node("Equal", kinds, build.constant(np.array(_LETTER))), "int64")
     letters = build.node("ScatterElements", room, places, is_letter, axis=1, reduction="add")
     before, after = (
         build.node("GatherElements", letters, build.node("Add", places, build.constant(np.array(step))), axis=1)
         for step in (-1, 1)
     )
-    is_sigma = build.cast(_codes(build, characters, {"Σ": 1}), "bool")
+    is_sigma = build.cast(strings.codes(build, characters, {"Σ": 1}), "bool")
     return build.node("And", is_sigma, build.node("Greater", before, after))
 
 
@@ -140,52 +136,6 @@ def _changed(lowercase: bool, strip_accents: str | None) -> dict[str, str]:
     return {one: new for one in _all_characters() if (new := preprocess(one)) != one}
 
 
-def _split(build: Builder, text: str, **how: Any) -> str:
-    """Pieces of the texts along a new axis, which has at least one; padded with empty ones."""
-    pieces = build.node("Tokenizer", text, domain="com.microsoft", mark=0, mincharnum=1, pad_value="", **how)
-    typed = build.cast(pieces, "string")  # onnx 1.23.2 knows no type of a Tokenizer's output, and crashes without one
-    return _padded(build, typed, build.constant(np.array("")))
-
-
-def _padded(build: Builder, name: str, value: str) -> str:
-    """A tensor with one more entry at the end of its last axis."""
-    first = build.node("Shape", name, end=-1)
-    column = build.node("Expand", value, build.node("Concat", first, build.constant(np.array([1])), axis=0))
-    return build.node("Concat", name, column, axis=-1)
-
-
-def _joined(build: Builder, characters: str) -> str:
-    """The texts [rows] of characters [rows, length], joined in pairs until one is left."""
-    one, value, text = np.array([1]), helper.make_tensor_value_info, [None, None]
-    constants = {"zero": 0 * one, "one": one, "two": 2 * one, "end": one << 40, "empty": np.array([[""]], dtype=object)}
-    steps: list[tuple[str, list[str], str, dict[str, int]]] = [
-        ("Shape", ["text"], "shape", {}),
-        ("Gather", ["shape", "one"], "length", {}),
-        ("Gather", ["shape", "zero"], "rows", {}),
-        ("Mod", ["length", "two"], "odd", {}),
-        ("Concat", ["rows", "odd"], "gap", {"axis": 0}),
-        ("Expand", ["empty", "gap"], "filling", {}),
-        ("Concat", ["text", "filling"], "even", {"axis": 1}),
-        ("Slice", ["even", "zero", "end", "one", "two"], "left", {}),
-        ("Slice", ["even", "one", "end", "one", "two"], "right", {}),
-        ("StringConcat", ["left", "right"], "joined", {}),
-        ("Greater", ["length", "two"], "again", {}),
-        ("Squeeze", ["again"], "more", {}),
-    ]
-    body = helper.make_graph(
-        [helper.make_node(kind, inputs, [output], **options) for kind, inputs, output, options in steps],
-        "join",
-        [
-            value("round", TensorProto.INT64, []),
-            value("go", TensorProto.BOOL, []),
-            value("text", TensorProto.STRING, text),
-        ],
-        [value("more", TensorProto.BOOL, []), value("joined", TensorProto.STRING, text)],
-        [numpy_helper.from_array(array, name) for name, array in constants.items()],
-    )
-    return build.shaped(build.node("Loop", "", build.constant(np.array(True)), characters, body=body), -1)
-
-
 def _words(build: Builder, step: Any, text: str, numbers: dict[str, int]) -> str:
     """The codes of the words [rows, words], without stop words."""
     how = token_patterns.tokens(step.token_pattern)
@@ -193,9 +143,9 @@ def _words(build: Builder, step: Any, text: str, numbers: dict[str, int]) -> str
         build.limits.append(
             f"The token_pattern {step.token_pattern!r} splits words at {how.ignored!r} in the translation."
         )
-    words = _split(build, text, tokenexp=how.pattern)
+    words = strings.split(build, text, tokenexp=how.pattern)
     ignored = sorted(set(step.get_stop_words() or ()))
-    codes = _codes(build, words, {**numbers, **dict.fromkeys(ignored, _STOP), "": _END})
+    codes = strings.codes(build, words, {**numbers, **dict.fromkeys(ignored, _STOP), "": _END})
     if step.ngram_range[1] == 1:
         return codes  # words that are not in the vocabulary don't matter
     dropped = [build.node("Equal", codes, build.constant(np.array(_STOP)))] if ignored else []
@@ -208,9 +158,9 @@ def _words(build: Builder, step: Any, text: str, numbers: dict[str, int]) -> str
 
 def _characters(build: Builder, _: Any, text: str, numbers: dict[str, int]) -> str:
     """The codes of the characters [rows, length]. Two or more spaces of any kind count as one."""
-    characters = _split(build, text, separators=[""])
-    codes = _codes(build, characters, numbers)
-    space = _codes(build, characters, dict.fromkeys(token_patterns.members(r"\s"), 1))
+    characters = strings.split(build, text, separators=[""])
+    codes = strings.codes(build, characters, numbers)
+    space = strings.codes(build, characters, dict.fromkeys(token_patterns.members(r"\s"), 1))
     numbered = {
         name: build.constant(np.array([value])) for name, value in {"0": 0, "1": 1, "-1": -1, "end": 1 << 40}.items()
     }
@@ -229,18 +179,11 @@ def _characters(build: Builder, _: Any, text: str, numbers: dict[str, int]) -> s
 
 def _characters_of_words(build: Builder, _: Any, text: str, numbers: dict[str, int]) -> str:
     """The codes of the characters of each word [rows, words × length], with a space before and after the word."""
-    words = _split(build, text, tokenexp=f"{token_patterns.ranges(chr(92) + 'S')}+")
-    space, empty = build.constant(np.array(" ")), build.cast(_codes(build, words, {"": 1}), "bool")
+    words = strings.split(build, text, tokenexp=f"{token_patterns.ranges(chr(92) + 'S')}+")
+    space, empty = build.constant(np.array(" ")), build.cast(strings.codes(build, words, {"": 1}), "bool")
     wide = build.node("StringConcat", build.node("StringConcat", space, words), space)
-    characters = _split(build, build.node("Where", empty, words, wide), separators=[""])
-    return build.node("Flatten", _codes(build, characters, {**numbers, "": _END}), axis=1)
-
-
-def _codes(build: Builder, pieces: str, numbers: dict[str, int]) -> str:
-    return build.node(
-        "LabelEncoder", pieces, domain="ai.onnx.ml", keys_strings=list(numbers), values_int64s=list(numbers.values()),
-        default_int64=0,
-    )  # fmt: skip
+    characters = strings.split(build, build.node("Where", empty, words, wide), separators=[""])
+    return build.node("Flatten", strings.codes(build, characters, {**numbers, "": _END}), axis=1)
 
 
 def _without(build: Builder, codes: str, dropped: str) -> str:
