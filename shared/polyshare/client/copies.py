@@ -16,11 +16,13 @@ from polyshare.client.proofs.ledger import proof_source, trusted
 from polyshare.client.untranslated import why_untranslated
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Kind, reference_of
+from polyshare.domain.translations import STANDALONE
 from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, PolyshareError, Undecided
 from polyshare.ledger.record import Record
 from polyshare.ports import TrustRoot
 from polyshare.verify import LocalFiles, Outcome, Report, verify, verify_document
 from polyshare.verify.accepted_logs import with_accepted_log
+from polyshare.verify.document import files_of
 from polyshare.verify.freshness import check_freshness, with_freshness
 from polyshare.verify.lineage import proven_name
 from polyshare.verify.proof import Rewritten
@@ -173,8 +175,9 @@ class CopiedRegistry:
         if self.onnx:
             document = self.translation(document)
         folder = folder_of(document.id)
+        only = _for_predictor(document) if self.onnx else []
         reading.fetch_asset(  # the policy decides below, with a newer proof
-            self.connection, document, folder, (), part="main", force=True, progress=self.progress, allow_revoked=True
+            self.connection, document, folder, only, part="main", force=True, progress=self.progress, allow_revoked=True
         )
         root, source = self.trust_root(), proof_source(self.connection)
         report = verify(folder, root, source=source, progress=self.progress, allow_revoked=self.policy.allow_revoked)
@@ -214,6 +217,12 @@ def required(trust_root: TrustRoot | None) -> TrustRoot:
     if trust_root is None:
         raise Misconfigured("no ledger is pinned, so nothing can be verified: run polyshare trust pin")
     return trust_root
+
+
+def _for_predictor(translation: AssetDocument) -> list[str]:
+    """The paths of its files without the second copy of the model, which is for devices. Empty if it has none."""
+    paths = [file.path for file in files_of(translation)]
+    return [path for path in paths if path not in STANDALONE] if STANDALONE[0] in paths else []
 
 
 def _copy(folder: Path, report: Report, policy: Policy) -> Copy:

@@ -1,7 +1,8 @@
-"""The marks by which the registry knows that a translation doesn't give its program's answers."""
+"""A translation's files for devices, and the marks which show that it doesn't give its program's answers."""
 
 from __future__ import annotations
 
+STANDALONE = ("standalone.onnx", "standalone.json")  # the model that takes raw columns; its description and test
 OTHER_ANSWERS = "other_answers"  # a field of a checkpoint's or a smaller model's translation, if its examples differ
 REFUTES = "refutes"  # a field of a translation that failed its examples: the digest of its ONNX file
 REFUTED = "the examples of its owner refute it"  # the reason of a revocation

@@ -250,6 +250,21 @@ class Answers(msgspec.Struct, frozen=True):
     requested: bool | UnsetType = UNSET  # a user asked for the model's own outputs
 
 
+class Standalone(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The file that takes raw columns. It gave the predictor's answers to the counted rows, which it didn't flag."""
+
+    file: File | None = None
+    reason: _Sentence = ""  # why there is no file
+    real_rows: int = 0
+    flagged_real_rows: int = 0
+    made_up_rows: int = 0  # ordinary ones, and such with an unusual cell
+
+    def __str__(self) -> str:
+        if self.file is None:
+            return f"none, because {self.reason}"
+        return f"agrees with the predictor on {self.real_rows:,} real and {self.made_up_rows:,} made-up rows"
+
+
 class Reduction(msgspec.Struct, frozen=True):
     """What a model in float16 or int8 gains and loses. Times are for one row on one thread of the gate's CPU."""
 
@@ -313,6 +328,13 @@ class Inputs(msgspec.Struct, frozen=True):
     series: Series | None = None
     image: list[ImageStep] = []  # how an image file becomes the only input; empty: it is only scaled
     window: Window | UnsetType = UNSET  # the `encoding` is then that of one of its rows
+    refuses_nan: bool | UnsetType = UNSET  # of an imported translation: whether the model that it was made from does
+
+    def needs_values(self) -> bool:
+        """Whether the model refuses a row with a missing value."""
+        nan = self.answered.get("nan")
+        is_refused = nan is not None and nan.native_refused == nan.rows and len(self.signature) == 1
+        return is_refused or bool(self.refuses_nan)
 
 
 class Certificate(msgspec.Struct, frozen=True):
@@ -339,10 +361,10 @@ class Certificate(msgspec.Struct, frozen=True):
     preprocessing: Preprocessing | None = None  # earlier releases did not state it
     positive_class: str | UnsetType = UNSET  # of two classes, if the model states it
     answers: Answers | UnsetType = UNSET  # earlier releases did not state it
+    standalone: Standalone | UnsetType = UNSET  # likewise
 
     def rules(self) -> Rules:
         """How files become the model's inputs (polyshare.toolkit.data.inputs), and what its scores stand for."""
-        nan = self.inputs.answered.get("nan")
         return {
             "encoding": msgspec.to_builtins(self.inputs.encoding),
             "texts": msgspec.to_builtins(self.inputs.texts),
@@ -358,7 +380,7 @@ class Certificate(msgspec.Struct, frozen=True):
                 tensor.name: _categories(tensor.hints) for tensor in self.inputs.signature if tensor.dtype == "string"
             },
             "codes": {tensor.name: codes for tensor in self.inputs.signature if (codes := _codes(tensor))},
-            "refuses_nan": nan is not None and nan.native_refused == nan.rows and len(self.inputs.signature) == 1,
+            "refuses_nan": self.inputs.needs_values(),
             "classes": self._typed_classes(),
             "positive_class": self.positive_class or None,
             "processing": msgspec.to_builtins(self.processing),

@@ -27,6 +27,8 @@ class Converted(Conversion):
 
     def encoding(self, native: model_search.NativeModel) -> list[certificate.Feature]:
         """The stated encoding, else one that finds the numbers of the only input by their names."""
+        if native.certified:
+            return native.certified.inputs.encoding
         described = native.signature
         names = described.column_names if described.window else self.features or described.column_names
         if described.encoding or len(names) * described.window_rows != self.width():
@@ -130,7 +132,7 @@ def _native(results: Results, converted: Converted) -> certificate.Native:
     files = sorted(path for path in results.folder.rglob("*") if path.is_file())
     left_out = [*converted.unused, *converted.other_models, *converted.other_items, *converted.attributes]
     return certificate.Native(
-        files=[_file(path, results.folder) for path in files],
+        files=[file_of(path, results.folder) for path in files],
         file=results.native.file,
         kind=converted.model,
         framework=converted.framework,
@@ -144,7 +146,7 @@ def _native(results: Results, converted: Converted) -> certificate.Native:
 def _onnx(results: Results) -> certificate.Onnx:
     facts = results.facts
     digest = hash_file(results.model).digest
-    data = _file(results.data, results.data.parent) if results.data else None
+    data = file_of(results.data, results.data.parent) if results.data else None
     return certificate.Onnx(digest.size, str(digest), facts.ir, facts.opset, facts.operators, facts.parameters, data)
 
 
@@ -167,6 +169,7 @@ def _inputs(
     results: Results, converted: Converted, measured: agreement.Measured, options: ConversionOptions
 ) -> certificate.Inputs:
     facts, described = results.facts, results.native.signature
+    certified = results.native.certified
     differing = [] if facts.reduction else measured.differing  # a reduced model is expected to differ
     return certificate.Inputs(
         signature=[_input(one) for one in converted.inputs],
@@ -191,6 +194,7 @@ def _inputs(
         series=described.series,
         image=described.image,
         window=described.window or msgspec.UNSET,
+        refuses_nan=certified.inputs.needs_values() if certified else msgspec.UNSET,
     )
 
 
@@ -217,7 +221,7 @@ def _input(one: dict[str, Any]) -> certificate.Input:
     return decoding.convert({**one, "hints": hints}, certificate.Input)
 
 
-def _file(path: Path, folder: Path) -> certificate.File:
+def file_of(path: Path, folder: Path) -> certificate.File:
     digest = hash_file(path).digest
     return certificate.File(str(path.relative_to(folder)), digest.size, str(digest))
 
@@ -245,6 +249,8 @@ def metadata_of(document: certificate.Certificate, notes: list[str]) -> dict[str
         fields["notes"] = "\n".join(map(printable, notes))[:2000]
     if document.answers:
         fields["answers"] = printable(document.answers.reason)
+    if document.standalone:
+        fields["standalone"] = printable(str(document.standalone))
     if window := document.inputs.window:
         fields["window"] = window.rows
     if document.processing:

@@ -81,6 +81,10 @@ class Evidence:
 
     def _inputs(self) -> Preprocessing:
         trained_by, observed = self.options.trained_by, self.native.observed
+        if stated := self.native.certified and self.native.certified.preprocessing:
+            imported = _UNOBSERVED[None]
+            is_raw = stated.takes == "raw"
+            return msgspec.structs.replace(stated, takes=imported.takes, reason=imported.reason) if is_raw else stated
         if observed and (trained_by == "observed program" or observed.preprocessing.takes == "prepared"):
             return observed.preprocessing  # anybody can import the claim `raw`
         return _UNOBSERVED["program" if trained_by == "trainer" and self.options.signature else trained_by]

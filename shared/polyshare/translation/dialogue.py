@@ -58,11 +58,14 @@ class Dialogue:
         """Tell the program to end, without waiting for it."""
         self._over.set()
 
-    def ask(self, files: Mapping[str, Path], wanted: Sequence[str], optional: Sequence[str] = ()) -> dict[str, Path]:
+    def ask(
+        self, files: Mapping[str, Path], wanted: Sequence[str], optional: Sequence[str] = (), *, alone: bool = False
+    ) -> dict[str, Path]:
         """Send a request and return its answer. Both are files by suffix, named `<number>.<suffix>`.
 
         The last file of each is written last and marks it as complete. A suffix that starts with `/` names a file for
-        all requests. Raises Invalid on a malformed answer, and the error of `start` if the program fails.
+        all requests. A request that stands `alone` needs no replay.
+        Raises Invalid on a malformed answer, and the error of `start` if the program fails.
         """
         number = len(self._requests)
         self._requests.append(files)
@@ -72,7 +75,7 @@ class Dialogue:
             self._wait(self._running, out / f"{number}.{wanted[-1]}")
         else:
             requests, out = self._folders(str(number))
-            batch = self._requests if self._replays else [files]
+            batch = self._requests if self._replays and not alone else [files]
             position = len(batch) - 1
             for index, one in enumerate(batch):
                 _send(requests, index, one)

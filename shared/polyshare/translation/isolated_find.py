@@ -18,6 +18,7 @@ import msgspec
 from polyshare.domain import decoding
 from polyshare.errors import Invalid, Unavailable
 from polyshare.translation import model_search, translators
+from polyshare.translation.certificate import Certificate
 from polyshare.translation.description import Signature
 from polyshare.translation.observed import ObservedModel
 
@@ -40,6 +41,7 @@ class _Found(msgspec.Struct):
     thresholds: list[tuple[str, float | None]] = []
     is_checkpoint: bool = False
     is_key_stated: bool = False
+    certified: Certificate | None = None
     refused: str = ""
 
 

@@ -20,7 +20,8 @@ from polyshare.errors import Invalid
 from polyshare.toolkit.model_files import content, formats
 from polyshare.toolkit.model_files.thresholds import SET_ASIDE, thresholds_in
 from polyshare.toolkit.pickled import versions
-from polyshare.translation import description, mlmodel, observed
+from polyshare.translation import certified_folder, description, mlmodel, observed
+from polyshare.translation.certificate import Certificate
 from polyshare.translation.description import AFTER_THE_MODEL, Signature
 from polyshare.translation.observed import ObservedModel
 from polyshare.translation.recognition import pretrained, sklearn
@@ -28,6 +29,7 @@ from polyshare.translation.stated_description import checked, read_signature, ro
 from polyshare.translation.translators import TRANSLATORS, Translator, recognisable, supported_formats
 
 DEFAULT = "onnx/model.onnx"  # among several models, as in repositories of the Hugging Face Hub
+_ONNX = next(one for one in TRANSLATORS if one.name == "onnx")
 _FOLD = re.compile("fold(?!er)|member", re.IGNORECASE)  # a program can train one object again for each
 
 
@@ -45,6 +47,7 @@ class NativeModel:
     thresholds: list[tuple[str, float | None]] = field(default_factory=list)  # by file beside the model, if readable
     is_checkpoint: bool = False  # whether the user chose another state of the default model
     is_key_stated: bool = False  # whether the user chose among the models in the file
+    certified: Certificate | None = None  # if the model is an imported translation
 
     @property
     def framework(self) -> str:
@@ -70,6 +73,10 @@ def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | N
     `file` chooses among several models. `described` replaces the folder's signature.json.
     """
     signature = read_signature(folder) if described is None else checked(rooted(folder, described), "the signature")
+    is_described = signature.stated or file not in (None, "", certified_folder.MODEL)
+    if not is_described and (certified := certified_folder.read(folder)):
+        signature = checked(certified_folder.description_of(certified), certified_folder.CERTIFICATE)
+        return NativeModel(_ONNX, certified_folder.MODEL, signature, certified=certified)
     if file:
         signature = _choosing(folder, whole_path(folder, file), signature)
     stated = _stated_translators(signature)

@@ -32,6 +32,7 @@ from polyshare.translation import (
     isolated_find,
     model_search,
     preprocessing,
+    standalone,
     translators,
     untrusted_files,
 )
@@ -112,27 +113,51 @@ def _has_only_observed_way_out(native: model_search.NativeModel, options: Conver
 
 
 def _translate(runs: Runs, options: ConversionOptions, work_files: Path | None) -> Translated:
+    result = runs.work / "result"
+    path = result / "certificate.json"
     with ExitStack() as stack:
-        native_answers = stack.enter_context(runs.answers("native"))
-        gated = _gated(runs, options, stack)
-        compared = _compared(runs, gated, native_answers)
-        native_answers.end()
-        measured = compared.measured
-        verdict = agreement.judge(measured, options.most_affected)
-        if options.reduced:
-            verdict = agreement.judge_loss(measured, options.max_loss)
-        first = None
-        if verdict[0] == "disagrees" and compared.outside is not None and gated.converted.stages:
-            first = _first_disagreement(runs, gated, compared.outside)
+        gated, document, evidence = _certified(runs, options, path, stack)
+        if document.processing:  # it is large, and has nothing more to do
+            gated.gate.end()
+        evidence = _with_checked_answers(runs, evidence, document, result, work_files, gated.facts.has_answers)
+        if (findings := evidence.missing_steps()) and not options.compares_files:
+            raise MissingStep(findings, OWN_OUTPUTS)
+        checked = evidence.checked
+        if checked and not checked.problem and len(checked.columns) == gated.converted.width():
+            named = msgspec.structs.replace(document.inputs, encoding=list(map(certificate.Feature, checked.columns)))
+            document = msgspec.structs.replace(document, inputs=named)
+        document = _write(document, evidence, path)
+        if not options.compares_files:
+            added = standalone.add(runs, gated.gate, document, result, options.charset)
+            document = _write(msgspec.structs.replace(document, standalone=added), evidence, path)
+    metadata = certify.metadata_of(document, evidence.notes())
+    if evidence.checked and evidence.checked.problem:
+        metadata[OTHER_ANSWERS] = evidence.checked.problem
+    return Translated(result / "model.onnx", path, metadata)
+
+
+def _certified(
+    runs: Runs, options: ConversionOptions, path: Path, stack: ExitStack
+) -> tuple[_Gated, certificate.Certificate, Evidence]:
+    """Convert the model and compare both. The certificate goes to `path`, in a new folder with the files."""
+    native_answers = stack.enter_context(runs.answers("native"))
+    gated = _gated(runs, options, stack)
+    compared = _compared(runs, gated, native_answers)
+    native_answers.end()
+    measured = compared.measured
+    verdict = agreement.judge(measured, options.most_affected)
+    if options.reduced:
+        verdict = agreement.judge_loss(measured, options.max_loss)
+    first = None
+    if verdict[0] == "disagrees" and compared.outside is not None and gated.converted.stages:
+        first = _first_disagreement(runs, gated, compared.outside)
     pinned = runs.framework.reference, runs.gate_environment.reference
     results = certify.Results(
         runs.model, runs.native, gated.model, gated.data, gated.inputs, gated.facts, pinned, compared.searched, first
     )
     document = certify.certificate_of(results, gated.converted, gated.reason, measured, verdict, gated.options)
     evidence = Evidence(runs.native, gated.converted, options, is_batchwise=bool(measured.stability.regrouped))
-    result = runs.work / "result"
-    result.mkdir()
-    path = result / "certificate.json"
+    path.parent.mkdir()
     document = _write(document, evidence, path)
     if document.verdict == "disagrees":
         raise TranslationFailed(". ".join([*gated.converted.caveats, _disagreement(document)]), path)
@@ -142,20 +167,8 @@ def _translate(runs: Runs, options: ConversionOptions, work_files: Path | None) 
     if document.processing:
         files += runs.processor.iterdir()
     for file in files:
-        file.rename(result / file.name)
-
-    evidence = _with_checked_answers(runs, evidence, document, result, work_files, gated.facts.has_answers)
-    if (findings := evidence.missing_steps()) and not options.compares_files:
-        raise MissingStep(findings, OWN_OUTPUTS)
-    checked = evidence.checked
-    if checked and not checked.problem and len(checked.columns) == gated.converted.width():
-        named = msgspec.structs.replace(document.inputs, encoding=list(map(certificate.Feature, checked.columns)))
-        document = msgspec.structs.replace(document, inputs=named)
-    document = _write(document, evidence, path)
-    metadata = certify.metadata_of(document, evidence.notes())
-    if evidence.checked and evidence.checked.problem:
-        metadata[OTHER_ANSWERS] = evidence.checked.problem
-    return Translated(result / "model.onnx", path, metadata)
+        file.rename(path.with_name(file.name))
+    return gated, document, evidence
 
 
 def _with_checked_answers(
@@ -302,7 +315,7 @@ def _described(converted: certify.Converted, runs: Runs) -> certify.Converted:
             f"a window has {described.window.rows} rows of {columns}, but the model takes "
             f'{shapes[:200]}: correct "window" or "columns"'
         )
-    texts = converted.texts
+    texts = runs.native.certified.inputs.texts if runs.native.certified else converted.texts
     if [one.get("dtype") for one in converted.inputs] == ["string"] and described.column_names and not texts:
         name = converted.inputs[0]["name"]
         if described.column_names != [name]:

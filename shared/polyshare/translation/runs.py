@@ -109,6 +109,7 @@ class Runs:
             self._run("the gate", self.gate_environment, "main.py", arguments, out, ended)
 
         limits = {"model.onnx": MAX_ONNX, DATA: self.limits.disk_bytes, "inputs.npz": MAX_ARRAYS, "json": MAX_JSON}
+        limits |= {"standalone.onnx": MAX_ONNX, "standalone.json": MAX_JSON}
         return Dialogue(start, self.work / name, limits, concurrent=self.concurrent, replays=True)
 
     def answers(self, name: str, *, stages: bool = False) -> Dialogue:

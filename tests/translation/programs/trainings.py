@@ -73,7 +73,11 @@ class Trainings(ExitStack):
         made = self._residents.translate(
             trained.root / "model", trained.data, work, options=options, work_files=trained.root / "code"
         )
-        return Predictor(made.model, read_certificate(made.certificate).rules()), made
+        document = read_certificate(made.certificate)
+        predictor = Predictor(made.model, document.rules())
+        if predictor.takes == "rows" and predictor.preprocessing == "raw":
+            assert document.standalone.file, document.standalone.reason
+        return predictor, made
 
     def _server(self, environment, mode):
         if (environment, mode) not in self._servers:

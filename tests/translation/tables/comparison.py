@@ -10,6 +10,7 @@ from polyshare.toolkit.data.report import Refused, Unreadable
 from polyshare.toolkit.inference.predictor import Predictor
 from polyshare.translation import agreement, certificate
 from polyshare.translation.pipeline import Translated
+from tests.translation.tables import device
 
 
 def difference(made: Translated, fresh: Path, native: Path) -> str:
@@ -19,6 +20,8 @@ def difference(made: Translated, fresh: Path, native: Path) -> str:
         outputs = dict(Predictor(made.model, document.rules(), threads=1).predict(fresh).outputs)
     except (Refused, Unreadable) as error:
         return f"the predictor refused the fresh rows: {error}"
+    if problem := of_standalone(made, fresh, outputs):
+        return problem
     with np.load(native) as arrays:
         expected = dict(arrays)
     labels = outputs.pop("label", None)
@@ -36,6 +39,14 @@ def difference(made: Translated, fresh: Path, native: Path) -> str:
         if differs.any():
             return f"{differs.sum()} fresh labels differ"
     return ""
+
+
+def of_standalone(made: Translated, fresh: Path, outputs: dict[str, np.ndarray]) -> str:
+    """Describe how the standalone file's answers to a CSV file differ from the predictor's `outputs`."""
+    file = made.model.with_name("standalone.onnx")
+    if not file.exists():
+        return f"standalone.onnx: {made.metadata['standalone']}"
+    return device.difference(device.run(file, device.columns_of(fresh.read_text("utf-8"))), outputs)
 
 
 def _allowed(numbers: np.ndarray, output: agreement.Output) -> np.ndarray:

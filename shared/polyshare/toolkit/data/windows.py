@@ -26,7 +26,7 @@ _HOUR = 3600  # seconds
 _SECONDS = 24 * _HOUR  # in a day
 _NIGHT = 5 * _HOUR  # from 23:00; clocks are put back in this time
 _ISO_TIMES = pa.timestamp("us"), pa.timestamp("us", "UTC")  # without an offset, and with one
-_IRREGULAR = 1.5  # the factor by which a step in time may differ from those of the training
+IRREGULAR = 1.5  # the factor by which a step in time may differ from those of the training
 _SPAN = "If windows may span such steps, use --param span_gaps=true"
 
 
@@ -78,7 +78,7 @@ class Window:
         followers, steps = ordered.steps(times)
         shortest, longest = self.steps or [self.interval or 0] * 2
         starts_anew = ordered.earlier == 0
-        starts_anew[followers] = (steps < shortest / _IRREGULAR) | (steps > longest * _IRREGULAR)
+        starts_anew[followers] = (steps < shortest / IRREGULAR) | (steps > longest * IRREGULAR)
         numbered = np.empty_like(series)
         numbered[ordered.rows] = np.cumsum(starts_anew[ordered.rows]) - 1
         return Ordered(numbered)
@@ -260,7 +260,7 @@ def series_of(table: Table, group: Sequence[str], known: dict[tuple[str, ...], i
 def timing(steps: np.ndarray) -> dict[str, Any]:
     """The fields `interval` and `steps` of a window, from the steps in time within the training's windows."""
     shortest, usual, longest = (float(f"{step:.6g}") for step in np.quantile(steps[steps > 0], [0, 0.5, 1]))
-    is_regular = usual / _IRREGULAR <= shortest and longest <= usual * _IRREGULAR
+    is_regular = usual / IRREGULAR <= shortest and longest <= usual * IRREGULAR
     return {"interval": usual} if is_regular else {"interval": usual, "steps": [shortest, longest]}
 
 

@@ -51,6 +51,17 @@ class Categories:
         return self._by_value[value]
 
 
+def spellings_of_value(text: str) -> tuple[str, ...]:
+    """The ways in which programs write the number, the truth value or the day that a text spells."""
+    value = _value(text)
+    if value is None:
+        return ()
+    if isinstance(value, str):
+        return value, f"{value} 00:00:00", f"{value}T00:00:00"
+    truths = [case(word) for word in _TRUTHS if _TRUTHS[word] == value for case in (str, str.upper, str.capitalize)]
+    return *_written_by_programs(decimal.Decimal(value)), *truths
+
+
 def _positions(known: Sequence[str], key: Callable[[str], Hashable]) -> dict[Hashable, int]:
     """The position for each key; UNKNOWN if several categories share it."""
     found: dict[Hashable, int] = {}

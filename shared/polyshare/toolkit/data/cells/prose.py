@@ -1,4 +1,4 @@
-"""Cells of free text, as the TF-IDF weights of their words. The page's encoding.js repeats these rules."""
+"""Cells of free text, as the TF-IDF weights of their words. The gate's standalone/words.py repeats these rules."""
 
 from __future__ import annotations
 
@@ -15,10 +15,11 @@ import numpy as np
 from polyshare.toolkit.data.table import Cells, texts
 
 # The letters and digits of the scripts Han, Hiragana and Katakana. Each counts as a word.
-_UNSPACED = re.compile(
-    "[\u3005\u3007\u3021-\u3029\u3038-\u303b\u3400-\u4dbf\u4e00-\u9fff\uf900-\ufad9\U00016fe3\U00016ff0\U00016ff1"
-    "\U00020000-\U0003347f\u3041-\u3096\u309d-\u309f\u30a1-\u30fa\u30fd-\u30ff\u31f0-\u31ff\U0001aff0-\U0001b167]"
+UNSPACED = (
+    "\u3005\u3007\u3021-\u3029\u3038-\u303b\u3400-\u4dbf\u4e00-\u9fff\uf900-\ufad9\U00016fe3\U00016ff0\U00016ff1"
+    "\U00020000-\U0003347f\u3041-\u3096\u309d-\u309f\u30a1-\u30fa\u30fd-\u30ff\u31f0-\u31ff\U0001aff0-\U0001b167"
 )
+_UNSPACED = re.compile(f"[{UNSPACED}]")
 _LAST_CACHED = 0xFFFF  # later characters are rare, and would fill the memory
 _BATCH = 2000  # rows whose texts are in memory at once
 
@@ -89,7 +90,12 @@ def _frequency(count: int) -> float:
 
 def words(text: str) -> list[str]:
     """The words of a text, in lower case."""
-    return unicodedata.normalize("NFKC", text).translate(_SPELLING).split()
+    return spelled(text).split()
+
+
+def spelled(text: str) -> str:
+    """A text in lower case, with only spaces between its words."""
+    return unicodedata.normalize("NFKC", text).translate(_SPELLING)
 
 
 def each_text(cells: Cells) -> Iterator[str]:

@@ -77,5 +77,11 @@ def unit_notice(table: Table, name: str) -> str:
     return f"the durations in column {name!r} of {table.file} count as {unit}: the model records no unit"
 
 
+def span(unit: str) -> tuple[float, float]:
+    """The least and the largest number that counts as a Unix time in this unit."""
+    return _EARLIEST * PER_SECOND[unit], _LATEST * PER_SECOND[unit]
+
+
 def _are_in(unit: str, values: np.ndarray) -> np.ndarray:
-    return (values >= _EARLIEST * PER_SECOND[unit]) & (values <= _LATEST * PER_SECOND[unit])
+    earliest, latest = span(unit)
+    return (values >= earliest) & (values <= latest)

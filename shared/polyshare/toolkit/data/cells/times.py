@@ -20,7 +20,7 @@ _HALF = r".?(?P<half>[ap])\.?m\.?"
 # A name such as America/Lima doesn't start with "am".
 _AFTER_DATE = rf"(?i)[t\s]{_CLOCK}(?:[,:]\d+)?(?:(?P<name>{zones.NAME})|{_HALF})?(?P<rest>.*)"
 _ALONE = rf"(?i)^\s*{_CLOCK}(?:{_HALF})?\s*$"
-_WAVE_DIGITS = 9  # so that sin(π) is 0, and all platforms get the same number
+WAVE_DIGITS = 9  # so that sin(π) is 0, and all platforms get the same number
 
 
 @dataclass(frozen=True)
@@ -80,7 +80,7 @@ class Features:
     """Computes the features of a column of dates or times, which polyshare.toolkit.data.encoding describes."""
 
     def __init__(self, features: Sequence[Mapping[str, Any]]) -> None:
-        sources = [("part", each["part"]) if "part" in each else ("time", each["time"]) for each in features]
+        sources = list(map(source_of, features))
         self._sources = list(dict.fromkeys(sources))
         self._columns = np.array(list(map(self._sources.index, sources)))
         waves = {at: each for at, each in enumerate(features) if "wave" in each}
@@ -93,8 +93,13 @@ class Features:
         """A row of features for each of these days since 1970."""
         found = np.array([_source(days, *source) for source in self._sources]).T[:, self._columns]
         angles = self._turns * found[:, self._waves] / self._periods
-        found[:, self._waves] = np.where(self._is_sine, np.sin(angles), np.cos(angles)).round(_WAVE_DIGITS)
+        found[:, self._waves] = np.where(self._is_sine, np.sin(angles), np.cos(angles)).round(WAVE_DIGITS)
         return found
+
+
+def source_of(feature: Mapping[str, Any]) -> tuple[str, str]:
+    """The quantity that a feature is, or whose wave it is."""
+    return ("part", feature["part"]) if "part" in feature else ("time", feature["time"])
 
 
 def _source(days: np.ndarray, key: str, name: str) -> np.ndarray:

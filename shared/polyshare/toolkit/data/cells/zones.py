@@ -13,6 +13,7 @@ Among the `offsets`, an abbreviation with several meanings, such as IST, stands 
 
 from __future__ import annotations
 
+import bisect
 import datetime
 import re
 import zoneinfo
@@ -45,6 +46,7 @@ _EPOCH = datetime.datetime(1970, 1, 1)
 _MINUTE = datetime.timedelta(minutes=1)
 _CACHED = 1024
 DAY = 24 * 60  # minutes
+_WEEK = 7 * DAY
 
 
 @dataclass(frozen=True)
@@ -104,7 +106,7 @@ def stated(suffix: str) -> Stated | None:
     if name in _UTC_NAMES or "(" in match[0] or named(name) is None:
         name = ""
     if digits:
-        offset = _minutes(digits)
+        offset = minutes_of(digits)
         is_contradicted = _ABBREVIATIONS.get(word.upper(), 0) not in (0, offset / 60)  # CET-1, as POSIX writes it
         return Stated(match[0].strip(), np.nan if is_contradicted else offset, name)
     if name and word in (name, ""):
@@ -114,7 +116,7 @@ def stated(suffix: str) -> Stated | None:
         return Stated("UTC", 0, name)
     if abbreviation.upper() in _ABBREVIATIONS:
         return Stated(abbreviation, 60 * _ABBREVIATIONS[abbreviation.upper()], name)
-    return Stated(abbreviation, _minutes(abbreviation), name)
+    return Stated(abbreviation, minutes_of(abbreviation), name)
 
 
 def shifts(zone: Stated, clocks: np.ndarray, feature: Mapping[str, Any]) -> np.ndarray:
@@ -141,6 +143,23 @@ def target_of(feature: Mapping[str, Any]) -> datetime.tzinfo | None:
     return _fixed(offsets[0]) if len(offsets) == 1 else None
 
 
+def changes(zone: datetime.tzinfo, start: int, end: int) -> list[tuple[int, float]]:
+    """Each offset of a zone, after the minute at which it begins. All times are minutes since 1970 in UTC."""
+
+    def offset_at(minute: int) -> float:
+        return _offset_at_instant(zone, _EPOCH + minute * _MINUTE)
+
+    def has_changed(minute: int) -> bool:
+        return offset_at(minute) != found[-1][1]
+
+    found = [(start, offset_at(start))]
+    for week in range(start, end, _WEEK):
+        if has_changed(week + _WEEK):
+            minute = week + bisect.bisect(range(week, week + _WEEK), False, key=has_changed)
+            found.append((minute, offset_at(minute)))
+    return found
+
+
 def of_text(text: str) -> datetime.tzinfo | None:
     """The zone of a name or of an offset. None if this machine doesn't know it."""
     return _fixed(text) or named(text)
@@ -164,11 +183,11 @@ def named(name: str) -> zoneinfo.ZoneInfo | None:
 
 @lru_cache(_CACHED)
 def _fixed(label: str) -> datetime.timezone | None:
-    minutes = _minutes(label)
+    minutes = minutes_of(label)
     return None if np.isnan(minutes) else datetime.timezone(minutes * _MINUTE)
 
 
-def _minutes(offset: str) -> float:
+def minutes_of(offset: str) -> float:
     """The minutes of +01, +0100 or +01:00; NaN for other texts."""
     match = _HOURS_AND_MINUTES.fullmatch(offset)
     if match is None:

@@ -8,6 +8,7 @@ written last, and files n.<name>:
 | --- | --- | --- |
 | gate | candidate.onnx, signature.json, options.json | {"facts": …}, model.onnx, inputs.npz; or {"refused": reason} |
 | compare | answers.npz, errors.json (the native answers to inputs.npz) | {"measures": …, "more": …} |
+| standalone | model.onnx, rules.json | the certificate's `standalone`, standalone.onnx and standalone.json |
 | find | stages.npz (intermediate values of the native model for inputs.npz) | {"first": the first disagreement} |
 
 Large tensors of both ONNX files can be in model.onnx.data. The folder `processor` beside that of the requests has
@@ -37,6 +38,7 @@ from polyshare.toolkit.programs.gate.batches import Batches
 from polyshare.toolkit.programs.gate.compare import Comparison
 from polyshare.toolkit.programs.gate.gate import Folders, Gated, gate, save
 from polyshare.toolkit.programs.gate.search import searched
+from polyshare.toolkit.programs.gate.standalone import check as standalone
 from polyshare.toolkit.programs.gate.task import Task
 from polyshare.toolkit.programs.onnx_files.weights import DATA
 
@@ -75,7 +77,8 @@ class _Work:
 
     def answer(self, number: int) -> dict[str, Any]:
         request = json.loads(self._file(number, "json").read_text("utf-8"))
-        return {"gate": self._gate, "compare": self._compare, "find": self._find}[request["do"]](number, request)
+        steps = {"gate": self._gate, "compare": self._compare, "find": self._find, "standalone": self._standalone}
+        return steps[request["do"]](number, request)
 
     def _gate(self, number: int, _request: dict[str, Any]) -> dict[str, Any]:
         self.options = json.loads(self._file(number, "options.json").read_text("utf-8"))
@@ -124,6 +127,15 @@ class _Work:
             data = (self.out / "0.model.onnx").read_bytes()
             first = disagreement.first_disagreement(data, self.inputs, stages, self.options["tolerances"])
         return {"first": first}
+
+    def _standalone(self, number: int, request: dict[str, Any]) -> dict[str, Any]:
+        """It needs no earlier request."""
+        rules = json.loads(self._file(number, "rules.json").read_text("utf-8"))
+        model, out = self._file(number, "model.onnx"), self.out / f"{number}.standalone"
+        try:
+            return standalone.make(model, rules, self.folders.test, request["reading"], out)
+        except standalone.Impossible as error:
+            return {"reason": str(error)[:900]}
 
     def _send(self, number: int, inputs: Batches) -> None:
         self.inputs = inputs

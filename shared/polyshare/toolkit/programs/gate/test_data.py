@@ -57,12 +57,9 @@ def read(folder: Path, task: Task) -> Registered:
     Raises Unreadable if the user chose these data as an `example`, and a file of them can't be read.
     """
     inputs, is_example = task.inputs, task.example
-    rules = typing.cast(RulesWithInputs, task.rules)
     try:
-        reader = replace(Reader.of(rules, ReadingReport(), AS_GIVEN | task.reading, own=not is_example), labelled=True)
-        pieces, ignored = _read_files(
-            _files(folder, reader), reader, is_example=is_example, with_cells=task.reads_cells
-        )
+        reader = reader_of(typing.cast(RulesWithInputs, task.rules), task.reading)
+        pieces, ignored = _read_files(files(folder, reader), reader, is_example=is_example, with_cells=task.reads_cells)
         if any(column.get("filled") for column in (task.rules.get("preprocessing") or {}).get("columns", ())):
             pieces = list(map(_without_gaps, pieces))
         count = sum(map(len, pieces))
@@ -79,6 +76,12 @@ def read(folder: Path, task: Task) -> Registered:
         summary += f"; {len(ignored)} files not used"
         task.messages += ignored[:_MAX_MESSAGES]
     return Registered(rows, summary, pieces[0].file)
+
+
+def reader_of(rules: RulesWithInputs, reading: dict[str, str]) -> Reader:
+    """The reader of registered rows. `reading` has the request's parameters."""
+    reader = Reader.of(rules, ReadingReport(), AS_GIVEN | reading, own=not rules.get("example"))
+    return replace(reader, labelled=True)
 
 
 def _without_gaps(piece: _Piece) -> _Piece:
@@ -113,7 +116,8 @@ def _read_files(
     return pieces, ignored
 
 
-def _files(folder: Path, reader: Reader) -> list[sources.Source]:
+def files(folder: Path, reader: Reader) -> list[sources.Source]:
+    """The files with the test data, or else with the training data. Raises Unreadable."""
     found = sources.find(folder)
     images = [one for one in found if one.suffix in layout.IMAGES]
     if images and takes_images(reader.inputs):
@@ -124,10 +128,10 @@ def _files(folder: Path, reader: Reader) -> list[sources.Source]:
         found, is_stated = layout.chosen(found, reader.options), is_stated or bool(reader.options.files)
     splits = layout.tables(found, ReadingReport(), stated=is_stated)
     tables = set(splits.get("test") or splits.get("train") or ())
-    files = [one for one in found if one in tables or one.suffix == ".npy"]
-    if not files:
+    chosen = [one for one in found if one in tables or one.suffix == ".npy"]
+    if not chosen:
         raise Unreadable(f"there are no tables or arrays among {listed(one.name for one in found)}")
-    return files
+    return chosen
 
 
 def _values(source: sources.Source, reader: Reader, *, with_cells: bool) -> Values:

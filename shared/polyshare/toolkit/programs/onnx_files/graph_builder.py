@@ -23,12 +23,15 @@ class GraphBuilder:
         self.constants: list[TensorProto] = []
         self._known: dict[bytes, str] = {}  # names by serialised node or constant
 
-    def node(self, operator: str, *inputs: str, called: str = "", domain: str = "", **attributes: Any) -> str:
-        """Add an operator with one output, unless the graph has the same one; returns the output's name."""
+    def node(
+        self, operator: str, *inputs: str, called: str = "", domain: str = "", outputs: int = 1, **attributes: Any
+    ) -> str:
+        """Add an operator, unless the graph has the same one; returns the name of its first output."""
         node = helper.make_node(operator, list(inputs), [called], domain=domain, **attributes)
         key = node.SerializeToString(deterministic=True)
         if key not in self._known:
             node.output[0] = self._known[key] = called or f"value/{len(self.nodes)}"
+            node.output.extend(f"{node.output[0]}/{number}" for number in range(1, outputs))
             self.nodes.append(node)
             self.domains.setdefault(domain, 1)
         return self._known[key]

@@ -1,0 +1,166 @@
+"""Columns of dates and times in ISO 8601, as polyshare.toolkit.data.converters.Dates reads them."""
+
+from __future__ import annotations
+
+import datetime
+import math
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+
+from polyshare.toolkit.data.cells import times, words, zones
+from polyshare.toolkit.data.options import Options
+from polyshare.toolkit.data.raw_columns import RawColumn
+from polyshare.toolkit.programs.gate.standalone.graph import ML, Value
+
+_DATE = r"[1-9]\d{3}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])"
+_CLOCK = r"(?:[01]\d|2[0-3]):[0-5]\d(?::[0-5]\d(?:\.\d{1,9})?)?"
+_ZONE = r"(?:Z|[-+](?:0\d|1[0-4]):(?:00|15|30|45))"
+_OFFSETS = {f"{minutes // 60:02}:{minutes % 60:02}": minutes for minutes in range(0, 15 * 60, 15)}
+_EPOCH = datetime.datetime(1970, 1, 1)
+_EPOCH_FROM_MARCH = 719_468  # days from 1 March of the year 0. A year that starts in March ends with its leap day
+_ERA = 146_097  # days in 400 years
+_ZONE_SPAN = 20 * 365 * zones.DAY, 110 * 365 * zones.DAY  # minutes since 1970, in which the file knows a zone's changes
+
+
+@dataclass(frozen=True)
+class Moments:
+    """The cells of a column, as they are written."""
+
+    is_gap: Value
+    minutes: Value  # whole ones, since 1970
+    seconds: Value
+    offset: Value  # minutes east of UTC, or NaN
+
+    def instants(self) -> Value:
+        """Seconds since 1970. A time without a zone counts as UTC."""
+        found = (self.minutes - self.offset.is_nan().choose(0, self.offset)) * 60 + self.seconds
+        return self.is_gap.choose(np.nan, found)
+
+    def local_minutes(self, feature: Mapping[str, Any]) -> Value:
+        """The minutes since 1970 in the local time of the training (polyshare.toolkit.data.cells.zones)."""
+        if "zone" not in feature and "offsets" not in feature:
+            return self.minutes
+        graph, has_zone = self.minutes.graph, ~self.offset.is_nan()
+        target = zones.target_of(feature)
+        if target is None:
+            recorded = [np.nan, *map(zones.minutes_of, feature.get("offsets", ()))]
+            graph.flag(has_zone & ~self.offset.column().equals(recorded).any())
+            return self.minutes
+        utc = self.minutes - self.offset
+        (_, first), *later = changes = zones.changes(target, *_ZONE_SPAN)
+        local = utc + first
+        if later:
+            graph.flag((utc < _ZONE_SPAN[0]) | (utc > _ZONE_SPAN[1]))
+            starts, offsets = np.array(changes).T
+            local += (utc.column() >= starts[1:]).choose(np.diff(offsets), 0).by_row("ReduceSum")
+        return has_zone.choose(local, self.minutes)
+
+
+def read(cells: Value, column: RawColumn, options: Options) -> Moments:
+    """Any other form is flagged, and so is a day that doesn't exist."""
+    absent = ["", *(options.for_column(column.name).missing or ())]
+    is_gap = cells.looked_up(dict.fromkeys([*absent, *words.missing_texts(Options())], 1), 0).cast("bool")
+    if column.kind == "time":
+        is_valid = cells.matches(_CLOCK)
+        cells = cells.graph.value("1970-01-01T").apply("StringConcat", cells)
+    else:
+        is_valid = cells.matches(f"{_DATE}(?:[T ]{_CLOCK}{_ZONE}?)?")
+    cells.graph.flag(~(is_valid | is_gap))
+
+    text = is_valid.choose(cells, "1970-01-01")
+    year, month, rest, west = _parts(text, "-", 4)
+    rest, east = _parts(rest, "+", 2)
+    rest, _ = _parts(rest, "Z", 2)
+    rest, minute, second = _parts(rest, ":", 3)
+    rest, hour_after_t = _parts(rest, "T", 2)
+    day, hour_after_space = _parts(rest, " ", 2)
+    hour = hour_after_t.apply("StringConcat", hour_after_space)
+
+    days = _days_since_1970(_number(year), _number(month), _number(day))
+    cells.graph.flag(~_month_of(days).equals(_number(month) - 1) & ~is_gap)
+    signed = _minutes(east).is_nan().choose(_minutes(west) * -1, _minutes(east))
+    offset = text.matches(".*Z").choose(0, signed)
+    return Moments(is_gap, days * zones.DAY + _number(hour) * 60 + _number(minute), _number(second), offset)
+
+
+def features_of(cells: Value, column: RawColumn, options: Options) -> Value:
+    """The day and its waves [rows, features]."""
+    features = column.features
+    moments = read(cells, column, options)
+    minutes = moments.local_minutes(features[0])
+    day = minutes // zones.DAY
+    hours = minutes % zones.DAY // 60 + minutes % 60 / 60 + moments.seconds / 3600
+    days = day + hours / times.HOURS
+    weekday, month = (day + _EPOCH.weekday()) % 7, _month_of(day)
+    sources = {
+        ("time", "days"): days,
+        ("time", "hour"): (days % 1 * times.HOURS * 3600).apply("Round") / 3600,
+        ("time", "weekday"): weekday,
+        ("time", "month"): month,
+        ("part", "days"): day,
+        ("part", "weekday"): weekday,
+        ("part", "month"): month + 1,
+    }
+    found = cells.graph.joined([sources[times.source_of(feature)].column() for feature in features])
+
+    turns = [2 * math.pi * feature.get("cycles", 0) for feature in features]
+    periods = [times.PERIODS.get(feature.get("time", ""), 1) for feature in features]
+    phases = [math.pi / 2 if feature.get("wave") == "cos" else 0 for feature in features]  # Cos lacks float64
+    waves = ((found * turns / periods + phases).apply("Sin") * 10**times.WAVE_DIGITS).apply("Round")
+    is_wave = cells.graph.exact(["wave" in feature for feature in features])
+    found = is_wave.choose(waves / 10**times.WAVE_DIGITS, found)
+    return moments.is_gap.column().choose([feature.get("missing", 0.0) for feature in features], found)
+
+
+def texts_of(cells: Value, column: RawColumn, options: Options) -> Value:
+    """The texts for a model whose categories are dates in UTC. Another date keeps its text, and stays unknown."""
+    feature = column.features[0]
+    moments = read(cells, column, options)
+    known = {-(2**62): ""}  # a table needs an entry
+    for text in filter(None, column.categories):
+        local = zones.local_time(datetime.datetime.fromisoformat(text).replace(tzinfo=datetime.UTC), feature)
+        if local is not None:
+            known[(local - _EPOCH) // datetime.timedelta(microseconds=1)] = text
+    microseconds = (moments.local_minutes(feature) * 60e6 + (moments.seconds * 1e6).apply("Round")).cast("int64")
+    table = {"keys_int64s": list(known), "values_strings": list(known.values()), "default_string": "another date"}
+    return moments.is_gap.choose("", microseconds.apply("LabelEncoder", domain=ML, **table))
+
+
+def _parts(text: Value, separator: str, count: int) -> list[Value]:
+    """The first parts of each text. Those that it lacks are empty."""
+    padded = text.apply("StringConcat", separator * (count - 1))
+    parts = padded.apply("StringSplit", delimiter=separator, outputs=2)
+    return [parts.take(at) for at in range(count)]
+
+
+def _number(digits: Value) -> Value:
+    """0 for an empty text."""
+    return digits.graph.value("0").apply("StringConcat", digits).cast()
+
+
+def _minutes(offset: Value) -> Value:
+    """NaN for an empty text."""
+    table = {"keys_strings": list(_OFFSETS), "values_floats": list(map(float, _OFFSETS.values()))}
+    return offset.apply("LabelEncoder", domain=ML, default_float=np.nan, **table).cast()
+
+
+def _days_since_1970(year: Value, month: Value, day: Value) -> Value:
+    is_early = (month < 3).cast()
+    years, months = year - is_early, month - 3 + is_early * 12  # from March
+    return _start_of(years) + (months * 153 + 2) // 5 + day - (1 + _EPOCH_FROM_MARCH)
+
+
+def _month_of(days: Value) -> Value:
+    """January is 0."""
+    day = (days + _EPOCH_FROM_MARCH) % _ERA
+    without_leap_days = day - day // 1460 + day // 36_524 - day // (_ERA - 1)
+    day_of_year = day - _start_of(without_leap_days // 365)
+    return ((day_of_year * 5 + 2) // 153 + 2) % 12
+
+
+def _start_of(years: Value) -> Value:
+    """The days in so many years."""
+    return years * 365 + years // 4 - years // 100 + years // 400

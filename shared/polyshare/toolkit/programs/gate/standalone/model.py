@@ -1,0 +1,220 @@
+"""Puts the steps for raw columns before a model, and the labels and the flag after it."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import numpy as np
+import onnx
+from onnx import compose, helper, version_converter
+
+from polyshare.toolkit.data.conversion import Conversion, Input
+from polyshare.toolkit.data.raw_columns import RawColumn
+from polyshare.toolkit.data.rules import Rules
+from polyshare.toolkit.data.windows import IRREGULAR, Window
+from polyshare.toolkit.inference.answers import unused_name
+from polyshare.toolkit.inference.tensors import Tensor
+from polyshare.toolkit.programs.gate.standalone import categories, dates, numbers, words
+from polyshare.toolkit.programs.gate.standalone.graph import ML, Graph, Value
+from polyshare.toolkit.programs.onnx_files.graph_builder import KINDS
+
+SCHEMA = "polyshare/standalone/1"
+_OPSET, _ML_OPSET, _IR = 20, 2, 9  # the first that split and match strings
+_INNER = "model/"
+
+
+@dataclass(frozen=True)
+class Plan:
+    """What the file takes and answers."""
+
+    columns: Sequence[RawColumn]
+    conversion: Conversion
+    outputs: Sequence[Tensor]  # of the predictor
+    rules: Rules
+
+    def name_of(self, output: str) -> str:
+        """An output can't have the name of a column."""
+        return unused_name(output, [column.name for column in self.columns])
+
+    def description(self) -> dict[str, Any]:
+        found = {
+            "schema": SCHEMA,
+            "inputs": [column.description(self.conversion.options) for column in self.columns],
+            "outputs": list(map(self._described, self.outputs)),
+            "refused": self.name_of("refused"),
+        }
+        window = self.conversion.window
+        return found | {"window": window.rows} if window else found
+
+    def _described(self, output: Tensor) -> dict[str, Any]:
+        names = self.rules.get("classes") or self.rules.get("targets") or []
+        found = {"name": self.name_of(output.name), "dtype": output.dtype}
+        return found | {"columns": names} if output.width == len(names) > 1 else found
+
+
+def build(inner: onnx.ModelProto, plan: Plan) -> onnx.ModelProto:
+    """The standalone model. It changes `inner`."""
+    if next(one.version for one in inner.opset_import if one.domain in ("", "ai.onnx")) < _OPSET:
+        inner = version_converter.convert_version(inner, _OPSET)
+    domains = {one.domain: one.version for one in inner.opset_import}
+    graph = Graph(domains | {ML: max(domains.get(ML, 0), _ML_OPSET)})
+    feed, is_refused = _inputs(graph, plan)
+
+    compose.add_prefix_graph(inner.graph, _INNER, inplace=True)
+    for name, value in feed.items():
+        value.apply("Identity", called=_INNER + name)
+    graph.nodes += inner.graph.node
+    graph.constants += inner.graph.initializer
+    _add_outputs(graph, plan, [one.name.removeprefix(_INNER) for one in inner.graph.output], is_refused)
+
+    answers = "windows" if plan.conversion.window else "rows"
+    inputs = [_tensor(one.name, "float64" if one.kind == "number" else "string", ["rows"]) for one in plan.columns]
+    outputs = [_tensor(plan.name_of(one.name), one.dtype, [answers, *one.shape[1:]]) for one in plan.outputs]
+    outputs.append(_tensor(plan.name_of("refused"), "bool", [answers]))
+    nodes = _needed(graph.nodes, {output.name for output in outputs})
+    used = {name for node in nodes for name in node.input}
+    constants = [one for one in graph.constants if one.name in used or one.name.startswith(_INNER)]
+    opsets = [helper.make_opsetid(domain, version) for domain, version in graph.domains.items()]
+    whole = helper.make_graph(nodes, "standalone", inputs, outputs, constants)
+    model = helper.make_model(whole, opset_imports=opsets, ir_version=max(inner.ir_version, _IR))
+    helper.set_model_props(model, {"polyshare": json.dumps(plan.description(), ensure_ascii=False)})
+    return model
+
+
+def _inputs(graph: Graph, plan: Plan) -> tuple[dict[str, Value], Value]:
+    """The model's inputs, and whether each of their rows is refused."""
+    conversion, window = plan.conversion, plan.conversion.window
+    blocks = _encoded(graph, plan) if conversion.encoding else _named(graph, plan)
+    needs_values = not window.takes_missing if window else plan.rules.get("refuses_nan")
+    for wanted in conversion.inputs:
+        block = blocks[wanted["name"]]
+        if wanted["dtype"] != "string" and not wanted["dtype"].startswith("float"):
+            graph.flag((~block.cast(wanted["dtype"]).cast().equals(block)).any())
+        elif wanted["dtype"] != "string" and needs_values:
+            graph.flag(block.is_nan().any())
+
+    times = _times(graph, plan, window) if window and window.time else None
+    rows = Value(graph, plan.columns[0].name).apply("Shape")
+    is_refused = graph.flagged(graph.exact(False).apply("Expand", rows))
+    if window:
+        positions = _positions(rows, window)
+        is_refused = is_refused.apply("Gather", positions).any()
+        if times:
+            is_refused |= _spans_gap(times.apply("Gather", positions), window)
+        order = [0, 2, 1] if window.by_column else [0, 1, 2]
+        blocks = {name: x.apply("Gather", positions).apply("Transpose", perm=order) for name, x in blocks.items()}
+    return {wanted["name"]: _fitted(blocks[wanted["name"]], wanted) for wanted in conversion.inputs}, is_refused
+
+
+def _encoded(graph: Graph, plan: Plan) -> dict[str, Value]:
+    """The only input of a model that has an encoding [rows, features]."""
+    conversion, options = plan.conversion, plan.conversion.options
+    places = {id(feature): at for at, feature in enumerate(conversion.encoding)}
+    encoded = [column for column in plan.columns if id(column.features[0]) in places]
+    numeric = [column for column in encoded if column.kind == "number"]
+    others = [column for column in encoded if column.kind != "number"]
+    blocks = [_numbers(graph, numeric, plan)] if numeric else []
+    for column in others:
+        cells = Value(graph, column.name)
+        if column.kind == "text":
+            blocks.append(words.features_of(cells, column))
+        else:
+            blocks.append((categories if column.kind == "category" else dates).features_of(cells, column, options))
+    order = [places[id(feature)] for column in (*numeric, *others) for feature in column.features]
+    x = graph.joined(blocks)
+    return {conversion.inputs[0]["name"]: x if order == sorted(order) else x.take(np.argsort(order))}
+
+
+def _named(graph: Graph, plan: Plan) -> dict[str, Value]:
+    """The inputs of a model that encodes its columns itself, each as [rows, columns]."""
+    found = {}
+    if numeric := [column for column in plan.columns if column.kind == "number"]:
+        block = _numbers(graph, numeric, plan)
+        found = {column.name: block.take([at]) for at, column in enumerate(numeric)}
+    for wanted in plan.conversion.inputs:
+        if wanted["dtype"] == "string":
+            own = (column for column in plan.columns if column.input is wanted)
+            found[wanted["name"]] = graph.joined([_texts(graph, column, plan).column() for column in own])
+    return found
+
+
+def _texts(graph: Graph, column: RawColumn, plan: Plan) -> Value:
+    reader = dates if column.kind == "datetime" else categories
+    texts: Value = reader.texts_of(Value(graph, column.name), column, plan.conversion.options)
+    return texts
+
+
+def _numbers(graph: Graph, columns: Sequence[RawColumn], plan: Plan) -> Value:
+    features = [feature for column in columns for feature in column.features]
+    block = graph.joined([Value(graph, feature["column"]).column() for feature in features])
+    checked = plan.rules.get("preprocessing")
+    return numbers.features_of(block, features, plan.conversion.options, checked.get("tied", {}) if checked else {})
+
+
+def _fitted(block: Value, wanted: Input) -> Value:
+    inner = [size or 1 for size in wanted["shape"][1:]]
+    return block.cast(wanted["dtype"]).shaped(-1, *inner)
+
+
+def _times(graph: Graph, plan: Plan, window: Window) -> Value:
+    """The time of each reading: in seconds, or as its column counts."""
+    found = graph.value(0)
+    for column in (column for column in plan.columns if column.name in window.time):
+        cells = Value(graph, column.name)
+        found += cells if column.kind == "number" else dates.read(cells, column, plan.conversion.options).instants()
+    graph.flag(found.is_nan())
+    return found
+
+
+def _positions(rows: Value, window: Window) -> Value:
+    """The readings of each full window [windows, its rows]."""
+    graph = rows.graph
+    starts = graph.exact(0).apply("Range", rows.take(0, axis=0) - graph.exact(window.rows - 1), graph.exact(1))
+    return starts.column() + graph.exact(np.arange(window.rows))
+
+
+def _spans_gap(times: Value, window: Window) -> Value:
+    """Whether the times of each window have a step unlike those of the training, or else unlike each other."""
+    steps = times.take(np.arange(1, window.rows)) - times.take(np.arange(window.rows - 1))
+    least, most = steps.by_row("ReduceMin"), steps.by_row("ReduceMax")
+    if not (window.steps or window.interval):
+        return (least <= 0) | (most > least * IRREGULAR)
+    shortest, longest = window.steps or [window.interval or 0] * 2
+    return (least <= 0) | (least < shortest / IRREGULAR) | (most > longest * IRREGULAR)
+
+
+def _add_outputs(graph: Graph, plan: Plan, own: Sequence[str], is_refused: Value) -> None:
+    """A refused row gets NaN and empty texts, so that a caller who forgets the flag doesn't take it for an answer."""
+    found = {name: Value(graph, _INNER + name) for name in own}
+    if len(plan.outputs) > len(own):  # the predictor adds the label to a network's scores
+        best = found[own[0]].apply("ArgMax", axis=1, keepdims=0)
+        found["label"] = graph.exact(plan.rules["classes"]).apply("Gather", best)
+    for output in plan.outputs:
+        if output.dtype.startswith("float"):
+            is_refused |= found[output.name].is_nan().apply("Flatten").any()
+    for output in plan.outputs:
+        value, name = found[output.name], plan.name_of(output.name)
+        mask = is_refused.shaped(-1, *[1] * (len(output.shape) - 1))
+        if output.dtype == "string":
+            value = mask.choose("", value)
+        elif output.dtype.startswith("float"):
+            value = mask.choose(graph.exact(np.array(np.nan, output.dtype)), value)
+        value.apply("Identity", called=name)
+    is_refused.apply("Identity", called=plan.name_of("refused"))
+
+
+def _needed(nodes: Sequence[onnx.NodeProto], names: set[str]) -> list[onnx.NodeProto]:
+    """The model's own nodes, and those of ours that the outputs with these names depend on."""
+    kept = []
+    for node in reversed(nodes):
+        if node.output[0] in names or node.output[0].startswith(_INNER):
+            kept.append(node)
+            names.update(node.input)
+    return kept[::-1]
+
+
+def _tensor(name: str, dtype: str, shape: Sequence[int | str | None]) -> onnx.ValueInfoProto:
+    return helper.make_tensor_value_info(name, KINDS[dtype], shape)

@@ -1,0 +1,68 @@
+"""Columns of numbers, as polyshare.toolkit.data.converters.Numbers reads them. All columns form one block."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from polyshare.toolkit.data import bounds
+from polyshare.toolkit.data.cells import time_units, words
+from polyshare.toolkit.data.options import Options
+from polyshare.toolkit.programs.gate.standalone.graph import ML, Value
+
+Features = Sequence[Mapping[str, Any]]
+_CODE_ROUNDING = 1e-9  # of a code for a gap that has passed float32 and JSON
+_TIE_ROUNDING = 1e-6  # of float32
+_SHARE_MARGIN = 2  # a share of 1 or more is real up to this multiple of the training's largest
+
+
+def features_of(block: Value, features: Features, options: Options, tied: Mapping[str, float | None]) -> Value:
+    """The numbers [rows, columns] with their gaps filled. `tied` has the values of columns that may not change."""
+    names = [feature["column"] for feature in features]
+    block = _without_codes(block, [words.missing_numbers(options.for_column(name)) for name in names])
+    size = abs(block)
+    is_refused = size.equals(np.inf) | _is_error_code(block, features, options)
+
+    if any(feature.get("unit") == "%" for feature in features):  # 12 can't mean 12%
+        is_refused |= size >= list(map(_least_percentage, features))
+    units = list(map(options.trained.unix_unit, names))
+    for other in time_units.PER_SECOND if any(units) else ():
+        spans = [time_units.span(other) if unit not in (None, other) else (np.nan, np.nan) for unit in units]
+        earliest, latest = zip(*spans, strict=True)
+        is_refused |= (block >= earliest) & (block <= latest)
+    if tied:  # such columns may be mixed up
+        constants = np.array([tied.get(name) for name in names], float)
+        is_refused |= abs(block - constants) > _TIE_ROUNDING * np.abs(constants)
+
+    block.graph.flag(is_refused.any())
+    return block.is_nan().choose([feature.get("missing", np.nan) for feature in features], block)
+
+
+def _without_codes(block: Value, codes: Sequence[Sequence[float]]) -> Value:
+    """NaN instead of each column's codes for a gap, such as -999."""
+    for code in sorted({code for own in codes for code in own}):
+        with np.errstate(over="ignore"):
+            forms = {code, float(np.float32(code))}
+        for form in sorted(forms):
+            by_column = [form if code in own else np.nan for own in codes]
+            block = (abs(block - by_column) <= _CODE_ROUNDING * abs(form)).choose(np.nan, block)
+    return block
+
+
+def _is_error_code(block: Value, features: Features, options: Options) -> Value:
+    lowest, highest = zip(*map(bounds.limits, features), strict=True)
+    is_far = (block < lowest) | (block > highest)
+    is_code = abs(block) >= (np.inf if options.is_valid(bounds.HUGE) else bounds.HUGE)
+    if codes := sorted({float(np.float32(code)) for code in bounds.CODES if not options.is_valid(code)}):
+        table = {"keys_floats": codes, "values_int64s": [1] * len(codes), "default_int64": 0}
+        is_code |= block.cast("float32").apply("LabelEncoder", domain=ML, **table).cast("bool")
+    return is_far & is_code
+
+
+def _least_percentage(feature: Mapping[str, Any]) -> float:
+    """The size from which a number is no share, but a percentage without its sign."""
+    if feature.get("unit") != "%":
+        return np.inf
+    return float(max(1, _SHARE_MARGIN * max(map(abs, feature.get("bounds") or [1]))))

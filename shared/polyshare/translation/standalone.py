@@ -1,0 +1,39 @@
+"""Has the gate add standalone.onnx to a translation (polyshare.toolkit.programs.gate.standalone)."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import msgspec
+
+from polyshare.domain.translations import STANDALONE
+from polyshare.errors import Invalid
+from polyshare.translation import certify, untrusted_files
+from polyshare.translation.certificate import Certificate, Standalone
+from polyshare.translation.dialogue import Dialogue
+from polyshare.translation.runs import MAX_JSON, Runs, TranslationFailed
+
+_LARGEST_MODEL = 512 * 1024**2  # bytes; the gate holds it several times
+
+
+def add(runs: Runs, gate: Dialogue, document: Certificate, result: Path, charset: str | None) -> Standalone:
+    """Put the file and its test into the folder `result`, beside model.onnx. A failure leaves the translation valid."""
+    if document.processing or document.inputs.image:
+        return Standalone(reason="the model takes no table")
+    if document.onnx.data or document.onnx.size > _LARGEST_MODEL:
+        return Standalone(reason=f"the model has over {_LARGEST_MODEL >> 20} MiB")
+    reading = {"charset": charset} if charset else {}
+    files = {
+        "model.onnx": result / "model.onnx",
+        "rules.json": runs.write("standalone-rules.json", document.rules()),
+        "json": runs.write("standalone-request.json", {"do": "standalone", "reading": reading}),
+    }
+    try:
+        answer = gate.ask(files, ["json"], optional=STANDALONE, alone=True)
+        found = untrusted_files.decode(answer["json"], MAX_JSON, Standalone)
+    except (TranslationFailed, Invalid) as error:
+        return Standalone(reason=f"it could not be built: {error.message}"[:1000])
+    if not answer.keys() >= set(STANDALONE):
+        return Standalone(reason=found.reason)
+    model, _ = (answer[name].rename(result / name) for name in STANDALONE)
+    return msgspec.structs.replace(found, file=certify.file_of(model, result))

@@ -1,0 +1,58 @@
+"""Answers a CSV file as a device does: with standalone.onnx, a stock runtime, and no code of polyshare."""
+
+import csv
+import io
+import json
+from datetime import datetime
+
+import numpy as np
+import onnxruntime
+
+_GAPS = {"", "NA", "NaN", "null"}
+_TRUTHS = {"false": 0, "true": 1}
+_OTHER_DATES = ("%Y/%m/%d", "%d.%m.%Y")
+
+
+def run(file, columns):
+    """The outputs for lists of cells by column. The file's metadata say which of them are numbers."""
+    session = onnxruntime.InferenceSession(file)
+    described = json.loads(session.get_modelmeta().custom_metadata_map["polyshare"])
+    feed = {
+        column["name"]: np.array(
+            [_typed(cell, column["kind"]) for cell in columns[column["name"]]],
+            float if column["kind"] == "number" else object,
+        )
+        for column in described["inputs"]
+    }
+    return {output.name: array for output, array in zip(session.get_outputs(), session.run(None, feed), strict=True)}
+
+
+def columns_of(text):
+    header, *rows = csv.reader(io.StringIO(text))
+    return dict(zip(header, zip(*rows, strict=True), strict=True))
+
+
+def difference(found, expected):
+    """Describe how the file's outputs differ from the predictor's; empty if they don't."""
+    if found["refused"].any():
+        return f"standalone.onnx flags the rows {np.flatnonzero(found['refused'])[:9]}"
+    for name, array in expected.items():
+        if name not in found:  # the place of a window
+            continue
+        is_close = array.dtype.kind == "f" and np.allclose(found[name], array, 1e-5, 1e-5 * np.abs(array).max())
+        if not is_close and found[name].tolist() != array.tolist():
+            return f"standalone.onnx gives the {name} {found[name][:5]} instead of {array[:5]}"
+    return ""
+
+
+def _typed(cell, kind):
+    if not isinstance(cell, str):
+        return cell
+    if kind == "number":
+        return np.nan if cell in _GAPS else float(_TRUTHS.get(cell, cell))
+    for form in _OTHER_DATES if kind.startswith("date") else ():
+        try:
+            return datetime.strptime(cell, form).date().isoformat()
+        except ValueError:
+            continue
+    return cell
