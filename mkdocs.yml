@@ -24,6 +24,7 @@ nav:
       - docs/tutorials/pytorch-to-server.md
       - docs/tutorials/sensor-to-server.md
       - docs/tutorials/bucket-to-fleet.md
+      - docs/tutorials/model-to-device.md
       - docs/tutorials/join-a-team.md
       - docs/install.md
       - docs/concepts.md
@@ -96,6 +97,7 @@ nav:
           - docs/reference/translators.md
           - docs/reference/descriptions.md
           - docs/reference/certificate.md
+          - docs/reference/standalone.md
           - docs/reference/predictions.md
           - docs/reference/model-server.md
       - Trust and privacy:

@@ -37,6 +37,7 @@ BENCHES = (
     "predict",
     "run_tables",
     "windows",
+    "standalone",
     "evaluate",
     "tables",
     "jobs",

@@ -16,7 +16,7 @@ from polyshare.client.proofs.ledger import proof_source, trusted
 from polyshare.client.untranslated import why_untranslated
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Kind, reference_of
-from polyshare.domain.translations import STANDALONE
+from polyshare.domain.translations import without_standalone
 from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, PolyshareError, Undecided
 from polyshare.ledger.record import Record
 from polyshare.ports import TrustRoot
@@ -118,6 +118,7 @@ class CopiedRegistry:
     policy: Policy
     onnx: bool
     progress: Progress
+    paths: tuple[str, ...] = ()  # if only some files are wanted
 
     def trust_root(self) -> TrustRoot:
         """Raises Misconfigured if the profile pins no ledger."""
@@ -126,7 +127,7 @@ class CopiedRegistry:
     def describe(self, ref: str) -> str:
         """A text that differs between followers whose copies must not be mixed up."""
         root = self.trust_root()
-        return f"{ref} {'onnx' if self.onnx else 'files'} {root.chain_id} {root.registry.hex()}"
+        return " ".join([ref, "onnx" if self.onnx else "files", str(root.chain_id), root.registry.hex(), *self.paths])
 
     def check(self, ref: str) -> AssetDocument:
         """The proven document of a reference. Raises Revoked, or as `documents.check` does."""
@@ -175,7 +176,7 @@ class CopiedRegistry:
         if self.onnx:
             document = self.translation(document)
         folder = folder_of(document.id)
-        only = _for_predictor(document) if self.onnx else []
+        only = self.paths or for_predictor(document)
         reading.fetch_asset(  # the policy decides below, with a newer proof
             self.connection, document, folder, only, part="main", force=True, progress=self.progress, allow_revoked=True
         )
@@ -219,10 +220,11 @@ def required(trust_root: TrustRoot | None) -> TrustRoot:
     return trust_root
 
 
-def _for_predictor(translation: AssetDocument) -> list[str]:
-    """The paths of its files without the second copy of the model, which is for devices. Empty if it has none."""
-    paths = [file.path for file in files_of(translation)]
-    return [path for path in paths if path not in STANDALONE] if STANDALONE[0] in paths else []
+def for_predictor(document: AssetDocument) -> list[str]:
+    """The paths to fetch of a translation that has files for devices. Empty, for all files, of any other asset."""
+    paths = [file.path for file in files_of(document)] if document.kind == Kind.TRANSLATION.label else []
+    needed = without_standalone(paths)
+    return needed if needed != paths else []
 
 
 def _copy(folder: Path, report: Report, policy: Policy) -> Copy:

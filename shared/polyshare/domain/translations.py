@@ -2,7 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 STANDALONE = ("standalone.onnx", "standalone.json")  # the model that takes raw columns; its description and test
 OTHER_ANSWERS = "other_answers"  # a field of a checkpoint's or a smaller model's translation, if its examples differ
 REFUTES = "refutes"  # a field of a translation that failed its examples: the digest of its ONNX file
 REFUTED = "the examples of its owner refute it"  # the reason of a revocation
+
+
+def without_standalone(paths: Iterable[str]) -> list[str]:
+    """The files that polyshare's own predictions use. Those for devices are only a second copy of model.onnx."""
+    found = list(paths)
+    return [path for path in found if path not in STANDALONE] if "model.onnx" in found else found

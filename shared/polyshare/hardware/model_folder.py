@@ -6,6 +6,7 @@ from pathlib import Path
 
 import msgspec
 
+from polyshare.domain.translations import STANDALONE
 from polyshare.errors import Invalid
 from polyshare.toolkit.model_files.formats import PRETRAINED_PROCESSOR
 from polyshare.toolkit.rules import Rules
@@ -24,7 +25,7 @@ def companions(model: Path) -> list[Path]:
 def rules_of(model: Path) -> Rules:
     """How files become the model's inputs, if its certificate is beside it."""
     path = model.with_name("certificate.json")
-    if not path.is_file():
+    if not path.is_file() or model.name in STANDALONE:  # that file applies the rules itself
         return {}
     return read_certificate(path).rules()
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 from pathlib import Path
 
 import msgspec
@@ -24,7 +25,7 @@ def add(runs: Runs, gate: Dialogue, document: Certificate, result: Path, charset
         return Standalone(reason=f"the model has over {_LARGEST_MODEL >> 20} MiB")
     reading = {"charset": charset} if charset else {}
     files = {
-        "model.onnx": result / "model.onnx",
+        "model.onnx": shutil.copyfile(result / "model.onnx", runs.work / "certified.onnx"),  # no result may have a link
         "rules.json": runs.write("standalone-rules.json", document.rules()),
         "json": runs.write("standalone-request.json", {"do": "standalone", "reading": reading}),
     }

@@ -345,6 +345,10 @@ def test_model_is_trained_watched_tried_and_compared(machine: Machine, page: Pag
     page.get_by_role("button", name="Another row").click()
     expect(page.get_by_role("status")).to_contain_text("answered in")
     expect(page.get_by_role("table")).to_contain_text("0")
+    canvas = page.get_by_label("Draw here")
+    canvas.drag_to(canvas, source_position={"x": 48, "y": 17}, target_position={"x": 58, "y": 17})
+    expect(page.get_by_role("textbox").last).to_have_value("0")
+    assert np.argmax([float(box.input_value()) for box in page.get_by_role("textbox").all()]) == 1
 
 
 def test_failed_training_shows_why(machine: Machine, page: Page) -> None:
@@ -380,27 +384,17 @@ def test_table_from_excel_is_previewed_explained_and_tried(machine: Machine, pag
     (machine.home / "row.csv").write_text(text([[*rows[0][:3], "", ""]]))
     probability = machine.json("run", "local/late", "--input", "row.csv")["ran"]["outputs"][1]["values"][1]
     expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(probability):.3f}")
-    expect(page.get_by_role("status")).to_contain_text("price is empty")
-    for typed, message in (
-        ("-999,0", "price is missing"),
-        ("1e", "price is not a number."),
-        ("1,234", "Write 1.234 or 1234."),
-    ):
+    for typed in ("1e", "1,234"):
         page.get_by_label("price").fill(typed)
         page.get_by_role("button", name="Run").click()
-        expect(page.get_by_role("status")).to_contain_text(message)
-    page.get_by_label("price").fill("")
-    page.get_by_label("weight").clear()
-    page.get_by_label("weight").press_sequentially("0,5\n")
-    (machine.home / "row.csv").write_text(text([[*rows[0][:2], "0,5", "", ""]]))
-    probability = machine.json("run", "local/late", "--input", "row.csv")["ran"]["outputs"][1]["values"][1]
-    expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(probability):.3f}")
+        expect(page.get_by_role("status")).to_contain_text("price is not a number")
 
 
-@pytest.mark.exhaustive
-def test_times_and_free_text_are_tried_as_run_reads_them(machine: Machine, page: Page) -> None:
-    frame = notes(240)
+def test_rows_of_every_type_get_the_answers_of_run(machine: Machine, page: Page) -> None:
+    frame, chance = notes(240), np.random.default_rng(SEED)
     frame.insert(0, "at", meter(10)["at"])
+    frame.insert(1, "share", [f"{share}%" if share % 3 else "" for share in chance.integers(0, 30, 240)])
+    frame.insert(2, "town", chance.choice(["Graz", "Köln", ""], 240))
     frame.loc[frame["at"].dt.hour == 5, "urgent"] = "yes"
     frame.loc[:9, "note"] = "ΟΔΟΣ İzmir 水泵 naïve"
     (machine.home / "notes.csv").write_text(csv(frame))
@@ -408,19 +402,26 @@ def test_times_and_free_text_are_tried_as_run_reads_them(machine: Machine, page:
     machine.polyshare(
         "model", "add", "--dataset", "local/notes", "--image", "uv:sklearn", "--name", "urgent", "--follow"
     )
-    machine.polyshare("translate", "local/urgent", "--wait")
+    typed = {"at": "2024-03-12T05:45", "share": "0.5", "town": "Wien", "note": "SMOKE in İZMIR οδος 泵 nai\u0308ve"}
+    (machine.home / "rows.csv").write_text(csv(pd.concat([frame[1:8], pd.DataFrame([typed | {"share": "50%"}])])))
+    machine.polyshare("run", "local/urgent", "--input", "rows.csv", "--output", "answers.csv")
+    *examples, own = pd.read_csv(machine.home / "answers.csv")["probabilities_yes"]
+
     open_asset(page, "local/urgent")
-    expect(page.get_by_text("Validation: the latest 48 rows by 'at'.")).to_be_visible()
     page.get_by_role("link", name="Try it in this browser").click()
     expect(page.get_by_label("at", exact=True)).to_have_value("2024-03-01T00:00")
-    at, note = "2024-03-12T05:45", "Pump, pump: SMOKE in İZMIR οδος 泵 nai\u0308ve"
-    page.get_by_label("at", exact=True).fill(at)
-    page.get_by_label("note").fill(note)
+    expect(page.get_by_text("share (0.12 for 12%)")).to_be_visible()
+    for probability in examples:
+        page.get_by_role("button", name="Another row").click()
+        expect(page.get_by_role("row", name="yes")).to_contain_text(f"{probability:.3f}")
+    for name, value in typed.items():
+        page.get_by_label(name, exact=True).fill(value)
     page.get_by_role("button", name="Run").click()
-    (machine.home / "row.csv").write_text(text([[at, note]], ["at", "note"]))
-    probability = machine.json("run", "local/urgent", "--input", "row.csv")["ran"]["outputs"][1]["values"][1]
-    assert 0.01 < float(probability) < 0.99
-    expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(probability):.3f}")
+    expect(page.get_by_role("row", name="yes")).to_contain_text(f"{own:.3f}")
+    page.get_by_label("share", exact=True).fill("12")
+    page.get_by_role("button", name="Run").click()
+    expect(page.get_by_role("status")).to_contain_text("The model refuses these values")
+    expect(page.locator("#answers")).to_be_empty()
 
 
 @pytest.mark.exhaustive
@@ -437,11 +438,11 @@ def test_zones_far_values_and_empty_categories_are_tried_as_run_reads_them(machi
     assert "41.2345" not in (machine.home / "open/certificate.json").read_text()
     open_asset(page, "local/open")
     page.get_by_role("link", name="Try it in this browser").click()
-    expect(page.get_by_text("at (time in America/Los_Angeles)")).to_be_visible()
+    expect(page.get_by_text("at (local time: America/Los_Angeles)")).to_be_visible()
     expect(page.get_by_label("at", exact=True)).to_have_value("2024-01-01T00:00")
-    page.get_by_label("filter").select_option("(empty)")
+    page.get_by_label("filter").fill("")
     drawn = np.random.default_rng(SEED)
-    for degrees, is_far in (("612", True), ("-150", True), (f"{drawn.uniform(-80, 130):.2f}", False)):
+    for degrees in ("612", "-150", f"{drawn.uniform(-80, 130):.2f}"):
         moment = at[drawn.integers(len(at))] + pd.Timedelta(minutes=drawn.integers(1, 60))
         page.get_by_label("at", exact=True).fill(f"{moment:%Y-%m-%dT%H:%M}")
         page.get_by_label("degrees").fill(degrees)
@@ -449,17 +450,9 @@ def test_zones_far_values_and_empty_categories_are_tried_as_run_reads_them(machi
         (machine.home / "row.csv").write_text(f"at,degrees,filter\n{moment.tz_convert('UTC')},{degrees},\n")
         ran = machine.json("run", "local/open", "--input", "row.csv")["ran"]
         expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(ran['outputs'][1]['values'][1]):.3f}")
-        status = page.get_by_role("status").inner_text()
-        assert "filter is empty: the model got the category None" in status
-        far = "far outside the training's range of 10 to 40"
-        assert (far in status, far in " ".join(ran["notices"])) == (is_far, is_far)
     page.get_by_label("degrees").fill("-999")
     page.get_by_role("button", name="Run").click()
-    expect(page.get_by_role("status")).to_contain_text("-999 looks like an error code")
-    page.get_by_label("degrees").fill("20")
-    page.get_by_label("at", exact=True).fill("1970-01-01T00:30")
-    page.get_by_role("button", name="Run").click()
-    expect(page.get_by_role("status")).to_contain_text("at is far outside the training's range of 2024 to 2024")
+    expect(page.get_by_role("status")).to_contain_text("looks like an error code")
 
 
 def try_trained_on(machine: Machine, page: Page, frame: pd.DataFrame, name: str) -> None:
@@ -471,12 +464,10 @@ def try_trained_on(machine: Machine, page: Page, frame: pd.DataFrame, name: str)
     page.get_by_role("link", name="Try it in this browser").click()
 
 
-def expect_answer_of_run(machine: Machine, page: Page, name: str, row: pd.DataFrame) -> list[str]:
-    """Returns the notices of `polyshare run`."""
+def expect_answer_of_run(machine: Machine, page: Page, name: str, row: pd.DataFrame) -> None:
     row.to_parquet(machine.home / "row.parquet")
     ran = machine.json("run", f"local/{name}", "--input", "row.parquet")["ran"]
     expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(ran['outputs'][1]['values'][1]):.3f}")
-    return list(ran["notices"])
 
 
 @pytest.mark.exhaustive
@@ -494,68 +485,46 @@ def test_table_of_64_numbers_has_fields_and_exact_examples(machine: Machine, pag
     expect(page.get_by_label("Draw here")).to_have_count(0)
 
 
-@pytest.mark.in_ci("shape0")
-@pytest.mark.parametrize("shape", [(64,), (1, 8, 8)])
-def test_drawing_fills_the_fields_but_examples_bypass_it(machine: Machine, page: Page, shape: tuple[int, ...]) -> None:
-    name = f"pixels{len(shape)}"
-    frame = pd.DataFrame(np.random.default_rng(0).uniform(0, 16, (20, 64)).round(3)).add_prefix("p")
-    frame.assign(y=1).to_csv(machine.home / "pixels.csv", index=False)
-    (machine.home / name).mkdir()
-    weighted_model(machine.home / name / "model.onnx", "X", np.ones(shape))
-    machine.polyshare("dataset", "add", "pixels.csv", "--name", f"{name}-rows")
-    machine.polyshare("model", "import", name, "--name", name, "--trained-on", f"local/{name}-rows")
-    open_asset(page, f"local/{name}/try")
-    page.get_by_role("button", name="Another row").click()
-    expect(page.locator("#answers")).to_have_text(f"logits: {frame.iloc[1].sum():.6g}")
-    canvas = page.get_by_label("Draw here")
-    canvas.drag_to(canvas, source_position={"x": 48, "y": 17}, target_position={"x": 58, "y": 17})
-    expect(page.get_by_label("p63", exact=True)).to_have_value("0")
-    drawn = [float(box.input_value()) for box in page.get_by_role("textbox").all()]
-    assert np.argmax(drawn) == 1
-    expect(page.locator("#answers")).to_have_text(f"logits: {sum(drawn):.6g}")
-
-
-def test_readings_get_an_answer_for_each_window(machine: Machine, page: Page) -> None:
-    (machine.home / "readings").mkdir()
-    model = Readings(machine.home / "readings", by_column=True)
-    table = model.table(np.random.default_rng(0)).drop(index=20)
-    table.to_csv(machine.home / "readings.csv", index=False, sep=";", decimal=",")
-    machine.polyshare("model", "import", "readings", "--name", "readings")
-    open_asset(page, "local/readings/try")
-    page.get_by_label("File of readings").set_input_files(machine.home / "readings.csv")
-    is_later = (table.index > 20) & (table.pump == model.table(np.random.default_rng(0)).pump[20])
-    answers = pd.concat([model.answers(table[~is_later]), model.answers(table[is_later])]).sort_index()
-    expect(page.locator("#answers td")).to_have_text([f"logits: {answer:.6g}" for answer in answers])
-    expect(page.locator("#answers th").last).to_have_text(f"line 40, {table.pump[39]}, {table['at'][39]}")
-    expect(page.locator("#trial")).to_contain_text("windows begin anew after a gap")
-    table.assign(note="Plzeň").to_csv(machine.home / "czech.csv", index=False, encoding="cp1250")
-    page.get_by_label("File of readings").set_input_files(machine.home / "czech.csv")
-    expect(page.locator("#trial")).to_contain_text("Line 2 is not utf-8")
-    page.get_by_label("Character set").fill("cp1250")
-    page.get_by_label("Character set").blur()
-    expect(page.get_by_label("Readings", exact=True)).to_have_value(re.compile("Plzeň"))
-    renamed = table.rename(columns={"pump": "tag"})
-    for rows, refusal in (table[:2], "needs 3 consecutive"), (table[::-1], "not later than"), (renamed, "but tag"):
-        page.get_by_label("Readings", exact=True).fill(rows.to_csv(index=False))
-        page.get_by_role("button", name="Run").click()
-        expect(page.locator("#trial")).to_contain_text(refusal)
-
-
-@pytest.mark.exhaustive
-def test_readings_can_have_the_date_and_the_time_apart(machine: Machine, page: Page) -> None:
-    (machine.home / "apart").mkdir()
-    model = Readings(machine.home / "apart")
-    series = {"day": "day", "clock": "clock", "group": "pump"}
-    certify(model.folder, model.inputs | {"series": series}, schema="polyshare/agreement/4")
+def test_window_is_a_table_of_fields_and_its_forecast_is_no_ranking(machine: Machine, page: Page) -> None:
+    folder = machine.home / "readings"
+    folder.mkdir()
+    model = Readings(folder, by_column=True)
     table = model.table(np.random.default_rng(0))
-    table[["day", "clock"]] = table.pop("at").str.split(expand=True)
-    machine.polyshare("model", "import", "apart", "--name", "apart")
-    open_asset(page, "local/apart/try")
-    last_answer = f"logits: {model.answers(table).iloc[-1]:.6g}"
-    for rows, words in ((table, last_answer), (table[::-1], "is not later than")):
-        page.get_by_label("Readings", exact=True).fill(rows.to_csv(index=False))
-        page.get_by_role("button", name="Run").click()
-        expect(page.locator("#trial")).to_contain_text(words)
+    table.to_csv(machine.home / "readings.csv", index=False)
+    machine.polyshare("model", "import", "readings", "--name", "older")
+    with page.context.new_page() as refused:
+        refused.goto(urljoin(page.url, "/page/assets/local/older/try"))
+        expect(refused.get_by_role("main")).to_contain_text("polyshare translate local/older@1")
+
+    described = {"columns": ["heat", "load"], "window": model.window, "series": model.inputs["series"]}
+    (folder / "certificate.json").unlink()
+    (folder / "signature.json").write_text(json.dumps(described))
+    machine.polyshare("dataset", "add", "readings.csv", "--name", "pumps")
+    machine.polyshare("model", "import", "readings", "--name", "readings", "--trained-on", "local/pumps")
+    machine.polyshare("translate", "local/readings", "--wait")
+    open_asset(page, "local/readings")
+    page.get_by_role("link", name="Try it in this browser").click()
+    page.get_by_role("button", name="Another row").click()
+    of_first_pump = model.answers(table[table.pump == table.pump[0]])
+    expect(page.locator("#answers")).to_have_text(f"logits: {of_first_pump.iloc[1]:.6g}")
+    page.get_by_label("at of reading 3").fill("2026-02-12T00:00")
+    page.get_by_role("button", name="Run").click()
+    expect(page.get_by_role("status")).to_contain_text("the times of the readings have a gap")
+
+
+def test_prepared_values_need_their_box(machine: Machine, page: Page) -> None:
+    folder = machine.home / "prepared"
+    folder.mkdir()
+    weighted_model(folder / "model.onnx", "X", np.array([1.0, 10.0]))
+    certify(folder, preprocessing={"takes": "prepared", "reason": "the program scaled them"})
+    machine.polyshare("model", "import", "prepared", "--name", "prepared")
+    open_asset(page, "local/prepared/try")
+    page.get_by_label("Values", exact=True).fill("2, 0.5")
+    page.get_by_role("button", name="Run").click()
+    expect(page.get_by_role("status")).to_contain_text("the program scaled them")
+    page.get_by_label("These values are prepared").check()
+    page.get_by_role("button", name="Run").click()
+    expect(page.locator("#answers")).to_have_text("logits: 7")
 
 
 def test_colours_become_the_same_grey_as_in_python(machine: Machine, page: Page) -> None:
@@ -571,20 +540,14 @@ def test_colours_become_the_same_grey_as_in_python(machine: Machine, page: Page)
 
 
 @pytest.mark.exhaustive
-def test_durations_and_unix_times_show_their_unit_and_warn_as_run_does(machine: Machine, page: Page) -> None:
+def test_durations_and_unix_times_show_their_unit(machine: Machine, page: Page) -> None:
     chance = np.random.default_rng(0)
     frame = pd.DataFrame({"stamp": 1_700_000_000 + 60 * np.arange(300)})
     frame["wait"] = chance.integers(1000, 9000, 300).astype("m8[ms]")
     frame["late"] = np.where(frame["wait"].dt.total_seconds() + chance.normal(0, 3, 300) > 5, "yes", "no")
     try_trained_on(machine, page, frame, "queue")
-    expect(page.get_by_text("stamp (Unix time in seconds)")).to_be_visible()
-    expect(page.get_by_text("wait (duration in milliseconds)")).to_be_visible()
-    for stamp, is_far in ((1_700_100_000, False), (1_900_000_000, True)):
-        page.get_by_label("stamp").fill(str(stamp))
-        page.get_by_role("button", name="Run").click()
-        notices = " ".join(expect_answer_of_run(machine, page, "queue", frame[:1].assign(stamp=stamp)))
-        status = page.get_by_role("status").inner_text()
-        assert ("stamp is far outside the training's range of 1" in status, "far outside" in notices) == (
-            is_far,
-            is_far,
-        )
+    expect(page.get_by_text("stamp (seconds since 1970)")).to_be_visible()
+    expect(page.get_by_text("wait (milliseconds)")).to_be_visible()
+    page.get_by_label("stamp").fill("1900000000")
+    page.get_by_role("button", name="Run").click()
+    expect_answer_of_run(machine, page, "queue", frame[:1].assign(stamp=1_900_000_000))

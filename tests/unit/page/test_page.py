@@ -12,6 +12,7 @@ import sqlalchemy as sa
 
 from harness.clients.page_requests import EVIL, get, send, tab
 from harness.fakes.runner import entry_of
+from harness.predictions.models import certify
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.world import ADMIN, ALICE, ANONYMOUS, CAROL, READER, Files
 from polyshare.catalogue.tables import audit
@@ -109,10 +110,12 @@ def test_asset_without_files_has_a_page(http: HttpWorld) -> None:
 
 def test_model_is_tried_on_rows_whose_reading_is_noted(tmp_path: Path) -> None:
     http = HttpWorld(tmp_path, seed="tried")  # a process notes each reader of an id only once an hour
-    files = {"model.onnx": b"?", "certificate.json": b"{}", "rows.csv": b"width,kind\n3,1\n"}
+    certify(tmp_path, {"encoding": [{"column": "width"}]})
+    files = {"standalone.onnx": b"?", "standalone.json": b"{}", "rows.csv": b"width,kind\n3.25,1\n"}
+    files["certificate.json"] = (tmp_path / "certificate.json").read_bytes()
     dataset = http.world.dataset(files, visibility="organisation")
     reply = get(http, f"/assets/{dataset.id}/try", READER)
-    assert (reply.status, "width" in reply.body.decode()) == (200, True)
+    assert (reply.status, "3.25" in reply.body.decode()) == (200, True)
     assert [row.subject for row in http.world.rows(sa.select(audit).where(audit.c.action == "read"))] == ["rita"]
 
 

@@ -40,7 +40,7 @@ def print_translated(result: Mapping[str, object]) -> None:
             warn(line.removeprefix(_WARNING))
     if verdict := verdict_of(result):
         echo(f"verdict: {verdict}")
-    for name in ("preprocessing", "answers"):
+    for name in ("preprocessing", "answers", "standalone"):
         if result.get(name):
             echo(f"{name}: {result[name]}")
     for line in notes:

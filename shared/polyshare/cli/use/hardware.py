@@ -24,6 +24,7 @@ from polyshare.cli.use.trust_root import pinned
 from polyshare.domain.assets import COMPLETE
 from polyshare.domain.recall import USE_ANYWAY
 from polyshare.domain.selection import few
+from polyshare.domain.translations import without_standalone
 from polyshare.errors import Invalid
 from polyshare.stack.layout import Layout
 from polyshare.toolkit.reports import Line
@@ -254,6 +255,8 @@ def _dataset_of(translation: AssetDocument) -> str | None:
 @contextmanager
 def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) -> Iterator[Path]:
     """The path of an ONNX file. An asset is fetched and verified first. `no_sandbox` says why there is none."""
+    from polyshare.client.copies import for_predictor
+
     if Path(model).is_file():
         if no_sandbox:
             raise Invalid(f"{_ONLY_TRANSLATIONS.format(no_sandbox)}: pass a name or a fetched folder, not {model}")
@@ -270,7 +273,8 @@ def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) 
         document = _runnable(client, model, no_sandbox)
         if not allow_revoked:
             document.refuse_revoked(model, USE_ANYWAY)
-        fetched = client.fetch(document, Path(folder), progress=out.progress, allow_revoked=allow_revoked)
+        only = for_predictor(document)
+        fetched = client.fetch(document, Path(folder), paths=only, progress=out.progress, allow_revoked=allow_revoked)
         if no_sandbox:
             _require_verified_translation(client.verify(folder), model, _ONLY_TRANSLATIONS.format(no_sandbox))
         _warn_of_sources(out, model, fetched.revoked_sources)
@@ -300,7 +304,7 @@ def _require_verified_translation(report: Report, model: str, rule: str) -> None
 
 
 def _onnx_files(document: AssetDocument) -> list[str]:
-    return [file.path for file in files_of(document) if file.path.endswith(".onnx")]
+    return [path for path in without_standalone(file.path for file in files_of(document)) if path.endswith(".onnx")]
 
 
 def _input_file(text: str) -> InputPath:

@@ -159,7 +159,7 @@ def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> 
         "has_more_versions": versions.cursor is not None,
         "version_summaries": summaries(call.ports, versions.assets),
         "translation": translation,
-        "runnable": status if trial.model_of(document) else translation,
+        "runnable": translation or (status if trial.model_of(document) else None),
     }
 
 

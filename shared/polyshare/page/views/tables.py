@@ -26,25 +26,23 @@ from polyshare.operations.reading.fetch_asset import read_file
 from polyshare.toolkit.data import layout
 from polyshare.toolkit.data.files.sources import BEGINNING, Source, is_clutter
 from polyshare.toolkit.reports import ReadingReport
-from polyshare.toolkit.rules import Rules
-from polyshare.translation.certificate import Feature
 
 LARGEST_WHOLE = 16 * 1024 * 1024  # bytes, of formats that can't be read from their beginning alone
 _WHOLE = (".parquet", ".pq", ".xlsx", ".xlsm", ".json", ".zip")
 _SECONDS, _KEPT = 20, 256
 _ENVIRON = {"OMP_NUM_THREADS": "1", "OPENBLAS_NUM_THREADS": "1", "ARROW_DEFAULT_MEMORY_POOL": "system"}
+Columns = dict[str, list[float | str | None]]
 
 
 class Excerpt(msgspec.Struct, frozen=True):
-    """The `cells` of a table's header and first rows, or those rows as the input `x` of a model."""
+    """The `cells` of a table's header and first rows, or those rows as the `columns` that a standalone file takes."""
 
     file: str
     cells: list[list[str]] = []
     notices: list[str] = []
     pandas: str = ""  # a call that reads the file at URL, if it is a simple one
     needs_charset: bool = False  # whether the file is in another character set than it was read with
-    encoding: list[Feature] = []
-    x: list[list[float | None]] = []
+    columns: Columns = {}
 
 
 _reading = threading.Lock()  # a function has memory for one child
@@ -56,10 +54,10 @@ def excerpt(
     caller: Caller,
     document: AssetDocument,
     sizes: Mapping[str, int],
-    rules: Rules | None = None,
+    rules: Mapping[str, Any] | None = None,
     charset: str = "",
 ) -> Excerpt | None:
-    """Of the first training table among the files in `sizes`, if there is one; with `rules`, as a model's input."""
+    """Of the first training table among the files in `sizes`, if any; with a model's `rules`, as its columns."""
     source = _first(sizes, is_dataset=document.kind == "dataset")
     if source is None:
         return None

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
-from typing import NoReturn
+from typing import TYPE_CHECKING, NoReturn
 
 import click
 
@@ -11,6 +12,9 @@ from polyshare.advice import systems
 from polyshare.cli.extension import Plain
 from polyshare.cli.output import Output, with_json
 from polyshare.serving.commands.follow import Follow, configure_logs, refuse_given, with_follow
+
+if TYPE_CHECKING:
+    from polyshare.client.copies import CopiedRegistry
 
 _INSTEAD_OF_A_LINK = (
     "Windows can't switch a link to a folder in one step. polyshare serve follows an alias here too. "
@@ -27,6 +31,7 @@ def watch(
     out: Output,
     plain: Plain,
     ref: str,
+    paths: tuple[str, ...],
     output: Path | None,
     onnx: bool,
     max_age: int | None,
@@ -40,16 +45,14 @@ def watch(
     """
     if watch:
         systems.refuse_windows("`polyshare fetch --watch`", _INSTEAD_OF_A_LINK)
-        refuse_given(("paths", "part", "force"), "does not work with --watch")
+        refuse_given(("part", "force"), "does not work with --watch")
         configure_logs(out)
-        _keep_link(ref, output, command, follow, max_age, onnx=onnx)
+        _keep_link(ref, output, command, follow, replace(follow.registry(max_age, onnx=onnx), paths=paths))
     refuse_given(("command", "interval", "fall_back", "trust"), "needs --watch")
     return plain()
 
 
-def _keep_link(
-    ref: str, path: Path | None, command: str | None, follow: Follow, max_age: int | None, *, onnx: bool
-) -> NoReturn:
+def _keep_link(ref: str, path: Path | None, command: str | None, follow: Follow, registry: CopiedRegistry) -> NoReturn:
     """Keep a link on the current version, until the process is ended."""
     from polyshare.domain.assets import Reference
     from polyshare.serving.copy_store import CopyStore
@@ -58,8 +61,8 @@ def _keep_link(
     from polyshare.serving.link import Link
 
     name = Reference.parse(ref).name or ref
-    link = Link(path or Path(f"{name}-onnx" if onnx else name), Hook(command, follow.interval) if command else None)
-    registry = follow.registry(max_age, onnx=onnx)
+    default = Path(f"{name}-onnx" if registry.onnx else name)
+    link = Link(path or default, Hook(command, follow.interval) if command else None)
     store = CopyStore(link.copies, registry.describe(ref))
     follower = Follower(registry, ref, store, lambda copy: copy, link.point_to, fall_back=follow.fall_back)
     follower.start(follow.interval)

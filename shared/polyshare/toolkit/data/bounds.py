@@ -1,7 +1,4 @@
-"""The limits beyond which a value is far outside the bounds that a training recorded for a feature of numbers.
-
-The functions import this module, so it needs no other package.
-"""
+"""The limits beyond which a value is far outside the bounds that a training recorded for a feature of numbers."""
 
 from __future__ import annotations
 

@@ -10,26 +10,26 @@ import math
 import resource
 import signal
 import sys
-from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from polyshare.toolkit.data import encoding, layout
+from polyshare.toolkit.data import layout, raw_columns
 from polyshare.toolkit.data.cells import numbers
 from polyshare.toolkit.data.files import formats, header, sources
 from polyshare.toolkit.data.files.charsets import OtherCharset
-from polyshare.toolkit.data.inputs import Reader
+from polyshare.toolkit.data.inputs import Reader, RulesWithInputs
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import Line, ReadingReport, Topic, Unreadable, respelled
-from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.data.table import Table, texts
 
 _ROWS, _COLUMNS, _CELL = 8, 20, 60
 _CPU_SECONDS, _MEMORY = 10, 384 * 1024**2
 
 
-def excerpt(path: str, name: str, partial: bool, rules: Rules | None, charset: str | None = None) -> dict[str, Any]:
-    """The first cells; or with `rules`, the first rows of the model's input. Raises Unreadable."""
+def excerpt(
+    path: str, name: str, partial: bool, rules: RulesWithInputs | None, charset: str | None = None
+) -> dict[str, Any]:
+    """The first cells; or with `rules`, the first rows as the model's raw columns. Raises Unreadable."""
     splits = layout.tables(sources.find(Path(path), name), ReadingReport())
     files = splits.get("train") or splits.get("test")
     if not files:
@@ -50,17 +50,17 @@ def _first_cells(source: sources.Source, charset: str | None, *, partial: bool) 
     return {"file": source.name, "cells": list(zip(*columns, strict=True)), "notices": report.text(3), "pandas": call}
 
 
-def _first_inputs(source: sources.Source, rules: Rules, *, partial: bool) -> dict[str, Any]:
-    report = ReadingReport()
-    reader = Reader.of({**rules, "inputs": []}, report, own=not rules.get("example"))
+def _first_inputs(source: sources.Source, rules: RulesWithInputs, *, partial: bool) -> dict[str, Any]:
+    reader = Reader.of(rules, ReadingReport(), own=not rules.get("example"))
     table = reader.table(source, header.ROWS, partial=partial)
-    if not reader.encoding:
-        target = table.find(reader.target or "") or list(table.columns)[-1]
-        plain = [{"column": name} for name in table.columns if name != target and name not in table.unnamed]
-        reader = replace(reader, encoding=plain, columns=list(table.columns))
-    x = encoding.apply(reader.encoding, reader.conversion.named(table, report), reader.options, report)
-    rows = [[value if math.isfinite(value) else None for value in row] for row in x[:_ROWS].tolist()]
-    return {"file": source.name, "encoding": reader.encoding, "x": rows}
+    cells = raw_columns.cells_of(table, raw_columns.of_model(reader.conversion, table), reader.conversion)
+    count = _ROWS + (reader.window.rows if reader.window else 0)
+    columns = {name: list(map(_as_json, array[:count].tolist())) for name, array in cells.items()}
+    return {"file": source.name, "columns": columns}
+
+
+def _as_json(cell: float | str) -> float | str | None:
+    return cell if isinstance(cell, str) or math.isfinite(cell) else None
 
 
 def _pandas(source: sources.Source, table: Table) -> str:

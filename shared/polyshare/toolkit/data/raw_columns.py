@@ -63,9 +63,12 @@ def of_model(conversion: Conversion, table: Table | None) -> list[RawColumn]:
 
 
 def cells_of(table: Table, columns: Sequence[RawColumn], conversion: Conversion) -> Cells:
-    """The cells of a table, as the standalone file takes them. Raises Unreadable."""
+    """A table's cells as the standalone file takes them: of readings, those of one machine. Raises Unreadable."""
     if conversion.encoding:
         table = conversion.named(table, ReadingReport())
+        if conversion.window:
+            series = windows.series_of(table, conversion.window.group, {})
+            table = table.take(np.flatnonzero(series == series[0]))
         names = [table.need(column.name) for column in columns]
     else:
         names = conversion.input_columns(table)

@@ -123,6 +123,9 @@ export function parse(json) {
   return value
 }
 
+/** The contract of an alias's move. A proof shows that move if it is requested with this address. */
+export const addressOfMove = (move, trust) => `0x${hex(addressOf(moveRecord(move), trust))}`
+
 /** The SHA-256 of a File or Blob, in hexadecimal. Large ones are read in pieces, which Web Crypto can't do. */
 export async function hash(file) {
   if (file.size <= 2 ** 28) return hex(new Uint8Array(await crypto.subtle.digest('SHA-256', await file.arrayBuffer())))

@@ -17,6 +17,7 @@ from polyshare.api import AssetDocument
 from polyshare.client import Client
 from polyshare.client.untranslated import why_untranslated
 from polyshare.domain.assets import COMPLETE, split_path
+from polyshare.domain.translations import without_standalone
 from polyshare.integrations.mlflow.destination import Destination
 from polyshare.integrations.mlflow.plugins.connection import connect
 from polyshare.toolkit.rules import PARAMETERS
@@ -88,7 +89,7 @@ class _Loadable:
         self._document = document
         self.sizes = {file.path: file.size for file in self._client.files(document)}
         document.refuse_revoked(self._reference)  # according to the ledger, which was asked for the files
-        onnx = [path for path in self.sizes if path.endswith(".onnx") and "/" not in path]
+        onnx = [path for path in without_standalone(self.sizes) if path.endswith(".onnx") and "/" not in path]
         self._onnx = onnx[0] if len(onnx) == 1 and _MLMODEL not in self.sizes else ""
 
     def _open_translation(self, model: AssetDocument) -> None:

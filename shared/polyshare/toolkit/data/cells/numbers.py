@@ -10,11 +10,15 @@ import numpy as np
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from polyshare.toolkit.data.cells import spelling, time_units, words
+from polyshare.toolkit.data.cells import time_units, words
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import Unreadable
 from polyshare.toolkit.data.table import Cells, Table, distinct, first_with, flags
 
+_WITH_MARKS = (  # D is the decimal mark, and G the one between groups of digits
+    r"^[-+]?(?:(?:\d+|[1-9]\d{0,2}(?:[G '’]\d{3})+|[1-9]\d?(?:[G]\d\d)+[G]\d{3})(?:[D]\d*)?|[D]\d+)(?:e[-+]?\d+)?$"
+)
+_BY_MARK = {mark: _WITH_MARKS.replace("D", mark).replace("G", other) for mark, other in (".,", ",.")}
 _CURRENCY = r" ?(?:(?:us|r)?\$|[€£¥₹₽₩₺]|eur\b|usd\b|gbp\b|chf\b) ?"
 _UNIT = r"\d ?(?P<unit>%|[a-zμ°][a-zμ°/]{0,9})$"
 _LOOKS_LIKE = re.compile(
@@ -296,7 +300,7 @@ def _without_unit(values: Any, codes: np.ndarray, *, keeps_plain: bool) -> tuple
 
 def _fits(values: Any) -> tuple[np.ndarray, np.ndarray]:
     """Which texts are numbers with a decimal point, and which with a decimal comma."""
-    point, comma = (flags(pc.match_substring_regex(values, pattern)) for pattern in spelling.BY_MARK.values())
+    point, comma = (flags(pc.match_substring_regex(values, pattern)) for pattern in _BY_MARK.values())
     return point, comma
 
 

@@ -14,7 +14,7 @@ import onnx
 import onnxruntime
 import pyarrow as pa
 
-from polyshare.toolkit.data import layout, preprocessing, raw_columns, windows
+from polyshare.toolkit.data import layout, preprocessing, raw_columns
 from polyshare.toolkit.data.raw_columns import Cells
 from polyshare.toolkit.data.report import ReadingReport, Refused, Unreadable
 from polyshare.toolkit.data.rules import Rules
@@ -88,8 +88,6 @@ def _plan_and_rows(
         if tables:
             width = len(conversion.encoding or columns) * (reader.window.rows if reader.window else 1)
             table = reader.table(tables[0], min(_REAL_ROWS, _REAL_VALUES // width + 1))
-            if reader.window:
-                table = table.take(np.flatnonzero(windows.series_of(table, reader.window.group, {}) == 0))
             columns = raw_columns.of_model(conversion, table)
             real = raw_columns.cells_of(table, columns, reader.conversion)
     return model.Plan(columns, conversion, predictor.outputs, rules), real

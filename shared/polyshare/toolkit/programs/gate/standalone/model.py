@@ -50,9 +50,9 @@ class Plan:
         return found | {"window": window.rows} if window else found
 
     def _described(self, output: Tensor) -> dict[str, Any]:
-        names = self.rules.get("classes") or self.rules.get("targets") or []
-        found = {"name": self.name_of(output.name), "dtype": output.dtype}
-        return found | {"columns": names} if output.width == len(names) > 1 else found
+        by_meaning = {"classes": self.rules.get("classes", []), "targets": self.rules.get("targets", [])}
+        fitting = {key: names for key, names in by_meaning.items() if output.width == len(names) > 1}
+        return {"name": self.name_of(output.name), "dtype": output.dtype, **fitting}
 
 
 def build(inner: onnx.ModelProto, plan: Plan) -> onnx.ModelProto:
