@@ -507,7 +507,7 @@ def test_window_is_a_table_of_fields_and_its_forecast_is_no_ranking(machine: Mac
     page.get_by_role("button", name="Another row").click()
     of_first_pump = model.answers(table[table.pump == table.pump[0]])
     expect(page.locator("#answers")).to_have_text(f"logits: {of_first_pump.iloc[1]:.6g}")
-    page.get_by_label("at of reading 3").fill("2026-02-12T00:00")
+    page.get_by_label("at of reading 3", exact=True).fill("2026-02-12T00:00")
     page.get_by_role("button", name="Run").click()
     expect(page.get_by_role("status")).to_contain_text("the times of the readings have a gap")
 

@@ -121,6 +121,13 @@ class _Direct(_Eager):
         return not _calls.is_busy and not caller.startswith(torch.__path__[0]) and super().wants()
 
 
+class _AfterSample(_Eager):
+    """Calls that matter only while a sampled batch awaits its targets. Most steps of a training are later."""
+
+    def wants(self) -> bool:
+        return bool(_awaiting_targets) and super().wants()
+
+
 seen = saving.ByIdentity[Seen]()
 _kept: list[tuple[torch.nn.Module, int]] = []  # with their bytes; a program's main function drops its modules
 _awaiting_targets: list[Calls] = []  # at most one
@@ -130,7 +137,7 @@ _direct = _Direct()
 
 def watch() -> None:
     hooks.method(torch.nn.Module, "__call__", _calling, _calls)
-    hooks.method(torch.Tensor, "backward", _note_gradient, _Eager())
+    hooks.method(torch.Tensor, "backward", _note_gradient, _AfterSample())
     hooks.method(torch.nn.Module, "state_dict", note_state, _Eager())
     hooks.method(torch.nn.Module, "__init__", torch_constructions.note, _Eager())
 
@@ -158,7 +165,7 @@ def _calling(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> hooks.Aft
 
 def _note_gradient(loss: torch.Tensor, /, *_: object, **__: object) -> None:
     """The targets are in the result of a function such as mse_loss. TorchScript can't compile a wrapper."""
-    if _awaiting_targets and (operands := operands_of(loss)):
+    if operands := operands_of(loss):
         _note_loss(loss.grad_fn, *operands)
 
 
