@@ -15,12 +15,35 @@ import pytest
 @contextmanager
 def mounted(folder: Path, mebibytes: int) -> Iterator[Path]:
     """Mount an empty disk on a new folder, or skip the test."""
+    with _mounted(folder, "-t", "tmpfs", "-o", f"size={mebibytes}m,mode=700", "none"):
+        yield folder
+
+
+@contextmanager
+def mounted_ext4(folder: Path, gibibytes: int) -> Iterator[Path]:
+    """Like `mounted`, in a sparse file. So `fill` takes neither memory nor real space."""
+    image = folder.with_suffix(".ext4")
+    if not shutil.which("mkfs.ext4"):
+        pytest.skip("mkfs.ext4 is not installed")
+    make = ["mkfs.ext4", "-q", "-m0", "-Elazy_journal_init=1", str(image), f"{gibibytes}G"]
+    subprocess.run(make, capture_output=True, check=True, timeout=60)
+    try:
+        with _mounted(folder, "-o", "loop,noinit_itable", str(image)):
+            (folder / "lost+found").rmdir()
+            folder.chmod(0o700)
+            yield folder
+    finally:
+        image.unlink()
+
+
+@contextmanager
+def _mounted(folder: Path, *arguments: str) -> Iterator[None]:
     folder.mkdir(parents=True)
-    mount = ["mount", "-t", "tmpfs", "-o", f"size={mebibytes}m,mode=700", "none", str(folder)]
+    mount = ["mount", *arguments, str(folder)]
     if not shutil.which("mount") or subprocess.run(mount, capture_output=True, check=False, timeout=30).returncode:
         pytest.skip("a small disk can't be mounted here: that takes root")
     try:
-        yield folder
+        yield
     finally:
         subprocess.run(["umount", "--lazy", str(folder)], check=True, timeout=30)
 

@@ -15,8 +15,9 @@ from botocore.config import Config
 from botocore.exceptions import ClientError, ConnectionError, HTTPClientError
 
 from harness.machines.machine import Machine, wait_until
-from harness.machines.small_disk import fill, mounted
+from harness.machines.small_disk import fill, mounted, mounted_ext4
 from polyshare.errors import PolyshareError, TooLarge
+from polyshare.store.disk import free_bytes
 from polyshare.store.volumes import list_volumes
 
 pytestmark = pytest.mark.slow
@@ -143,3 +144,45 @@ def test_a_disk_without_its_reserve_is_named(small_disk: Machine) -> None:
         add(small_disk, "new", 1000)
     filler.unlink()
     small_disk.polyshare("revoke", recalled, "--reason", "wrong")
+
+
+@pytest.fixture
+def roomy_disk(tmp_path: Path) -> Iterator[Machine]:
+    with mounted_ext4(tmp_path / "data", 50), Machine(tmp_path).running() as machine:
+        yield machine
+
+
+def test_recalls_work_after_a_program_has_claimed_all_space_at_once(roomy_disk: Machine) -> None:
+    machine, filler = roomy_disk, roomy_disk.layout.data / "filler"
+    recalled = [add(machine, "recalled", 1000) for _ in range(2)]
+    with machine.client() as client:
+        client.create_token("leaked")
+        fill(filler)
+        assert not client.revoke_token("leaked").tokens
+        client.revoke(recalled[0], reason="wrong")
+        machine.kill("store")  # SeaweedFS measures its disk at its start, and then only once a minute
+        client.revoke(recalled[1], reason="wrong")
+        assert all(client.status(asset).revoked for asset in recalled)
+        with pytest.raises(TooLarge, match="disk is full"):
+            add(machine, "new", 1000)
+        filler.unlink()
+        wait_until(lambda: free_bytes(str(machine.layout.volumes)))
+        add(machine, "new", 1000)
+
+
+@pytest.mark.exhaustive
+def test_recall_on_a_disk_that_was_claimed_during_a_stop_reaches_the_journal(roomy_disk: Machine) -> None:
+    machine, filler = roomy_disk, roomy_disk.layout.data / "filler"
+    recalled = add(machine, "recalled", 1000)
+    machine.polyshare("down")
+    fill(filler)
+    machine.up()
+    machine.polyshare("fetch", recalled, "-o", "fetched")
+    machine.polyshare("revoke", recalled, "--reason", "wrong")
+    machine.polyshare("down")
+    filler.unlink()
+    for path in machine.layout.data.glob(f"{machine.layout.database.name}*"):
+        path.unlink()
+    machine.polyshare("rebuild")
+    machine.up()
+    assert machine.json("status", recalled)["revoked"]

@@ -241,7 +241,7 @@ def test_restarted_store_on_a_slow_disk_reads_as_soon_as_it_is_ready(slow, tmp_p
     delay = "--inject=fsync:delay_enter=100ms"
     slow_disk = ["strace", "-Df", "--seccomp-bpf", "--output=/dev/null", "-efsync", delay]
     command = weed.command
-    monkeypatch.setattr(weed, "command", lambda *arguments: [*slow_disk, *command(*arguments)])
+    monkeypatch.setattr(weed, "command", lambda *arguments, **options: [*slow_disk, *command(*arguments, **options)])
     with serving(tmp_path) as second:
         assert second.store().get(Bucket.BLOBS, "org/kept") == b"kept"
 

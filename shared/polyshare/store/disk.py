@@ -34,8 +34,7 @@ def free_bytes(folder: str) -> int:
 
 def is_starved(folder: str) -> bool:
     """Whether the disk is so full that a store in this folder writes nothing."""
-    space = Space.of(Path(folder))
-    return space.free < space.store_minimum
+    return Space.of(Path(folder)).is_starved
 
 
 def remote_free_bytes(url: str) -> int | None:

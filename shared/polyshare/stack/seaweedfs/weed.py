@@ -3,6 +3,9 @@
 One process runs master, volume server, filer and S3, and listens only on this machine. To prevent access without an S3
 key, internal HTTP ports are closed or require signed tokens, and gRPC ports require a client certificate. S3 keys are
 in a file that SeaweedFS reloads on SIGHUP.
+
+The process is `weed mini`, which has no option to write with less than 1% of its disk free. Recalls need the journal,
+so `weed server` replaces it on such a disk. That takes 2 seconds longer to start, and 14 seconds longer to stop.
 """
 
 from __future__ import annotations
@@ -24,12 +27,16 @@ from polyshare.stack.listening import HOST, answers
 from polyshare.stack.processes import Service, Spawn
 from polyshare.stack.seaweedfs.program import find_weed, remember_build
 from polyshare.stack.seaweedfs.webhook import PATH
+from polyshare.store.reserve import Space
 
 REGION = "us-east-1"
 BUCKETS = {"blobs": "polyshare-blobs", "journal": "polyshare-journal", "inbox": "polyshare-inbox"}
 INBOX_ROLE = "arn:aws:iam::000000000000:role/inbox"
-_PARTS = ("master", "volume", "filer", "s3", "admin")
+_SERVER_PARTS = ("master", "volume", "filer", "s3")
+_PARTS = (*_SERVER_PARTS, "admin")
 PORTS = tuple(name for part in _PARTS for name in (f"weed_{part}", f"weed_{part}_grpc"))
+_MINI = ("mini", "-admin.ui=false")
+_SERVER = ("server", "-s3", "-master.peers=none", "-volume.minFreeSpace=0", "-volume.preStopSeconds=1")
 _INDEX = "filerldb2"  # the folder of the filer's LevelDB
 _MOST_VOLUMES = 100_000
 _MEMORY = "400MiB"  # soft memory limit of the Go runtime
@@ -43,18 +50,24 @@ def service(layout: Layout, keyring: Keyring, ports: Mapping[str, int], function
 
 def configured_service(layout: Layout, ports: Mapping[str, int]) -> Service:
     """The SeaweedFS service with its existing configuration files."""
-    read: dict[str, int] = {}
+    keys_changed = 0
+    is_mini = True
 
     def start(spawn: Spawn) -> subprocess.Popen[bytes]:
+        nonlocal keys_changed, is_mini
         remove_sockets(ports)
         _recover_index(layout)
-        read["at"] = identities_path(layout).stat().st_mtime_ns
-        return spawn(command(layout, ports), environ(layout))
+        keys_changed = identities_path(layout).stat().st_mtime_ns
+        is_mini = not _space(layout).is_tight
+        return spawn(command(layout, ports, is_mini=is_mini), environ(layout))
 
     def look(process: subprocess.Popen[bytes]) -> None:
+        nonlocal keys_changed
+        if _needs_other_command(_space(layout), is_mini=is_mini):
+            process.kill()  # this loses nothing, and the supervisor restarts it
         changed = identities_path(layout).stat().st_mtime_ns
-        if changed != read["at"]:
-            read["at"] = changed
+        if changed != keys_changed:
+            keys_changed = changed
             process.send_signal(signal.SIGHUP)
 
     return Service(
@@ -65,6 +78,19 @@ def configured_service(layout: Layout, ports: Mapping[str, int]) -> Service:
         stop_seconds=20,
         look=look,
     )
+
+
+def _space(layout: Layout) -> Space:
+    """Without the sizes of files, which take too long for each tick."""
+    disk = shutil.disk_usage(layout.volumes)
+    return Space(disk.total, disk.free)
+
+
+def _needs_other_command(space: Space, *, is_mini: bool) -> bool:
+    """The two limits differ, so that a disk near one of them causes only one restart."""
+    if space.is_starved:  # the other command could not start, and this one still serves reads
+        return False
+    return space.free < space.store_minimum if is_mini else not space.is_tight
 
 
 def environ(layout: Layout) -> dict[str, str]:
@@ -102,17 +128,17 @@ def identities_path(layout: Layout) -> Path:
     return layout.store / "conf" / "s3.json"
 
 
-def command(layout: Layout, ports: Mapping[str, int]) -> list[str]:
+def command(layout: Layout, ports: Mapping[str, int], *, is_mini: bool = True) -> list[str]:
     """SeaweedFS's command line, without secrets. Raises Misconfigured if SeaweedFS is not installed."""
     listening = [
         flag
-        for part in _PARTS
+        for part in (_PARTS if is_mini else _SERVER_PARTS)
         for flag in (f"-{part}.port={ports[f'weed_{part}']}", f"-{part}.port.grpc={ports[f'weed_{part}_grpc']}")
     ]
     return [
         find_weed(layout),
         "-logtostderr=true",
-        "mini",
+        *(_MINI if is_mini else _SERVER),
         f"-dir={layout.volumes}",
         f"-ip={HOST}",
         f"-ip.bind={HOST}",
@@ -124,7 +150,6 @@ def command(layout: Layout, ports: Mapping[str, int]) -> list[str]:
         # By default, the free space limits the number of volumes. Writes need a new one while theirs is vacuumed.
         f"-volume.max={_MOST_VOLUMES}",
         "-webdav=false",
-        "-admin.ui=false",
         "-s3.port.iceberg=0",
         "-s3.port.lance=0",
         "-s3.autoCreateBucket=false",
