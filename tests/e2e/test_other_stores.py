@@ -15,6 +15,7 @@ from harness.machines.machine import Machine, polyshare_command, wait_until
 from harness.paths import ROOT
 from harness.samples.folders import write
 from harness.servers.stores import KINDS, emulating, new_name
+from polyshare.operations.inbox.sources import SINCE
 from polyshare.ports import Bucket
 from polyshare.store.probe import as_store
 
@@ -216,3 +217,12 @@ def test_a_later_start_names_a_store_that_does_not_answer(tmp_path):
         registry.polyshare("down", expect=None)
     assert "waits for its object store" in started.stdout
     assert f"{azurite.origin}" in started.stderr
+
+
+@pytest.mark.exhaustive
+def test_a_file_that_arrives_before_the_first_sweep_counts_as_new(emulator, tmp_path):
+    registry = Registry(tmp_path, emulator("azurite"))
+    registry.environ["POLYSHARE_SWEEP_SECONDS"] = "3600"
+    with registry.running():
+        registry.store.put(Bucket.INBOX, "local/sales.csv", b"shop,amount\n1,2\n")
+        assert registry.store.head(Bucket.INBOX, SINCE), "the first sweep would take the file for an old one"

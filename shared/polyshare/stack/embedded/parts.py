@@ -24,6 +24,7 @@ from polyshare.ledger.proofs.prover import newest_header
 from polyshare.ledger.record import trust_root as read_trust_root
 from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import Rpc
+from polyshare.operations.inbox.drops import start_time
 from polyshare.operations.recovery.outdated import OutdatedDatabase, check_database
 from polyshare.sandbox.choose import TRUST_ALL
 from polyshare.settings import Settings
@@ -165,7 +166,7 @@ class Stack:
             self._write_settings()
             self.supervisor.start(self._functions(), self._runner())
         settings = Settings.read({"POLYSHARE_SETTINGS": str(self.layout.settings)})
-        _refuse_outdated_database(settings)
+        _prepare_registry(settings, has_own_store=not self.has_embedded_store)
         token = self.keyring.read("event_token")
         if self.address is not None:
             self.supervisor.start(caddy.service(self.layout, self.address, self.ports, self.functions_port))
@@ -474,11 +475,14 @@ def _forget_comparison(database: str) -> None:
         set_compared(connection, None)
 
 
-def _refuse_outdated_database(settings: Settings) -> None:
+def _prepare_registry(settings: Settings, *, has_own_store: bool) -> None:
     """Raises OutdatedDatabase. During an outage of the store, the functions wait for the comparison instead."""
     with closing(build(settings)) as ports:
         try:
             check_database(ports)
+            if has_own_store:  # its users need no key of ours, so their files can arrive before the first sweep
+                with suppress(Misconfigured):  # the registry also works without its inbox
+                    start_time(ports)
         except OutdatedDatabase:
             raise
         except Unavailable:
