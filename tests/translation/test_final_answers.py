@@ -66,3 +66,18 @@ def test_later_readings(trainings, tmp_path, count):
             faults.append(f"{case}: {result}: {said}")
     print(counts)
     assert not faults, "\n".join(faults)
+
+
+@pytest.mark.in_ci("scaled log10")
+@pytest.mark.parametrize("ending", ["logarithm", "log1p", "scaled log10"])
+def test_logarithm_is_undone_if_many_rows_have_the_same_inputs(trainings, tmp_path, ending):
+    program = final_answers.sklearn_program(ending)
+    trained = trainings.train("sklearn", program, tmp_path, write=final_answers.write_ratings)
+    assert outcome(trainings, trained) == ("right", "")
+
+
+@pytest.mark.exhaustive
+def test_power_of_unscaled_answers_is_a_missing_step(trainings, tmp_path):
+    program = final_answers.sklearn_program("scaled log10").replace("df[['cost']]", "df[['cost']] / df[['b']].values")
+    result, said = outcome(trainings, trainings.train("sklearn", program, tmp_path, write=final_answers.write_measures))
+    assert (result, "undo a step on its target" in said) == ("refused", True)

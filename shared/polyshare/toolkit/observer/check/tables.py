@@ -71,8 +71,19 @@ def _add_target(
 ) -> None:
     target.add(outcome, model, others, data.columns, transformers, rows if data.is_complete else None)
     if outcome.target and outcome.target["form"] != "column":
-        located = quantities.Located(np.arange(len(rows.own)), rows.places()) if rows else None
-        quantities.add(outcome, model, others, transformers, located)
+        quantities.add(outcome, model, others, transformers, _located(rows, model))
+
+
+def _located(rows: Match | None, model: Model) -> quantities.Located | None:
+    """None if equal inputs have different targets, as ratings do. Such inputs are no copies of one registered row."""
+    targets = model.received.target
+    if rows is None or targets is None:
+        return None
+    places = rows.places()
+    known = [(place, y) for place, y in zip(places, targets.columns[0], strict=False) if place >= 0]
+    if len(set(known)) > len(dict(known)):
+        return None
+    return quantities.Located(np.arange(len(rows.own)), places)
 
 
 def _raw_rows(received: list[Column], raw: list[Column], sample: Sample) -> tuple[np.ndarray, dict[str, np.ndarray]]:
@@ -177,7 +188,8 @@ def _places(table: RawTable, own_names: dict[Column, str]) -> dict[str, Any]:
 
 def _matched(plan: steps.Plan, received: dict[Column, np.ndarray], found: Finding, *, is_complete: bool) -> Outcome:
     """`received` has the values that the model or a step got from each column."""
-    after = f" after {', '.join(applied.transformer.kind for applied in plan.used)}" if plan.used else ""
+    kinds = dict.fromkeys(applied.transformer.kind for applied in plan.used)
+    after = f" after {', '.join(kinds)}" if kinds else ""
     columns: Sequence[dict[str, Any]] = []
     if len(plan.columns) <= MAX_WIDTH:
         columns = [

@@ -20,7 +20,7 @@ _MIN_FOUND = 0.9  # the share of a quantity's values that a column in the same u
 # numpy is not observed, so only the source shows that a program computes with its model's answers.
 _ANSWERS = r"(?:[\w.]*predict\w*|model|net)\([^()]*\)|\w*(?:pred|hat)\w*"
 _UNSCALED = r"\s*(?:\w+\.inverse_transform\()?"
-_INVERTS = re.compile(rf"exp(m1)?\({_UNSCALED}({_ANSWERS})\s*[).\[]|\*\*\s*({_ANSWERS})|({_ANSWERS})\s*\*\s*\w")
+_INVERTS = re.compile(rf"exp(m1)?\({_UNSCALED}({_ANSWERS})\s*[).\[]|\*\*{_UNSCALED}({_ANSWERS})|({_ANSWERS})\s*\*\s*\w")
 _UNSCALES = re.compile(r"\.(inverse_transform|scale_|var_|data_max_|data_range_|max_abs_)\b")
 
 
