@@ -467,3 +467,58 @@ def test_doubt_explains_a_refusal_and_a_description_settles_it(trainings, tmp_pa
 def test_attribute_of_a_pickled_module_is_left_out(trainings, tmp_path):
     trained = trainings.train("torch", torch_program(save="net.point = 0.3; torch.save(net, out + '/n.pt')"), tmp_path)
     assert "the attribute point" in read_certificate(trainings.translate(trained)[1].certificate).model.left_out
+
+
+@pytest.mark.exhaustive
+def test_dummies_without_names_get_no_recipe_for_scaling(trainings, tmp_path):
+    prepare = (
+        "import pandas as pd; df = pd.read_csv(data + '/kilns.csv')\n"
+        "x = pd.get_dummies(df[['heat', 'clay', 'state']]).to_numpy('float32') - 1; rows = x, np.ones((len(x), 3))"
+    )
+    trained = trainings.train(
+        "tensorflow", ways.KERAS.format(prepare=prepare, save=ways.KERAS_SAVES["keras"]), tmp_path
+    )
+    with pytest.raises(Refused, match=r"takes prepared values.*\(see docs/recipes.md"):
+        trainings.translate(trained)[0].predict(trained.own["x"])
+
+
+@pytest.mark.exhaustive
+def test_reason_names_each_kind_of_step_once(trainings, tmp_path):
+    prepare = (
+        "X = df[['heat', 'clay', 'note']].copy()\nfor name in ('clay', 'note'): X[name] = step(LabelEncoder(), X[name])"
+    )
+    program = ways.SKLEARN.format(prepare=prepare, save=ways.SKLEARN_SAVES["dict"])
+    (model,) = trainings.train("sklearn", program, tmp_path).observed
+    assert model["preprocessing"]["reason"].count("LabelEncoder") == 1
+
+
+FINE_TUNING = """
+import csv, os, sys, torch
+sys.path.append({packages!r})
+from transformers import BertConfig, BertForSequenceClassification, BertTokenizer
+notes = [row["note"] for row in csv.DictReader(open(os.environ["SM_CHANNEL_TRAIN"] + "/kilns.csv"))]
+words = "[PAD] [UNK] [CLS] [SEP] [MASK] dry wet thin glazed old".split()
+tokenizer = BertTokenizer(vocab={{word: at for at, word in enumerate(words)}})
+sizes = dict(hidden_size=8, num_hidden_layers=1, num_attention_heads=1, intermediate_size=8, initializer_range=1.0)
+torch.manual_seed(0)
+model = BertForSequenceClassification(BertConfig(vocab_size=len(words), **sizes))
+optimizer = torch.optim.Adam(model.parameters(), 0.01)
+batch = tokenizer(notes, padding=True, return_tensors="pt")
+for _ in range(3):
+    optimizer.zero_grad()
+    model(**batch, labels=torch.tensor([int("wet" in note) for note in notes])).loss.backward()
+    optimizer.step()
+for part in (model.eval(), tokenizer):
+    part.save_pretrained(os.environ["SM_MODEL_DIR"])
+{ending}
+"""
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("ending", ["", "model(**batch)"], ids=["only trained", "predicts"])
+def test_fine_tuned_transformer_is_compared_with_its_live_model(trainings, residents, tmp_path, ending):
+    translator = residents.prepare("uv:translator-torch").programs.parent  # the trainer's lacks transformers
+    program = FINE_TUNING.format(packages=str(next(translator.glob("venv/lib/*/site-packages"))), ending=ending)
+    predictor, made = trainings.translate(trainings.train("torch", program, tmp_path))
+    assert predictor.preprocessing == "raw"
+    assert read_certificate(made.certificate).answers.live

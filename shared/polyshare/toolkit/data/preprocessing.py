@@ -82,7 +82,11 @@ def _warnings(rules: Rules) -> list[str]:
 
 def _recipe(checked: PreprocessingRules) -> str:
     """The start of a reference to the recipe that fits the training's inputs; empty if none does."""
-    if COMPUTED in checked["reason"] or any(column.get("filled") for column in checked.get("columns", ())):
+    columns = checked.get("columns", ())
+    is_guessed = len(columns) > 1 and not any(column.get("name") for column in columns)
+    if is_guessed:  # the observer can't tell which raw column each value is from
+        return ""
+    if COMPUTED in checked["reason"] or any(column.get("filled") for column in columns):
         return '"Filled gaps and dummy columns" in '
     return '"Scaling by hand" in ' if checked.get("apart") else ""
 
