@@ -147,4 +147,6 @@ def as_parameters(values: Mapping[str, object]) -> dict[str, str]:
 
 
 def _as_keyword(name: str, value: str) -> str:
+    if value in ("true", "false"):
+        return f"{name}={value.capitalize()}"
     return f"{name}={json.dumps(value, ensure_ascii=False)}"

@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 import polyshare
 from harness.worlds.served_model import REF, ROWS, call
 from polyshare.client import Client
+from polyshare.serving.model import _as_keyword, as_parameters
 from polyshare.toolkit.data.report import as_typed, respelled
 
 UNSURE = ROWS[0] | {"shipped": "03/04/2024"}
@@ -45,6 +46,11 @@ def test_python_has_keyword_arguments(late):
     with pytest.raises(polyshare.Invalid, match='with dates="dmy" or dates="mdy"'):
         model.predict(UNSURE)
     assert Client().predict(REF, UNSURE, dates="dmy").records() == model.predict(PLAIN).records()
+
+
+def test_python_has_its_own_truth_values():
+    assert respelled("pass --param prepared=true", _as_keyword) == "pass prepared=True"
+    assert as_parameters({"prepared": True}) == {"prepared": "true"}
 
 
 def test_http_has_the_query(late):
