@@ -23,6 +23,7 @@ WORK_ERASED = "work files erased"  # of an erased asset: those of the trainings 
 PRUNED = "pruned"  # erased only to free its space, which needs no purge
 TRANSLATION_REGISTERED, NOT_TRANSLATED = "translation registered", "not translated"
 WITHHELD, CONFIRMED = "readers withheld", "row values confirmed"  # of a model that contains values of its data
+REVOKED_EARLIER = "revoked earlier"  # of a failed translation whose examples have refuted others
 LONGEST_NAME = 32
 
 Text = str | sa.ColumnElement[str]

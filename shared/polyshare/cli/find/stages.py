@@ -19,6 +19,7 @@ _OF_ALL: _Words = {
     "revoked on ledger": "revocation recorded on the ledger",
     "translation registered": "translation to ONNX requested",
     "not translated": "not translated to ONNX",
+    "revoked earlier": "the examples refute the model's earlier translation, which is now REVOKED",
     "interrupted": "interrupted; saving the checkpoints",
     "purged": "removed from the disk",
     "rebuilt": "restored by polyshare rebuild",

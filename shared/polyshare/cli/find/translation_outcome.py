@@ -27,9 +27,14 @@ def print_translation_of(client: Client, found: Status) -> None:
     if translation is None:
         return
     try:
-        print_translated(result_of(client.document(translation)))
+        document = client.document(translation)
     except (Erased, NotFound):
         echo("the translation to ONNX is not available")
+        return
+    if document.revoked:
+        echo(f"{style('the translation to ONNX is REVOKED', fg='red', bold=True)}: {document.revoked.reason}")
+    else:
+        print_translated(result_of(document))
 
 
 def print_translated(result: Mapping[str, object]) -> None:

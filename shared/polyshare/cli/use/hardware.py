@@ -239,6 +239,8 @@ def _runnable(client: Client, ref: str, no_sandbox: str | None) -> AssetDocument
             document = client.translation(document) or document
         if document.kind != "translation" and len(_onnx_files(document)) != 1:
             raise Invalid(why_untranslated(document, ref))
+    if document.kind == "translation" and document.state == "failed":
+        raise Invalid(f"the translation of {ref} failed: {document.reason}")
     if document.kind == "translation" and document.state not in COMPLETE:
         raise Invalid(f"the translation of {ref} is not ready ({document.state}): see polyshare status {document.id}")
     if len(_onnx_files(document)) != 1:

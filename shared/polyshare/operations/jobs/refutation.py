@@ -13,6 +13,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.assets import Asset, find_assets
 from polyshare.catalogue.files import file_rows
 from polyshare.catalogue.jobs import job_of
+from polyshare.catalogue.stages import REVOKED_EARLIER, add_stage_once
 from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, State
@@ -34,8 +35,10 @@ def revoke_refuted(connection: sa.Connection, ports: Ports, failed: Asset) -> No
     if owner := _refuting_owner(connection, failed, ports.clock.now()):
         digest = _result(failed)[REFUTES]
         for other in _of_same_model(connection, failed):
-            if other.state == State.TRANSLATED and _is_alike(connection, other, failed, digest):
+            is_in_use = other.state == State.TRANSLATED and other.revoked is None
+            if is_in_use and _is_alike(connection, other, failed, digest):
                 lock_and_revoke(connection, ports, owner, other.id, REFUTED)
+                add_stage_once(connection, failed.id, REVOKED_EARLIER, ports.clock.now())
 
 
 def why_refuted(connection: sa.Connection, new: Asset, digest: str, result: Mapping[str, Any], now: float) -> str:

@@ -4,7 +4,11 @@ import re
 
 import pytest
 
+from harness.worlds.manual_job import ManualJob
+from harness.worlds.scored_models import STORED
 from polyshare.cli import main
+from polyshare.domain.hashing import digest_bytes
+from polyshare.domain.translations import REFUTED, REFUTES
 
 HASH = re.compile(r"[0-9a-f]{40}")
 
@@ -79,3 +83,34 @@ def test_status_of_a_model_says_why_it_has_no_translation(server, alice, run):
     alice.cancel(translation)
     world.settle()
     assert f"the translation to ONNX failed: {alice.status(translation).reason}" in run("status", model, "--follow")
+
+
+def test_status_says_that_examples_have_revoked_a_translation(server, run, capsys):
+    world = server.world
+    model = world.imported({"model.onnx": (STORED / "model.onnx").read_bytes()}, metadata={"framework": "onnx"}).id
+    examples = world.dataset({"examples.csv": b"a,polyshare_answer\n1,2\n"}).id
+    world.post("translate", "/", {"model": model})
+    ManualJob(world).complete({"model.onnx": b"onnx"}, outcome="translated", metadata={"agreement": "agrees"})
+    assert "verdict: agrees" in run("status", model)
+    refuting = world.post("translate", "/", {"model": model, "example": examples}).id
+    refutes = {REFUTES: str(digest_bytes(b"onnx"))}
+    ManualJob(world).complete({}, outcome="failed", reason="other answers", metadata=refutes)
+    world.settle()
+    assert main(["status", refuting, "--follow"]) == 1
+    assert "earlier translation, which is now REVOKED" in capsys.readouterr().out
+    shown = run("status", model)
+    assert f"the translation to ONNX is REVOKED: {REFUTED}" in shown
+    assert "verdict" not in shown
+
+
+@pytest.mark.parametrize("command", [("run", "--input", "row.csv"), ("conform",), ("fetch", "--onnx")], ids=" ".join)
+def test_uses_of_a_failed_translation_give_its_reason(server, capsys, tmp_path, monkeypatch, command):
+    world = server.world
+    model = world.imported({"model.pkl": b"weights"}, metadata={"framework": "sklearn"}).id
+    world.post("translate", "/", {"model": model})
+    ManualJob(world).complete({}, outcome="failed", reason="a threshold is missing")
+    world.settle()
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "row.csv").write_text("a\n1\n")
+    assert main([command[0], model, *command[1:]]) != 0
+    assert "a threshold is missing" in capsys.readouterr().err
