@@ -150,8 +150,8 @@ def sklearn_program(ending, inputs=INPUTS[0], fit=FITS[0], folder="."):
 
 def has_weak_evidence(name):
     """Shuffled ratings without names or a registered target: by their counts, recoded columns can fit as well."""
-    is_computed = name[0] in ("derived classes", "bins", "in hundreds", "logarithm of a ratio")
-    return is_computed and name[1:3] == ("write_ratings", INPUTS[1])
+    computed = ("derived classes", "bins", "in hundreds", "logarithm", "log1p", "scaled log10", "logarithm of a ratio")
+    return name[0] in computed and name[1:3] == ("write_ratings", INPUTS[1])
 
 
 def cases(rounds):
