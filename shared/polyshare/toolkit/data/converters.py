@@ -364,10 +364,12 @@ def numbers_of(
         others = others[truths < 0]
     if len(others) and name not in map(table.find, options.numbers):
         what = "number with the unit of the others" if found.unit else "number"
+        problem = f"{table.where(others[0], name)} is not a {what} ({counted(len(others), 'such cell')})"
+        if options.prepared and np.isnan(values).all():
+            raise Unreadable(f"{problem}. Prepared values are numbers: encode this column as the training program does")
         raise Unreadable(
-            f"{table.where(others[0], name)} is not a {what} ({counted(len(others), 'such cell')}). Correct it, or "
-            f"read such cells as missing with --param numbers={as_typed(name)}. For a training, there are also "
-            f"categories={as_typed(name)} and drop={as_typed(name)}"
+            f"{problem}. Correct it, or read such cells as missing with --param numbers={as_typed(name)}. For a "
+            f"training, there are also categories={as_typed(name)} and drop={as_typed(name)}"
         )
     return values
 

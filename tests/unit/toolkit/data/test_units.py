@@ -183,3 +183,13 @@ def test_row_of_formats_is_no_reading(tmp_path, formats):
 def test_time_is_found_under_its_unit(tmp_path, name):
     rows = "".join(f"{at * 0.7:.2f},{at * 7 % 31},{at * 11 % 53}.5\n" for at in range(200))
     assert read(tmp_path, f"{name},a,y\n{rows}")[0].rules["series"]["time"] == name
+
+
+def test_texts_among_prepared_values_need_the_programs_codes(tmp_path):
+    rules = rules_of(tmp_path, np.arange(50) % 7 + 0.5)
+    with pytest.raises(
+        Unreadable, match=r"Prepared values are numbers: encode this column as the training program does$"
+    ):
+        first_values(rules, "a\nred\nwhite\n", prepared="true")
+    with pytest.raises(Unreadable, match="numbers=a"):
+        first_values(rules, "a\nred\nwhite\n")
