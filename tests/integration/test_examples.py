@@ -52,7 +52,7 @@ def test_the_readme_ends_with_a_prediction(machine: Machine) -> None:
     outputs = [run_block(machine, *block) for block in blocks("README.md")]
     assert "7 proven" in "".join(outputs)
     assert not re.findall(r"^(?:warning|notice).*", "".join(outputs), re.MULTILINE)
-    *_, in_python, of_own_code = outputs
+    *_, in_python, of_own_code, _ = outputs
     assert "'label': 2" in in_python
     assert re.search(r"LINE +LABEL.*\n2 +2\b", of_own_code)
 
