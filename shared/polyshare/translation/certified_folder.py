@@ -38,7 +38,7 @@ def read(folder: Path) -> Certificate | None:
 
 def description_of(document: Certificate) -> dict[str, Any]:
     inputs = document.inputs
-    stated = {
+    stated: dict[str, Any] = {
         "model": MODEL,
         "inputs": [{"name": tensor.name, **tensor.hints} for tensor in inputs.signature],
         "target": inputs.targets or inputs.target,

@@ -34,6 +34,7 @@ class RawColumn:
     categories: Sequence[str] = ()
     input: Input | None = None
     rule: Mapping[str, Any] = field(default_factory=dict)  # of polyshare.toolkit.data.text_inputs
+    positions: Sequence[int] = ()  # of its features in the encoding
 
     def description(self, options: Options) -> dict[str, Any]:
         """What a caller must know about the column, as in standalone.json."""
@@ -55,11 +56,11 @@ def of_model(conversion: Conversion, table: Table | None) -> list[RawColumn]:
     """The columns of a model that knows them by name. A `table` shows whether its readings' times are dates."""
     if not conversion.encoding:
         return [column for wanted in conversion.inputs for column in _of_input(wanted, conversion)]
-    features: dict[str, list[encoding.Feature]] = {}
-    for feature in conversion.encoding:
-        features.setdefault(feature["column"], []).append(feature)
-    found = [_encoded(name, own) for name, own in features.items()]
-    return found + [column for column in _times(conversion, table) if column.name not in features]
+    positions: dict[str, list[int]] = {}
+    for at, feature in enumerate(conversion.encoding):
+        positions.setdefault(feature["column"], []).append(at)
+    found = [_encoded(name, own, conversion.encoding) for name, own in positions.items()]
+    return found + [column for column in _times(conversion, table) if column.name not in positions]
 
 
 def cells_of(table: Table, columns: Sequence[RawColumn], conversion: Conversion) -> Cells:
@@ -83,14 +84,19 @@ def written(seconds: np.ndarray, kind: Kind) -> np.ndarray:
     return np.array(["" if text == "NaT" else text.removesuffix(".000000")[part] for text in instants], object)
 
 
-def _encoded(name: str, features: Sequence[encoding.Feature]) -> RawColumn:
-    first = features[0]
-    if kind := _KINDS.get(encoding.kind_of(first)):
-        return RawColumn(name, kind, features, [feature["equals"] for feature in features if "equals" in feature])
-    if first.get("time") == "hour":
-        return RawColumn(name, "time", features)
-    has_times = first.get("missing", 0) % 0.5 or any(feature.get("time") == "hour" for feature in features)
-    return RawColumn(name, "datetime" if has_times else "date", features)
+def _encoded(name: str, positions: Sequence[int], whole: encoding.Encoding) -> RawColumn:
+    features = [whole[at] for at in positions]
+    categories = [feature["equals"] for feature in features if "equals" in feature]
+    kind = _KINDS.get(encoding.kind_of(features[0])) or _kind_of_dates(features)
+    return RawColumn(name, kind, features, categories, positions=positions)
+
+
+def _kind_of_dates(features: Sequence[encoding.Feature]) -> Kind:
+    if features[0].get("time") == "hour":
+        return "time"
+    has_whole_days = features[0].get("missing", 0) % 0.5 == 0  # their median can lie halfway between two
+    uses_hours = any(feature.get("time") == "hour" for feature in features)
+    return "date" if has_whole_days and not uses_hours else "datetime"
 
 
 def _of_input(wanted: Input, conversion: Conversion) -> Iterator[RawColumn]:

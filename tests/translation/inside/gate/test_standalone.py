@@ -7,6 +7,7 @@ import json
 import math
 import random
 import unicodedata
+from contextlib import nullcontext
 from datetime import datetime, timedelta
 
 import numpy as np
@@ -189,6 +190,15 @@ def test_any_name_of_a_column_works_and_the_file_passes_its_own_test(tmp_path):
     test = device.described["test"]
     assert (list(test["outputs"]), device.described["refused"]) == (["features_", "refused_"], "refused_")
     assert [array.ravel().tolist() for array in device.run(**test["inputs"])] == list(test["outputs"].values())
+
+
+@pytest.mark.parametrize(("cell", "has_file"), [("-999,Graz", True), ("5,gRaZ", False)])
+def test_file_may_flag_most_real_rows_only_if_the_predictor_refuses_them(tmp_path, cell, has_file):
+    (tmp_path / "data").mkdir()
+    (tmp_path / "data/rows.csv").write_text("size,town\n" + f"{cell}\n" * 9 + "4,Graz\n")
+    encoding = [{"column": "size", "bounds": [0, 9]}, {"column": "town", "equals": "Graz"}]
+    with nullcontext() if has_file else pytest.raises(check.Impossible, match="flags most"):
+        assert Device(tmp_path, encoding, tmp_path / "data").figures["flagged_real_rows"] == 9
 
 
 def test_model_of_prepared_values_gets_no_file(tmp_path):

@@ -388,9 +388,9 @@ def test_each_door_shows_a_round_with_the_scores_that_its_caller_can_read(tmp_pa
         night(world)
         (score,) = night(world, is_good=False).scores
     assert of_admin.take() == [("alias.retrained", "acme/late@2"), ("alias.retrained", "acme/late@3")]
-    told = [event["data"]["round"] for event in of_reader.events]
-    assert [(one["outcome"], one["scores"]) for one in told] == [("promoted", []), ("not good enough", [])]
-    assert told[1]["reason"].endswith("the f1 of acme/late@3 is worse than the f1 of acme/late@2")
+    reported = [event["data"]["round"] for event in of_reader.events]
+    assert [(one["outcome"], one["scores"]) for one in reported] == [("promoted", []), ("not good enough", [])]
+    assert reported[1]["reason"].endswith("the f1 of acme/late@3 is worse than the f1 of acme/late@2")
     assert of_outsider.events == world.get("govern", f"/{NAME}/aliases", CAROL).rules == []
     pages = [tab(http, first.id, "aliases", caller) for caller in (ADMIN, READER, CAROL)]
     assert ["not good enough" in page for page in pages] == [True, True, False]

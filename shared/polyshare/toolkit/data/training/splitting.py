@@ -135,7 +135,7 @@ class Chooser:
             self._report.doubt(
                 "validation",
                 "neighbouring rows resemble each other, as in a log, so even this score may be too high. Use --param "
-                "time=COLUMN or group=COLUMN if a column tells that, or split=order to hold out the last rows",
+                "time=COLUMN or group=COLUMN if a column has that, or split=order to hold out the last rows",
             )
             return Split("they resemble each other", groups=_blocks(sum(map(len, self._tables))))
         return Split("no column tells a time or a group (--param time=COLUMN, group=COLUMN)")

@@ -91,7 +91,7 @@ def _in_rows(y: np.ndarray, choices: list[Scaled], located: Located) -> Iterator
 
 
 def _misfit(choice: Scaled, y: np.ndarray) -> float:
-    """This tells `log` from `log1p`, which differ very little for large cells."""
+    """This distinguishes `log` from `log1p`, which differ very little for large cells."""
     values = choice.unscaled(y)
     return float(np.nanmean(np.abs(values - choice.nearest(values)))) if isinstance(choice.column, Logarithm) else 0.0
 

@@ -28,6 +28,7 @@ from polyshare.toolkit.programs.gate.standalone import model, rows
 TOLERANCE = 1e-4  # of a number's size, or of its output's usual size if that is larger
 _REAL_ROWS, _REAL_VALUES = 2048, 2_000_000
 _TEST_ROWS = 5
+_FATAL = 4  # the level of ONNX Runtime's log
 
 Arrays = dict[str, np.ndarray]
 
@@ -61,8 +62,9 @@ def make(translation: Path, rules: Rules, data: Path | None, reading: dict[str, 
     made_up = _TEST_ROWS + sum(pair.compare(rows.at_edges(plan, unknown=one), "unusual") for one in (False, True))
     real_rows = max(_length(real) - length + 1, 0)
     answered = pair.compare(real, "real") if real_rows else 0
-    if answered < real_rows / 2:
-        raise Impossible("it flags most real rows")
+    flags_most = 2 * answered < real_rows
+    if flags_most and 2 * answered < _length(pair.predicted(real, np.arange(_length(real)))):
+        raise Impossible("it flags most of the real rows that the predictor answers")
 
     test = {"inputs": _as_json(tested), "outputs": _as_json(pair.run(tested)), "tolerance": TOLERANCE}
     out.with_name(f"{out.name}.onnx").write_bytes(content)
@@ -73,7 +75,7 @@ def make(translation: Path, rules: Rules, data: Path | None, reading: dict[str, 
 def _for_numbers(rules: Rules) -> Rules:
     """The rules for a caller who has read the numbers already, as the file's caller has."""
     encoding = [{key: value for key, value in one.items() if key != "unit"} for one in rules.get("encoding", [])]
-    return {**rules, "encoding": encoding, "reading": {**(rules.get("reading") or {}), "durations": {}, "header": True}}
+    return {**rules, "encoding": encoding, "reading": {**(rules.get("reading") or {}), "durations": {}}}
 
 
 def _plan_and_rows(
@@ -102,7 +104,7 @@ class _Pair:
     def run(self, cells: Cells) -> Arrays:
         """The file's outputs; none if its run fails."""
         quiet = onnxruntime.RunOptions()
-        quiet.log_severity_level = 4
+        quiet.log_severity_level = _FATAL
         try:
             found = self.session.run(None, cells, quiet)
         except Exception:  # ONNX Runtime's own errors have no common class
@@ -113,12 +115,12 @@ class _Pair:
         """The number of rows that the file answers. Raises Impossible unless the predictor gives the same answers."""
         found = self.run(cells)
         if not found:
-            if self._predicted(cells, np.arange(_length(cells))):
+            if self.predicted(cells, np.arange(_length(cells))):
                 raise Impossible(f"it fails on {origin} rows that the predictor answers")
             return 0
         answered = np.flatnonzero(~found[self.plan.name_of("refused")])
         for chosen, readings in self._groups(answered):
-            expected = self._predicted(cells, readings)
+            expected = self.predicted(cells, readings)
             if not expected:
                 raise Impossible(f"it answers {origin} rows that the predictor refuses")
             for output in self.plan.outputs:
@@ -137,7 +139,7 @@ class _Pair:
         for consecutive in np.split(answered, np.flatnonzero(np.diff(answered) > 1) + 1):
             yield consecutive, np.arange(consecutive[0], consecutive[-1] + window.rows)
 
-    def _predicted(self, cells: Cells, chosen: np.ndarray) -> Arrays:
+    def predicted(self, cells: Cells, chosen: np.ndarray) -> Arrays:
         """The predictor's outputs; none if it refuses a row."""
         columns = {name: pa.chunked_array([array[chosen]]) for name, array in cells.items()}
         table = Table("rows", columns, chosen + 1)

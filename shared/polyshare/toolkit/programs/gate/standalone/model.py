@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -35,6 +35,12 @@ class Plan:
     outputs: Sequence[Tensor]  # of the predictor
     rules: Rules
 
+    @property
+    def tied(self) -> Mapping[str, float | None]:
+        """The constant columns that the training couldn't tell apart, with their values."""
+        checked = self.rules.get("preprocessing")
+        return checked.get("tied", {}) if checked else {}
+
     def name_of(self, output: str) -> str:
         """An output can't have the name of a column."""
         return unused_name(output, [column.name for column in self.columns])
@@ -50,7 +56,8 @@ class Plan:
         return found | {"window": window.rows} if window else found
 
     def _described(self, output: Tensor) -> dict[str, Any]:
-        by_meaning = {"classes": self.rules.get("classes", []), "targets": self.rules.get("targets", [])}
+        classes, targets = self.rules.get("classes", []), self.rules.get("targets", [])
+        by_meaning: dict[str, Sequence[Any]] = {"classes": classes, "targets": targets}
         fitting = {key: names for key, names in by_meaning.items() if output.width == len(names) > 1}
         return {"name": self.name_of(output.name), "dtype": output.dtype, **fitting}
 
@@ -89,11 +96,11 @@ def _inputs(graph: Graph, plan: Plan) -> tuple[dict[str, Value], Value]:
     conversion, window = plan.conversion, plan.conversion.window
     blocks = _encoded(graph, plan) if conversion.encoding else _named(graph, plan)
     needs_values = not window.takes_missing if window else plan.rules.get("refuses_nan")
-    for wanted in conversion.inputs:
+    for wanted in (wanted for wanted in conversion.inputs if wanted["dtype"] != "string"):
         block = blocks[wanted["name"]]
-        if wanted["dtype"] != "string" and not wanted["dtype"].startswith("float"):
+        if not wanted["dtype"].startswith("float"):  # it takes only whole numbers
             graph.flag((~block.cast(wanted["dtype"]).cast().equals(block)).any())
-        elif wanted["dtype"] != "string" and needs_values:
+        elif needs_values:
             graph.flag(block.is_nan().any())
 
     times = _times(graph, plan, window) if window and window.time else None
@@ -112,8 +119,7 @@ def _inputs(graph: Graph, plan: Plan) -> tuple[dict[str, Value], Value]:
 def _encoded(graph: Graph, plan: Plan) -> dict[str, Value]:
     """The only input of a model that has an encoding [rows, features]."""
     conversion, options = plan.conversion, plan.conversion.options
-    places = {id(feature): at for at, feature in enumerate(conversion.encoding)}
-    encoded = [column for column in plan.columns if id(column.features[0]) in places]
+    encoded = [column for column in plan.columns if column.positions]
     numeric = [column for column in encoded if column.kind == "number"]
     others = [column for column in encoded if column.kind != "number"]
     blocks = [_numbers(graph, numeric, plan)] if numeric else []
@@ -121,9 +127,11 @@ def _encoded(graph: Graph, plan: Plan) -> dict[str, Value]:
         cells = Value(graph, column.name)
         if column.kind == "text":
             blocks.append(words.features_of(cells, column))
+        elif column.kind == "category":
+            blocks.append(categories.features_of(cells, column, options))
         else:
-            blocks.append((categories if column.kind == "category" else dates).features_of(cells, column, options))
-    order = [places[id(feature)] for column in (*numeric, *others) for feature in column.features]
+            blocks.append(dates.features_of(cells, column, options))
+    order = [at for column in (*numeric, *others) for at in column.positions]
     x = graph.joined(blocks)
     return {conversion.inputs[0]["name"]: x if order == sorted(order) else x.take(np.argsort(order))}
 
@@ -142,16 +150,14 @@ def _named(graph: Graph, plan: Plan) -> dict[str, Value]:
 
 
 def _texts(graph: Graph, column: RawColumn, plan: Plan) -> Value:
-    reader = dates if column.kind == "datetime" else categories
-    texts: Value = reader.texts_of(Value(graph, column.name), column, plan.conversion.options)
-    return texts
+    texts_of = dates.texts_of if column.kind == "datetime" else categories.texts_of
+    return texts_of(Value(graph, column.name), column, plan.conversion.options)
 
 
 def _numbers(graph: Graph, columns: Sequence[RawColumn], plan: Plan) -> Value:
     features = [feature for column in columns for feature in column.features]
     block = graph.joined([Value(graph, feature["column"]).column() for feature in features])
-    checked = plan.rules.get("preprocessing")
-    return numbers.features_of(block, features, plan.conversion.options, checked.get("tied", {}) if checked else {})
+    return numbers.features_of(block, features, plan.conversion.options, plan.tied)
 
 
 def _fitted(block: Value, wanted: Input) -> Value:

@@ -71,8 +71,7 @@ def _edges(column: RawColumn) -> tuple[object, ...]:
 
 def _numbers(plan: Plan, column: RawColumn, at: int, shares: np.ndarray) -> np.ndarray:
     wanted, feature = column.input or plan.conversion.inputs[0], column.features[0]
-    checked = plan.rules.get("preprocessing")
-    constant = checked.get("tied", {}).get(column.name) if checked else None
+    constant = plan.tied.get(column.name)
     span = feature.get("bounds") or feature.get("clock")
     if constant is not None:
         return np.full(len(shares), constant)
