@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import threading
 import time
@@ -113,11 +114,18 @@ def condition(kind: str, status: str, message: str) -> dict[str, Any]:
     return {"conditions": [{"type": kind, "status": status, "message": message}]}
 
 
-def watch(kube: Kube, folder: Path, patience: float = 0, log: list[str] | None = None) -> PodOutcome:
-    """`log` gets the reasons to wait and the run's output."""
+def watch(kube: Kube, folder: Path, patience: float = 0, log: list[str] | None = None, then=None) -> PodOutcome:
+    """`log` gets the reasons to wait and the run's output. `then` changes the cluster after two polls."""
     report = ([] if log is None else log).append
+    polls = itertools.count()
+
+    def before_poll() -> bool:
+        if next(polls) == 2 and then:
+            then()
+        return False
+
     options = {
-        "cancelled": lambda: False,
+        "cancelled": before_poll,
         "on_log": report,
         "on_wait": report,
         "is_bound": False,
@@ -384,11 +392,8 @@ def test_a_run_is_disrupted_while_its_pod_is_deleted(kube: Kube, tmp_path: Path)
 def test_a_run_that_the_clusters_queue_ends_is_disrupted(kube: Kube, tmp_path: Path) -> None:
     began = {"running": {"startedAt": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())}}
     run(kube, {"phase": "Running", "containerStatuses": [{"name": "run", "state": began}]})
-    timer = threading.Timer(1.5, lambda: kube.objects["jobs", "w-1-run"].update(spec={"suspend": True}))
-    timer.start()
     with pytest.raises(Disrupted, match="to run others"):
-        watch(kube, tmp_path)
-    timer.join()
+        watch(kube, tmp_path, then=lambda: kube.objects["jobs", "w-1-run"].update(spec={"suspend": True}))
 
 
 def test_a_run_whose_pod_was_deleted_is_disrupted(kube: Kube, tmp_path: Path) -> None:
@@ -433,10 +438,8 @@ def test_a_run_that_no_node_could_ever_take_fails_soon_unless_the_cluster_grows(
         if grows:
             about = {"involvedObject": {"kind": "Pod", "name": "w-1-run-x"}, "reason": "TriggeredScaleUp"}
             kube.objects["events", "e"] = {"metadata": {"name": "e"}, "message": "pod triggered scale-up", **about}
-        timer = threading.Timer(1.5, lambda: run(kube, ended(0)))
-        timer.start()
-        assert watch(kube, tmp_path, patience=60).finished.status == ("failed" if fails else "done")
-        timer.join()
+        outcome = watch(kube, tmp_path, patience=60, then=lambda: run(kube, ended(0)))
+        assert outcome.finished.status == ("failed" if fails else "done")
         kube.objects.clear()
 
 
@@ -455,12 +458,13 @@ def test_a_later_attempt_waits_for_the_node_that_it_fitted(kube, platform, tmp_p
     monkeypatch.setattr(following, "_GROWTH", 0.0)
     lost = f"{NO_ROOM} preemption: 0/1 nodes are available: 1 Preemption is not helpful for scheduling."
     run(kube, {"phase": "Pending", **condition("PodScheduled", "False", lost)}, name="w-1-run-room")
-    timer = threading.Timer(1.5, lambda: kube.objects["pods", "w-1-run-room-x"].update(spec={"nodeName": "back"}))
-    timer.start()
     job = replace(job_of(platform), attempt=2)
     platform.jobs[job.id]["attempt"] = 2
-    assert Workflow(kube, job, tmp_path, patience=60).step().place()
-    timer.join()
+    with ThreadPoolExecutor(1) as pool:
+        placed = pool.submit(Workflow(kube, job, tmp_path, patience=60).step().place)
+        wait_until(lambda: "waiting" in [stage for stage, _ in platform.reports.get(job.id, [])])
+        kube.objects["pods", "w-1-run-room-x"].update(spec={"nodeName": "back"})
+        assert placed.result()
 
 
 def test_autoscalers_leave_the_nodes_of_runs_and_steps_alone(kube, platform, tmp_path) -> None:
@@ -486,23 +490,17 @@ def test_a_training_waits_for_its_turn_in_the_clusters_queue(kube: Kube, platfor
     assert described["metadata"]["labels"]["kueue.x-k8s.io/queue-name"] == "acme-gpus"
     assert described["spec"]["suspend"] is True
     kube.objects["jobs", "w-1-run"] = {"metadata": {"name": "w-1-run"}, "spec": {"suspend": True}, "status": {}}
-    timer = threading.Timer(1.5, lambda: run(kube, ended(0)))
-    timer.start()
     log: list[str] = []
-    assert watch(kube, tmp_path, patience=0, log=log).finished.status == "done"
+    assert watch(kube, tmp_path, log=log, then=lambda: run(kube, ended(0))).finished.status == "done"
     assert log[0] == "for its turn in the cluster's queue"
-    timer.join()
 
 
 def test_a_run_waits_for_the_image_of_an_earlier_release_without_limit(kube: Kube, tmp_path: Path) -> None:
     run(kube, waiting("ImagePullBackOff", "Back-off pulling image", f"here/env-sklearn:{'0' * 32}"))
     log: list[str] = []
-    timer = threading.Timer(1.5, lambda: run(kube, ended(0)))
-    timer.start()
-    assert watch(kube, tmp_path, patience=0, log=log).finished.status == "done"
+    assert watch(kube, tmp_path, log=log, then=lambda: run(kube, ended(0))).finished.status == "done"
     assert log[0].startswith("image here/env-sklearn:000")
     assert log[0].endswith("`infra/images/build.sh uv:sklearn here/env-` in a checkout of its release")
-    timer.join()
 
 
 def test_a_run_fails_without_its_image_and_names_the_command_that_adds_it(kube: Kube, tmp_path: Path) -> None:
@@ -540,11 +538,8 @@ def test_the_kubelet_ends_a_run_at_its_time_limit_and_keeps_its_log(kube: Kube, 
         assert pod["spec"]["activeDeadlineSeconds"] == 1
         pod["status"] = {**ended(137), "reason": "DeadlineExceeded"}
 
-    timer = threading.Timer(0.7, kubelet)
-    timer.start()
-    assert watch(kube, tmp_path, patience=30, log=log).finished.status == "time"
+    assert watch(kube, tmp_path, patience=30, log=log, then=kubelet).finished.status == "time"
     assert set(log) == {"still here\n"}
-    timer.join()
 
 
 def running() -> dict[str, Any]:
@@ -672,7 +667,7 @@ def test_each_run_of_a_translation_is_a_job_with_only_its_own_folders(
         assert workflow.step().perform()
     completion = platform.completions[job.id]
     assert completion["outcome"] == "translated", completion["reason"]
-    assert platform.result(job).keys() == {"model.onnx", "certificate.json"}
+    assert platform.result(job).keys() == {"model.onnx", "certificate.json", "standalone.onnx", "standalone.json"}
     assert len(ran) >= 4
     stages = [stage for stage, _ in platform.reports[job.id]]
     assert "running" in stages[stages.index("waiting") :], "it is not running while it waits for a node"

@@ -249,7 +249,7 @@ def test_trained_model_is_translated_with_a_certificate(platform: Platform, clie
     perform(job, client, another(place, "translation"))
     completion = platform.completions[job.id]
     assert completion["outcome"] == "translated", completion["reason"]
-    assert platform.result(job).keys() == {"model.onnx", "certificate.json"}
+    assert platform.result(job).keys() == {"model.onnx", "certificate.json", "standalone.onnx", "standalone.json"}
     wheels = {
         wheel["name"] for wheel in completion["run"]["predicate"]["buildDefinition"]["internalParameters"]["wheels"]
     }
