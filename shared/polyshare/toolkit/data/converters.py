@@ -355,7 +355,9 @@ def numbers_of(
     values, others = found.values, found.others
     if found.unit not in ("", unit) or (unit == "%" and not found.unit and not _are_shares(values, feature)):
         where = table.where(int(np.argmax(~np.isnan(values))), name)
-        raise Unreadable(f"{where} has the unit {found.unit or 'none'}, but the training data had {unit or 'none'}")
+        if not found.unit:
+            raise Unreadable(f"{where} may be a percentage without its sign: write it as 12%, as the training data did")
+        raise Unreadable(f"{where} has the unit {found.unit}, but the training data had {unit or 'none'}")
     if len(others):
         texts, codes = words.read(table.columns[name].take(others))
         truths = words.positions(texts, ("false", "true"))[codes]
@@ -380,7 +382,8 @@ def _are_shares(values: np.ndarray, feature: Mapping[str, Any]) -> bool:
     if not len(sizes):
         return True
     usual = max(map(abs, feature.get("bounds") or [1]))
-    return bool(sizes.min() < 1 and sizes.max() <= 1 and np.median(sizes) <= usual)
+    has_fractions = bool((sizes % 1).any())
+    return has_fractions and bool(sizes.max() <= max(1, usual) and np.median(sizes) <= usual)
 
 
 def _currency(text: str) -> str:

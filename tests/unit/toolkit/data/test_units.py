@@ -161,7 +161,7 @@ def test_loggers_other_unit_is_refused(tmp_path, trained, other, same):
 def test_number_without_its_percent_sign_must_evidently_be_a_share(tmp_path, form):
     small, whole = (rules_of(tmp_path, [f"{at * step}%" for at in range(21)] * 3) for step in (1, 5))
     for rules, cells in (small, [1]), (small, [0.5]), (small, [0.1, 2]), (whole, [0, 1]):
-        with pytest.raises(Unreadable, match="the training data had %"):
+        with pytest.raises(Unreadable, match="percentage without its sign"):
             first_values(rules, form(cells))
     for rules, cells in (small, [0]), (small, [0.12, 0.05, 0.4]), (whole, [0.5, 1]):
         assert first_values(rules, form(cells)) == cells
@@ -193,3 +193,11 @@ def test_texts_among_prepared_values_need_the_programs_codes(tmp_path):
         first_values(rules, "a\nred\nwhite\n", prepared="true")
     with pytest.raises(Unreadable, match="numbers=a"):
         first_values(rules, "a\nred\nwhite\n")
+
+
+def test_share_can_exceed_one_if_those_of_the_training_did(tmp_path):
+    rules = rules_of(tmp_path, [f"{5 * at}%" for at in range(50)])
+    assert first_values(rules, "a\n1.25\n2.1\n") == [1.25, 2.1]
+    for cells in ("1\n2", "12.5\n0.5"):
+        with pytest.raises(Unreadable, match="percentage without its sign"):
+            first_values(rules, f"a\n{cells}\n")
