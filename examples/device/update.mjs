@@ -41,9 +41,10 @@ function check(document, files) {
 /** The model's document. The device needs none of its files, but all other claims, and the alias, must be proven. */
 async function provenModel() {
   const model = await withProof(await getJson(`/fetch_asset/${alias}`));
+  if (model.alias?.move.reference !== alias) throw new Error(`${alias} is no alias, such as acme/late@production`);
   const checks = check(model, {}).checks.filter(({ name }) => name !== "files");
   const failed = checks.find(({ name, needed, outcome }) => (needed || name === "alias") && outcome !== "proven");
-  if (failed || model.alias?.move.reference !== alias) throw new Error(`${alias} is not verified: ${failed?.detail}`);
+  if (failed) throw new Error(`${alias} is not verified: ${failed.detail}`);
   return model;
 }
 
@@ -76,6 +77,8 @@ async function update() {
   const { translation: id } = await getJson(`/query_status/${model.id}`);
   const translation = await withProof(await getJson(`/fetch_asset/${id}`));
   if (translation.address === present()?.address) return;
+  const paths = translation.result.content.files.map(({ path }) => path);
+  if (!paths.includes(FILES[0])) throw new Error(`${alias} has no ${FILES[0]}: its certificate says why`);
   const files = {};
   for (const name of FILES) files[name] = await get(`/fetch_asset/${id}/files/${name}`);
   const { verdict, summary } = check(translation, files);

@@ -420,7 +420,7 @@ def test_rows_of_every_type_get_the_answers_of_run(machine: Machine, page: Page)
     expect(page.get_by_role("row", name="yes")).to_contain_text(f"{own:.3f}")
     page.get_by_label("share", exact=True).fill("12")
     page.get_by_role("button", name="Run").click()
-    expect(page.get_by_role("status")).to_contain_text("The model refuses these values")
+    expect(page.get_by_role("status")).to_contain_text("The model refuses share.")
     expect(page.locator("#answers")).to_be_empty()
 
 
@@ -452,7 +452,7 @@ def test_zones_far_values_and_empty_categories_are_tried_as_run_reads_them(machi
         expect(page.get_by_role("row", name="yes")).to_contain_text(f"{float(ran['outputs'][1]['values'][1]):.3f}")
     page.get_by_label("degrees").fill("-999")
     page.get_by_role("button", name="Run").click()
-    expect(page.get_by_role("status")).to_contain_text("looks like an error code")
+    expect(page.get_by_role("status")).to_contain_text("The model refuses degrees.")
 
 
 def try_trained_on(machine: Machine, page: Page, frame: pd.DataFrame, name: str) -> None:
@@ -509,7 +509,7 @@ def test_window_is_a_table_of_fields_and_its_forecast_is_no_ranking(machine: Mac
     expect(page.locator("#answers")).to_have_text(f"logits: {of_first_pump.iloc[1]:.6g}")
     page.get_by_label("at of reading 3", exact=True).fill("2026-02-12T00:00")
     page.get_by_role("button", name="Run").click()
-    expect(page.get_by_role("status")).to_contain_text("the times of the readings have a gap")
+    expect(page.get_by_role("status")).to_contain_text("The model refuses at.")
 
 
 def test_prepared_values_need_their_box(machine: Machine, page: Page) -> None:

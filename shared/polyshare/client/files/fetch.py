@@ -224,7 +224,8 @@ def choose(listing: FileList, wanted: Sequence[str]) -> set[str]:
     chosen = {file.path for file in listing if any(matches(file.path, one) for one in wanted)}
     missing = [one for one in wanted if not any(matches(path, one) for path in chosen)]
     if missing:
-        raise Invalid(f"no file matches {few([repr(one) for one in missing])}")
+        present = few([file.path for file in listing])
+        raise Invalid(f"no file matches {few([repr(one) for one in missing])}; the asset has {present}")
     return chosen
 
 

@@ -96,6 +96,13 @@ const padFor = (form, examples) => {
   return pad;
 };
 
+const CAUSES = {
+  number: "It may be missing, an error code, in another unit, or a value that the model doesn't know.",
+  category: "Choose one of its categories.",
+  text: "It has a character that only polyshare run can read.",
+  time: "It may be missing or invalid. The times of readings must follow each other without a gap.",
+};
+
 // The fields of a standalone file. The model gets a row only from them.
 const fromColumns = () => {
   const { inputs: columns, window: length = 1 } = standalone;
@@ -113,12 +120,20 @@ const fromColumns = () => {
   const button = make("button", { type: "button", textContent: "Another row", onclick: () => { fillExample(); run(); } });
   (pad?.element ?? form.element).append(" ", button);
   if (pad) form.element.prepend(pad.element);
-  const feeds = () => {
-    const cells = form.read();
-    const typed = ({ name, kind }) => [name, tensor(kind === "number" ? "float64" : "string", cells[name], [length])];
+  const feedsOf = (cells) => {
+    const typed = ({ name, kind }) => [name, tensor(kind === "number" ? "float64" : "string", cells[name].slice(0, length), [length])];
     return Object.fromEntries(columns.map(typed));
   };
-  return { element: form.element, feeds };
+  // The file says only that it refuses a row. So try each column in a row of its own test.
+  const refusal = async () => {
+    const cells = form.read();
+    for (const { name, kind } of columns) {
+      const answers = await session.run(feedsOf({ ...standalone.test.inputs, [name]: cells[name] }));
+      if (answers[standalone.refused].data[0]) return `The model refuses ${name}. ${CAUSES[kind] ?? CAUSES.time}`;
+    }
+    return "The model refuses these values. The command polyshare run names the cause.";
+  };
+  return { element: form.element, feeds: () => feedsOf(form.read()), refusal };
 };
 
 // The RGBA bytes of an image file, scaled to this size, on a white background.
@@ -256,22 +271,20 @@ const showScores = (name, scores, hasBars) => {
 };
 
 // A score for each class becomes a ranking. Other outputs are listed, with the names of their targets.
-const show = (name, output) => {
+const show = (own, output) => {
+  const name = standalone ? own.replace(/_+$/, "") : own;
   const { type, data } = output;
-  const targets = standalone?.outputs.find((described) => described.name === name).targets;
+  const targets = standalone?.outputs.find((described) => described.name === own).targets;
   if (targets) return make("div", {}, ...targets.map((target, at) => showValues(target, { ...output, data: [data[at]] })));
   if (!type.startsWith("float") || data.length < 2 || data.length !== classes.length) return showValues(name, output);
   const areShares = data.every((value) => value >= 0 && value <= 1.0001);
   return showScores(name, Array.from(data, (value, position) => ({ value, label: classes[position] })), areShares);
 };
 
-const REFUSAL = "The model refuses these values. One is missing, looks like an error code, or is an unusual spelling of a category, "
-  + "or the times of the readings have a gap. The command polyshare run names the cause.";
-
 let session, entry;
 const answer = async () => {
   const answers = await session.run(await entry.feeds());
-  if (standalone && answers[standalone.refused].data[0]) throw new Error(REFUSAL);
+  if (standalone && answers[standalone.refused].data[0]) throw new Error(await entry.refusal());
   if (Object.values(answers).some(({ data }) => data.some(Number.isNaN))) throw new Error("The model answers with NaN: a value is missing or too large.");
   return session.outputNames.filter((name) => name !== standalone?.refused).map((name) => show(name, answers[name]));
 };

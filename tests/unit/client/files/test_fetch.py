@@ -241,7 +241,7 @@ def test_some_files_of_a_training_s_code_can_be_fetched_before_it_ends(
     endpoint, found = Endpoint(client.profile, Connections(pause=0.01)), client.document(made["id"])
     fetch(endpoint, found, tmp_path / "out", ["*.py"], part="source", force=False, progress=Silent())
     assert files_in(tmp_path / "out").keys() == {"lib.py", "train.py"}
-    with pytest.raises(errors.Invalid, match=r"^no file matches '\*\.txt'$"):
+    with pytest.raises(errors.Invalid, match=r"^no file matches '\*\.txt'; the asset has "):
         fetch(endpoint, found, tmp_path / "out", ["lib.py", "*.txt"], part="source", force=False, progress=Silent())
 
 
