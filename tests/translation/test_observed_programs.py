@@ -3,6 +3,7 @@
 import base64
 import json
 import marshal
+import shutil
 import sysconfig
 from contextlib import nullcontext
 
@@ -22,6 +23,8 @@ from polyshare.translation.runs import TranslationFailed
 from tests.translation.programs import call_arguments, final_answers, series
 from tests.translation.programs import generated as ways
 from tests.translation.programs.generated import cases
+from tests.translation.programs.trainings import Trained
+from tests.translation.tables import device
 
 pytestmark = pytest.mark.slow
 
@@ -329,14 +332,26 @@ def test_examples_can_be_images(trainings, tmp_path):
     assert made.metadata["answers"] == "checked on 18 examples (label)"
 
 
-def test_unknown_category_gets_a_notice(trainings, tmp_path):
+def test_unknown_category_is_refused_only_if_its_encoder_refuses_it(trainings, tmp_path):
     prepare = "X['clay'] = step(LabelEncoder(), df.clay);"
-    prepare += "X['id'] = step(OrdinalEncoder(), df[['id']])"
+    prepare += "X['id'] = step(OrdinalEncoder(), df[['id']]);"
+    prepare += "X['note'] = step(OrdinalEncoder(handle_unknown='use_encoded_value', unknown_value=-1), df[['note']])"
     program = ways.SKLEARN.format(prepare=prepare, save=ways.SKLEARN_SAVES["dict"])
-    predictor, _ = trainings.translate(trainings.train("sklearn", program, tmp_path))
-    row = {"minutes": 40, "heat": 900, "clay": "red", "id": 7}
-    assert predictor.predict([row]).notices == []
-    assert "in no category" in predictor.predict([row | {"clay": "Red"}]).notices[0]
+    trained = trainings.train("sklearn", program, tmp_path)
+    predictor, made = trainings.translate(trained)
+    shutil.copytree(made.model.parent, tmp_path / "imported/model")
+    copy, copied = trainings.translate(Trained(tmp_path / "imported"), None)
+    row = {"minutes": 40, "heat": 900, "clay": "red", "id": 7, "note": "new"}
+    others = [row | {"clay": "Red"}, row | {"clay": ""}, row | {"id": 9000}]
+    assert copy.predict([row]).records() == predictor.predict([row]).records()
+    for model, translation in (predictor, made), (copy, copied):
+        assert "in no category" in model.predict([row]).notices[0]
+        for other in others:
+            with pytest.raises(Refused, match=r"row 2, column '(clay|id)' is missing or an unknown category"):
+                model.predict([row, other])
+        columns = pd.DataFrame([row, *others]).to_dict("list")
+        found = device.run(translation.model.with_name("standalone.onnx"), columns)
+        assert found["refused"].tolist() == [False, True, True, True]
 
 
 @pytest.mark.parametrize(("environment", "program", "refusal"), series.cases())

@@ -328,6 +328,8 @@ class Inputs(msgspec.Struct, frozen=True):
     series: Series | None = None
     image: list[ImageStep] = []  # how an image file becomes the only input; empty: it is only scaled
     window: Window | UnsetType = UNSET  # the `encoding` is then that of one of its rows
+    # By input, the only values that each of its columns takes, with null for NaN; or null if the column takes any.
+    allowed: dict[str, list[list[str | float | None] | None]] | UnsetType = UNSET
     refuses_nan: bool | UnsetType = UNSET  # of an imported translation: whether the model that it was made from does
 
     def needs_values(self) -> bool:
@@ -380,6 +382,7 @@ class Certificate(msgspec.Struct, frozen=True):
                 tensor.name: _categories(tensor.hints) for tensor in self.inputs.signature if tensor.dtype == "string"
             },
             "codes": {tensor.name: codes for tensor in self.inputs.signature if (codes := _codes(tensor))},
+            "allowed": dict(self.inputs.allowed or {}),
             "refuses_nan": self.inputs.needs_values(),
             "classes": self._typed_classes(),
             "positive_class": self.positive_class or None,

@@ -42,7 +42,6 @@ def description_of(document: Certificate) -> dict[str, Any]:
         "model": MODEL,
         "inputs": [{"name": tensor.name, **tensor.hints} for tensor in inputs.signature],
         "target": inputs.targets or inputs.target,
-        "classes": document.rules()["classes"],
         "positive_class": document.positive_class,
         "reading": inputs.reading,
         "series": inputs.series,

@@ -24,6 +24,7 @@ class Converted(Conversion):
 
     texts: dict[str, list[certificate.TextRule]] = field(default_factory=dict)
     processing: certificate.Processing | None = None
+    allowed: dict[str, list[list[str | float | None] | None]] = field(default_factory=dict)
 
     def encoding(self, native: model_search.NativeModel) -> list[certificate.Feature]:
         """The stated encoding, else one that finds the numbers of the only input by their names."""
@@ -194,6 +195,7 @@ def _inputs(
         series=described.series,
         image=described.image,
         window=described.window or msgspec.UNSET,
+        allowed=converted.allowed or msgspec.UNSET,
         refuses_nan=certified.inputs.needs_values() if certified else msgspec.UNSET,
     )
 

@@ -315,7 +315,11 @@ def _described(converted: certify.Converted, runs: Runs) -> certify.Converted:
             f"a window has {described.window.rows} rows of {columns}, but the model takes "
             f'{shapes[:200]}: correct "window" or "columns"'
         )
-    texts = runs.native.certified.inputs.texts if runs.native.certified else converted.texts
+    if certified := runs.native.certified:
+        rules = certified.rules()
+        classes = certified.classes or rules["classes"]
+        return replace(converted, texts=certified.inputs.texts, allowed=rules["allowed"], classes=classes)
+    texts = converted.texts
     if [one.get("dtype") for one in converted.inputs] == ["string"] and described.column_names and not texts:
         name = converted.inputs[0]["name"]
         if described.column_names != [name]:

@@ -70,8 +70,9 @@ class Trainings(ExitStack):
         """The predictor, and the translation."""
         work = trained.root / f"translation-{len(list(trained.root.glob('translation-*')))}"
         options = ConversionOptions(rows=64, trained_by=trained_by, **options)
+        data = trained.data if trained.data.exists() else None
         made = self._residents.translate(
-            trained.root / "model", trained.data, work, options=options, work_files=trained.root / "code"
+            trained.root / "model", data, work, options=options, work_files=trained.root / "code"
         )
         document = read_certificate(made.certificate)
         predictor = Predictor(made.model, document.rules())

@@ -103,6 +103,7 @@ class Rules(TypedDict, total=False):
     valid_values: dict[str, list[Any]]  # by input, a value that it takes, or one value for each column
     categories: dict[str, list[list[str]]]  # by input of texts, some categories of each column
     codes: dict[str, list[list[float]]]  # likewise, for the inputs of numbers that stand for categories
+    allowed: dict[str, list[list[Any] | None]]  # by input, the only values of each column that takes no others
     refuses_nan: bool
     classes: list[str | int | float | bool]  # in the order of the model's scores
     positive_class: str | None  # that of the training's scores

@@ -22,7 +22,7 @@ from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.data.table import Table
 from polyshare.toolkit.inference.answers import Batch, joined
 from polyshare.toolkit.inference.files import Given
-from polyshare.toolkit.inference.received import Received, Tie
+from polyshare.toolkit.inference.received import Allowed, Received, Tie
 from polyshare.toolkit.inference.session import RunFailed, Session
 from polyshare.toolkit.inference.tensors import Tensor, describe, first_misfit, fitted
 
@@ -55,6 +55,7 @@ class Network:
         self._runs_single_rows = is_int8 or all(one.shape[:1] == (1,) for one in tensors)
         self._conversion = functools.lru_cache(_CONVERSIONS)(self._new_conversion)
         self._received = Received(rules, session.inputs)
+        self._allowed = Allowed(rules)
         self.tie = Tie(rules, session.inputs)
 
     def reader(self, report: ReadingReport, parameters: Mapping[str, str], *, originals: bool = False) -> Reader:
@@ -123,6 +124,11 @@ class Network:
             missing = [name for name in self.inputs if name not in feed]
             raise Refused(f"nothing is given for input {', '.join(missing)}: {describe(self.inputs.values())}")
         self._received.check(parts[0][0] if parts else "", feed, report)
+        if other := self._allowed.first_other(feed):
+            raise Refused(
+                f"{_place(parts, *other)} is missing or an unknown category, which the model's encoder refuses: "
+                "correct it, or train again with an encoder whose handle_unknown accepts such values"
+            )
         if self._rules.get("refuses_nan") and (row := first_nan(feed.values())) is not None:
             raise Refused(f"{_gap(parts, feed, row)} has no value, and this model needs one")
         begun = time.perf_counter()
@@ -257,6 +263,14 @@ class Network:
 
     def _usage(self) -> str:
         return f"{describe(self.inputs.values())} (--input NAME=FILE)"
+
+
+def _place(parts: Sequence[Part], name: str, row: int, column: int) -> str:
+    """Of a value of an input."""
+    file, values = next(part for part in parts if name in part[1].arrays)
+    if values.table is None:
+        return f"{file}, row {row + 1}, value {column + 1} of {name}"
+    return values.table.where(row, values.columns[name][column])
 
 
 def _gap(parts: Sequence[Part], feed: Mapping[str, np.ndarray], row: int) -> str | None:

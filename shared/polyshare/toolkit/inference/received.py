@@ -72,6 +72,33 @@ class Received:
         return f"column {name!r}" if name else f"value {at + 1} of a row"
 
 
+class Allowed:
+    """The columns whose encoders refuse an unknown category. The ONNX file would give it another category's code."""
+
+    def __init__(self, rules: Rules) -> None:
+        self._columns = [
+            (name, at, set(_comparable(np.array(values, object if isinstance(values[0], str) else float))))
+            for name, columns in (rules.get("allowed") or {}).items()
+            for at, values in enumerate(columns)
+            if values
+        ]
+
+    def first_other(self, feed: Feed) -> tuple[str, int, int] | None:
+        """The input, the row and the column of a value that the model refuses."""
+        for name, at, allowed in self._columns:
+            cells = _comparable(feed[name][:, at]) if feed[name].ndim == 2 and at < feed[name].shape[1] else []
+            if not allowed.issuperset(cells):
+                return name, next(row for row, cell in enumerate(cells) if cell not in allowed), at
+        return None
+
+
+def _comparable(cells: np.ndarray) -> list[object]:
+    """Numbers are rounded to float32, as their categories may be. NaN becomes a number that equals itself."""
+    if cells.dtype != object:
+        cells = np.nan_to_num(cells.astype(np.float32), nan=np.inf)
+    return list(cells.tolist())
+
+
 class Tie:
     """Columns that never changed in the training may be mixed up. That matters only if the model uses their changes."""
 

@@ -117,8 +117,8 @@ def test_dates(tmp_path, zone):
     near_changes = [datetime(2024, 3, 31), datetime(2024, 10, 27), datetime(2025, 1, 1), datetime(2024, 10, 6)]
     moments = [start + timedelta(minutes=15 * step) for start in near_changes for step in range(-60, 30)]
     moments += [datetime(1995, 1, 1) + timedelta(seconds=chance.uniform(0, 2e9)) for _ in range(ROWS)]
-    offsets = ZONES[zone].get("offsets", []) if zone == "two offsets" else ["Z", "+05:45", "-08:00", "+14:00"]
-    clean = ["", "2024-02-29", "1600-02-29", "1969-12-31T23:59:59.999999", "9999-12-31"]
+    offsets = ZONES[zone].get("offsets", []) if zone == "two offsets" else ["Z", "+05:45", "-0800", "+14"]
+    clean = ["", "2024-02-29 9:05", "1600-02-29", "1969-12-31T23:59:59.999999", "9999-12-31"]
     for moment in moments:
         clock = moment.isoformat(chance.choice("T "), chance.choice(["minutes", "seconds", "auto"]))
         clean.append(clock + chance.choice(["", *offsets]))
@@ -140,7 +140,7 @@ def test_dates(tmp_path, zone):
 def test_times_of_day_and_dates_of_format_2(tmp_path):
     hour = {"column": "cell", "time": "hour"}
     device = Device(tmp_path, [hour | {"missing": 12.0}, hour | {"wave": "cos", "cycles": 2}])
-    assert device.flags(["", "00:00", "17:30", "23:59:59.5", "5:30 pm", "25:00"]) == ["5:30 pm", "25:00"]
+    assert device.flags(["", "00:00", "9:05", "23:59:59.5", "5:30 pm", "25:00"]) == ["5:30 pm", "25:00"]
     parts = [{"column": "cell", "part": part, "missing": 3.0} for part in ("days", "month", "weekday")]
     assert Device(tmp_path, parts).flags(["", "2024-02-29", "2025-12-31 23:00"]) == []
 
@@ -148,7 +148,12 @@ def test_times_of_day_and_dates_of_format_2(tmp_path):
 @pytest.mark.parametrize(
     ("feature", "reading", "clean", "wrong"),
     [
-        ({"bounds": [10, 30], "missing": 20.0}, {}, [math.nan, -40, 500], [-999, 9999.9, 65535, 1e35, math.inf]),
+        (
+            {"bounds": [10, 30], "missing": 20.0},
+            {},
+            [math.nan, -40, 500, 1e9],
+            [-999, 9999.9, 65535, 1e20, 1e35, math.inf],
+        ),
         ({"bounds": [0, 2000]}, {}, [math.nan, 999], [-999]),
         ({"bounds": [10, 30], "missing": 20.0}, {"parameters": {"missing": "cell:-99.9"}}, [-99.9], [-999]),
         ({"bounds": [10, 30]}, {"parameters": {"valid": "999"}}, [999], [9999]),
@@ -202,6 +207,6 @@ def test_file_may_flag_most_real_rows_only_if_the_predictor_refuses_them(tmp_pat
 
 
 def test_model_of_prepared_values_gets_no_file(tmp_path):
-    with pytest.raises(check.Impossible, match="not known to take raw values"):
+    with pytest.raises(check.Impossible, match="needs prepared values"):
         Device(tmp_path, [{"column": "cell"}], preprocessing={"takes": "prepared", "reason": "scaled"})
     assert not list(tmp_path.glob("standalone.*"))

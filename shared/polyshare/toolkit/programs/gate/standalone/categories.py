@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from collections.abc import Collection, Sequence
+from typing import Any
 
 import numpy as np
 import pyarrow as pa
@@ -49,10 +50,17 @@ def texts_of(cells: Value, column: RawColumn, options: Options) -> Value:
     listed = sorted({"", *values, *column.rule.get("spellings", ()), *own})
     meant = text_inputs.read(_reading(column, listed), column.name, column.rule, column.categories, options)
     if values:
-        is_listed = cells.looked_up(dict.fromkeys([*listed, *column.categories], 1), 0).cast("bool")
-        cells.graph.flag(cells.matches(_similar(values)) & ~is_listed)
+        cells.graph.flag(cells.matches(_similar(values)) & ~is_among(cells, [*listed, *column.categories]))
     changed = {text: new for text, new in zip(listed, meant, strict=True) if new != text}
     return Value(cells.graph, strings.replaced(cells.graph, cells.name, changed)) if changed else cells
+
+
+def is_among(cells: Value, allowed: Sequence[Any]) -> Value:
+    """`allowed` has texts, or else numbers with None for NaN."""
+    if isinstance(allowed[0], str):
+        return cells.looked_up(dict.fromkeys(allowed, 1), 0).cast("bool")
+    found = cells.cast("float32").column().equals(cells.graph.exact(np.array(allowed, np.float32))).any()
+    return found | cells.is_nan() if None in allowed else found
 
 
 def _as_values(known: Collection[str]) -> list[str]:

@@ -40,7 +40,7 @@ class Impossible(Exception):
 def make(translation: Path, rules: Rules, data: Path | None, reading: dict[str, str], out: Path) -> dict[str, Any]:
     """Write `out`.onnx and `out`.json, and return the figures of the certificate's `standalone`. Raises Impossible."""
     if preprocessing.needs_declaration(rules):
-        raise Impossible("the model is not known to take raw values")
+        raise Impossible("the model needs prepared values, or may need them")
     session = Session(translation, ProviderChoice(threads=1))
     predictor = Predictor.of_session(session, rules)
     if predictor.takes != "rows":

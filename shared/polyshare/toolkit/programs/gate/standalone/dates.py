@@ -13,12 +13,15 @@ import numpy as np
 from polyshare.toolkit.data.cells import times, words, zones
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.raw_columns import RawColumn
+from polyshare.toolkit.programs.gate.standalone.categories import is_among
 from polyshare.toolkit.programs.gate.standalone.graph import ML, Value
 
 _DATE = r"[1-9]\d{3}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])"
-_CLOCK = r"(?:[01]\d|2[0-3]):[0-5]\d(?::[0-5]\d(?:\.\d{1,9})?)?"
-_ZONE = r"(?:Z|[-+](?:0\d|1[0-4]):(?:00|15|30|45))"
-_OFFSETS = {f"{minutes // 60:02}:{minutes % 60:02}": minutes for minutes in range(0, 15 * 60, 15)}
+_CLOCK = r"(?:[01]?\d|2[0-3]):[0-5]\d(?::[0-5]\d(?:\.\d{1,9})?)?"
+_ZONE = r"(?:Z|[-+](?:0\d|1[0-4])(?::?(?:00|15|30|45))?)"
+_OFFSETS = {  # as in +01:00, +0100 and +01
+    f"{minutes // 60:02}{mark}{minutes % 60:02}": minutes for minutes in range(0, 15 * 60, 15) for mark in (":", "")
+} | {f"{hours:02}": 60 * hours for hours in range(15)}
 _EPOCH = datetime.datetime(1970, 1, 1)
 _EPOCH_FROM_MARCH = 719_468  # days from 1 March of the year 0. A year that starts in March ends with its leap day
 _ERA = 146_097  # days in 400 years
@@ -62,7 +65,7 @@ class Moments:
 def read(cells: Value, column: RawColumn, options: Options) -> Moments:
     """Any other form is flagged, and so is a day that doesn't exist."""
     absent = ["", *(options.for_column(column.name).missing or ())]
-    is_gap = cells.looked_up(dict.fromkeys([*absent, *words.missing_texts(Options())], 1), 0).cast("bool")
+    is_gap = is_among(cells, sorted({*absent, *words.missing_texts(Options())}))
     if column.kind == "time":
         is_valid = cells.matches(_CLOCK)
         cells = cells.graph.value("1970-01-01T").apply("StringConcat", cells)

@@ -103,6 +103,11 @@ def _inputs(graph: Graph, plan: Plan) -> tuple[dict[str, Value], Value]:
         elif needs_values:
             graph.flag(block.is_nan().any())
 
+    for name, columns in plan.rules.get("allowed", {}).items():
+        for at, allowed in enumerate(columns):
+            if allowed:
+                graph.flag(~categories.is_among(blocks[name].take(at), allowed))
+
     times = _times(graph, plan, window) if window and window.time else None
     rows = Value(graph, plan.columns[0].name).apply("Shape")
     is_refused = graph.flagged(graph.exact(False).apply("Expand", rows))

@@ -15,6 +15,7 @@ from polyshare.toolkit.programs.gate.standalone.graph import ML, Value
 Features = Sequence[Mapping[str, Any]]
 _CODE_ROUNDING = 1e-9  # of a code for a gap that has passed float32 and JSON
 _TIE_ROUNDING = 1e-6  # of float32
+_HUNDREDTHS, _LARGEST_KEY = 100, 1e15  # error codes have up to two decimals, and are looked up as integers
 _SHARE_MARGIN = 2  # a share of 1 or more is real up to this multiple of the training's largest
 
 
@@ -55,9 +56,13 @@ def _is_error_code(block: Value, features: Features, options: Options) -> Value:
     lowest, highest = zip(*map(bounds.limits, features), strict=True)
     is_far = (block < lowest) | (block > highest)
     is_code = abs(block) >= (np.inf if options.is_valid(bounds.HUGE) else bounds.HUGE)
-    if codes := sorted({float(np.float32(code)) for code in bounds.CODES if not options.is_valid(code)}):
-        table = {"keys_floats": codes, "values_int64s": [1] * len(codes), "default_int64": 0}
-        is_code |= block.cast("float32").apply("LabelEncoder", domain=ML, **table).cast("bool")
+    codes = [code for code in bounds.CODES if not options.is_valid(code)]
+    if keys := sorted({round(code * _HUNDREDTHS) for code in codes if abs(code) < _LARGEST_KEY}):
+        hundredths = ((abs(block) < _LARGEST_KEY).choose(block, 0) * _HUNDREDTHS).apply("Round").cast("int64")
+        table = {"keys_int64s": keys, "values_int64s": [1] * len(keys), "default_int64": 0}
+        is_code |= hundredths.apply("LabelEncoder", domain=ML, **table).cast("bool")
+    for code in (code for code in codes if abs(code) >= _LARGEST_KEY):
+        is_code |= block.equals(code)
     return is_far & is_code
 
 

@@ -72,6 +72,10 @@ def _edges(column: RawColumn) -> tuple[object, ...]:
 def _numbers(plan: Plan, column: RawColumn, at: int, shares: np.ndarray) -> np.ndarray:
     wanted, feature = column.input or plan.conversion.inputs[0], column.features[0]
     constant = plan.tied.get(column.name)
+    by_column = plan.rules.get("allowed", {}).get(wanted["name"])
+    allowed = by_column[column.positions[0] if column.positions else 0] if by_column else None
+    if allowed and allowed[0] is not None:
+        constant = allowed[0]
     span = feature.get("bounds") or feature.get("clock")
     if constant is not None:
         return np.full(len(shares), constant)

@@ -34,9 +34,26 @@ class Categories:
     seen: Sequence[Any] = ()  # in training, including missing values
     filled: Sequence[Any] = ()  # the kinds of missing values that imputers replace
     coded: Sequence[Any] = ()  # the pandas categories, in the order of their codes
+    replaced: Sequence[Any] = ()  # the other values that imputers replace, such as -1
+    is_closed: bool = False  # whether an encoder raises an error for any further value
 
     def __add__(self, other: Categories) -> Categories:
-        return Categories([*self.seen, *other.seen], [*self.filled, *other.filled], self.coded or other.coded)
+        return Categories(
+            [*self.seen, *other.seen],
+            [*self.filled, *other.filled],
+            self.coded or other.coded,
+            [*self.replaced, *other.replaced],
+            self.is_closed or other.is_closed,
+        )
+
+    def allowed(self) -> list[str | float | None] | None:
+        """The only values that the model takes, as the ONNX file gets them, with None for NaN. None if it takes any."""
+        if not self.is_closed:
+            return None
+        values = [*self.known, *self.replaced, *([np.nan] if self.takes_gaps else [])]
+        if self.dtype == "string":
+            return list(map(self.text, values))
+        return [None if is_missing(value) else float(value) for value in values]
 
     @cached_property
     def known(self) -> list[Any]:

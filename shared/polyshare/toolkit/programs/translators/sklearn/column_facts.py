@@ -109,9 +109,11 @@ def _of_step(step: Any, width: int) -> list[Facts]:
     if hasattr(step, "build_analyzer"):
         return [{"used": True, "text": some(sorted(getattr(step, "vocabulary_", {})))}] * width
     if hasattr(step, "categories_"):
-        return [{"used": True, "values": Categories(seen=list(one))} for one in step.categories_]
+        is_closed = getattr(step, "handle_unknown", None) == "error"
+        return [{"used": True, "values": Categories(list(one), is_closed=is_closed)} for one in step.categories_]
     if type(step).__name__ in ("LabelEncoder", "LabelBinarizer"):
-        return [{"used": True, "values": Categories(seen=list(step.classes_))}]
+        is_closed = type(step).__name__ == "LabelEncoder"
+        return [{"used": True, "values": Categories(list(step.classes_), is_closed=is_closed)}]
     if type(step).__name__ == "CategoricalNB":
         return [{"used": True, "values": Categories(seen=range(count))} for count in step.n_categories_]
     if type(step).__name__ == "SimpleImputer":
@@ -150,7 +152,9 @@ def _of_inner_estimators(step: Any, width: int) -> list[Facts]:
 def _of_imputer(replaced: Any, fill: Any) -> Categories:
     """Only texts count as seen: a column of floats can be filled with an integer."""
     texts = [one for one in (replaced, fill) if isinstance(one, str)]
-    return Categories(seen=texts, filled=[replaced] if is_missing(replaced) else [])
+    if is_missing(replaced):
+        return Categories(seen=texts, filled=[replaced])
+    return Categories(seen=texts, replaced=[replaced])
 
 
 def _needs_positive_numbers(step: Any) -> bool:

@@ -110,6 +110,15 @@ def text_rules(found: list[Column]) -> dict[str, list[dict[str, Any]]]:
     return rules
 
 
+def allowed_values(found: list[Column]) -> dict[str, list[Any]]:
+    """For each input with a column that takes only certain values, `Categories.allowed` of each of its columns."""
+    by_input: dict[str, list[Any]] = {}
+    for one in found:
+        if one.input:
+            by_input.setdefault(one.input["name"], []).append(one.values.allowed())
+    return {name: own for name, own in by_input.items() if any(own)}
+
+
 def limits(found: list[Column]) -> list[str]:
     """Sentences for the certificate about the spelling of values."""
     used = {one.name or str(at): one.values for at, one in enumerate(found) if one.input}
@@ -119,6 +128,9 @@ def limits(found: list[Column]) -> list[str]:
         ],
         f"The empty text is a category, which the ONNX file takes as {EMPTY}, in these columns": [
             name for name, values in used.items() if EMPTY in map(values.text, values.known)
+        ],
+        "The model refuses an unknown category, but model.onnx gives it the code 0, in these columns": [
+            name for name, values in used.items() if values.is_closed
         ],
         "The ONNX file takes dates as texts, such as 2024-01-31 or 2024-01-31 14:30:00 (UTC), in these columns": [
             name for name, values in used.items() if values.are_dates

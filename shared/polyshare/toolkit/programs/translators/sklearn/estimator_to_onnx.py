@@ -89,6 +89,7 @@ def converted(model: Any, options: dict[str, Any], origin: dict[str, Any]) -> tu
         imputed=[at for at, column in enumerate(columns) if column.values.filled],
         limits=build.limits + estimator_inputs.limits(columns),
         texts=estimator_inputs.text_rules(columns),
+        allowed=estimator_inputs.allowed_values(columns),
         reads_cells=True,
         native={"labels": named.labels},
     )

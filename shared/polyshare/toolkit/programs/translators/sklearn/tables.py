@@ -22,8 +22,6 @@ from polyshare.toolkit.programs.translators.sklearn.builder import Block, Builde
 from polyshare.toolkit.programs.translators.sklearn.categories import Categories, is_missing, missing_name
 from polyshare.toolkit.programs.translators.sklearn.chain import Step, as_frame
 
-_UNKNOWN_LABEL = "A LabelEncoder refuses an unknown category, but the ONNX file gives it the code 0."
-
 
 def transform(build: Builder, step: Any, table: Table) -> Table:
     """The table after a fitted transformer. Raises Unsupported."""
@@ -171,8 +169,6 @@ def _label_encoded(build: Builder, step: Any, table: Table) -> Table:
     (block,) = table
     known = as_frame(step.transform(step.classes_)).to_numpy()
     unknown = np.full(known.shape[1], getattr(step, "neg_label", 0))
-    if type(step).__name__ == "LabelEncoder" and _UNKNOWN_LABEL not in build.limits:
-        build.limits.append(_UNKNOWN_LABEL)
     index = category_index(build, block, step.classes_)
     return [_looked_up(build, np.vstack([unknown, known]), index)]
 
