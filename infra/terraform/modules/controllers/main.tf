@@ -54,6 +54,9 @@ locals {
   # The in-memory channel's own liveness probes allow one second.
   patience = { timeoutSeconds = 10, failureThreshold = 6 }
 
+  # By default, Argo's controller waits ten seconds before it starts the next step of a job.
+  further_env = { "Deployment/argo/workflow-controller" = [{ name = "DEFAULT_REQUEUE_TIME", value = "1s" }] }
+
   deployments = { for key, document in local.used : key => document.spec if document.kind == "Deployment" }
   containers = {
     for key, spec in local.deployments : key => [
@@ -61,6 +64,7 @@ locals {
         { resources = local.default_resources },
         container,
         { for field, probe in container : field => merge(probe, local.patience) if field == "livenessProbe" && strcontains(key, "/imc-") },
+        { for deployment, env in local.further_env : "env" => concat(try(container.env, []), env) if deployment == key },
       )
     ]
   }

@@ -151,13 +151,13 @@ run "a_controller_without_requests_gets_some" {
   variables {
     releases = {
       knative = { "1.24" = { kubernetes = "1.35", releases = [] } }
-      argo    = { version = "v4.1.2", folder = "argo", files = { "all.yaml" = sha256("kind: Deployment\nmetadata: {name: bare}\nspec: {template: {spec: {containers: [{name: main}]}}}") } }
+      argo    = { version = "v4.1.2", folder = "argo", files = { "all.yaml" = sha256("kind: Deployment\nmetadata: {name: workflow-controller}\nspec: {template: {spec: {containers: [{name: main, env: [{name: OWN, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]}]}}}") } }
     }
   }
 
   override_data {
     target = data.http.file
-    values = { response_body = "kind: Deployment\nmetadata: {name: bare}\nspec: {template: {spec: {containers: [{name: main}]}}}" }
+    values = { response_body = "kind: Deployment\nmetadata: {name: workflow-controller}\nspec: {template: {spec: {containers: [{name: main, env: [{name: OWN, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]}]}}}" }
   }
 
   override_data {
@@ -166,8 +166,13 @@ run "a_controller_without_requests_gets_some" {
   }
 
   assert {
-    condition     = output.manifests["Deployment/argo/bare"].spec.template.spec.containers[0].resources.requests == { cpu = "100m", memory = "100Mi" }
+    condition     = output.manifests["Deployment/argo/workflow-controller"].spec.template.spec.containers[0].resources.requests == { cpu = "100m", memory = "100Mi" }
     error_message = "The controller lacks the default requests."
+  }
+
+  assert {
+    condition     = join(" ", output.manifests["Deployment/argo/workflow-controller"].spec.template.spec.containers[0].env[*].name) == "OWN DEFAULT_REQUEUE_TIME"
+    error_message = "Argo would start the steps of a job ten seconds apart, or has lost its own variables."
   }
 
   assert {
