@@ -2,9 +2,8 @@
 
 Each download runs in a process of its own with an empty cache; the start of the process is not counted.
 
-The Hub's client sends two requests for each file, so the registry's rate limit slows the download of the small files.
-Without that limit, the client takes about 2.5 times as long as the peer. `polyshare fetch` is much faster in both
-cases. For the large file, most of the time is the client's own CPU time.
+The Hub's client sends two requests for each small file, and the peer sends one. `polyshare fetch` is much faster than
+both. For the large file, most of the time is the client's own CPU time.
 """
 
 from __future__ import annotations

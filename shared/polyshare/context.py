@@ -58,7 +58,7 @@ class Ports:
     resolve: Callable[[str], Sequence[str]] = resolve
     gather: Callable[[float, int], None] = lambda began, count: None  # wait to fill the next batch
     free_bytes: Callable[[], int | None] = lambda: None  # what uploads can still take, if that is known
-    count_request: Callable[[str, int, str], int] = lambda key, most, alike: 0  # see auth.request_counter
+    count_request: Callable[[str, int, str, int], int] = lambda *_: 0  # see auth.request_counter
     telemetry: Telemetry = field(default_factory=Telemetry)
     ending: Callable[[], bool] = lambda: False  # whether this process is shutting down: start no long work
     close: Callable[[], None] = lambda: None  # flush and close, after the last operation

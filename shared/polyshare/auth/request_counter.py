@@ -16,14 +16,14 @@ WINDOW_SECONDS = 10  # short, because clients give up after a minute
 class RequestCounter:
     """The library is imported with the first counted request: functions that only get events never need it."""
 
-    def count(self, key: str, most: int, alike: str = "") -> int:
-        """Count a request. Returns 0 for the first `most` of a key in a window, then the seconds until its end.
+    def count(self, key: str, most: int, alike: str = "", seconds: int = WINDOW_SECONDS) -> int:
+        """Count a request. Returns 0 for the first `most` of a key in a window of `seconds`, then the time to its end.
 
         After a request has passed, those with the same `alike` pass for a window without being counted.
         """
         from limits import RateLimitItemPerSecond
 
-        limit, once = RateLimitItemPerSecond(most, WINDOW_SECONDS), RateLimitItemPerSecond(1, WINDOW_SECONDS)
+        limit, once = RateLimitItemPerSecond(most, seconds), RateLimitItemPerSecond(1, seconds)
         if alike and not self._limiter.test(once, key, alike):
             return 0
         if self._limiter.hit(limit, key):

@@ -50,6 +50,17 @@ def test_each_door_refuses_in_its_own_format(http):
     assert page.headers["content-type"].startswith("text/html")
 
 
+def test_downloads_of_the_hubs_clients_count_only_after_their_allowance(http):
+    configure(http, request_limit=1)
+
+    def download():
+        return http.call("hf", "GET", "/acme/parcels/resolve/main/rows.csv").status
+
+    assert {download() for _ in range(100)} == {404}
+    assert statuses(http, 1) == [200]
+    assert 429 in (download(), download(), download())  # even if a window ends between two of them
+
+
 def test_forwarded_address_counts_only_if_the_proxy_wrote_it(http):
     assert anonymous(http, *(f"192.0.2.{n}" for n in range(4))) == [200, 200, 200, 429]
     configure(http, client_address_header="X-Forwarded-For")

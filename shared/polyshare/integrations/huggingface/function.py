@@ -8,10 +8,13 @@ from collections.abc import Mapping
 from starlette.requests import Request
 from starlette.responses import Response
 
+from polyshare.domain.assets import Caller
 from polyshare.errors import Invalid, NotFound, PolyshareError
 from polyshare.integrations.huggingface.operations import repositories
 from polyshare.integrations.huggingface.protocol import as_header
+from polyshare.web.access.rate_limits import limit_requests
 from polyshare.web.function import ApiFunction
+from polyshare.web.function.core import ports_of
 from polyshare.web.function.routing import MatchedPath
 from polyshare.web.problems import problem
 from polyshare.web.query import Query, read_query
@@ -64,6 +67,9 @@ class HubFunction(ApiFunction):
             if re.fullmatch(_WITHOUT_ORGANISATION, path):
                 raise NotFound("a repository's name is ORG/NAME: add the organisation") from error
             raise _NoRoute(f"polyshare does not support {path[:200]}: see polyshare --help") from error
+
+    def limit(self, request: Request, route: Route, caller: Caller) -> None:
+        limit_requests(ports_of(request), request, route, caller, is_download="/resolve/" in route.path)
 
     def query(self, request: Request, route: Route) -> Query:
         """Clients repeat a parameter for each item of a list. The items are joined with commas."""

@@ -14,13 +14,20 @@ from polyshare.domain.assets import Caller
 from polyshare.errors import TooManyRequests, Unauthenticated
 from polyshare.web.route import Route
 
+# The Hub's clients send two requests for each file. With the default limit, this suffices for their largest asset.
+_DOWNLOAD_FACTOR = 100
+_DOWNLOAD_SECONDS = 3600
+
 
 class NoToken(Unauthenticated):
     """The token is missing. That is no failed sign-in: some clients send their password only after this answer."""
 
 
-def limit_requests(ports: Ports, request: Request, route: Route, caller: Caller) -> None:
-    """Count a request for its user, or for its address if it has none. Raises TooManyRequests."""
+def limit_requests(ports: Ports, request: Request, route: Route, caller: Caller, *, is_download: bool = False) -> None:
+    """Count a request for its user, or for its address if it has none. Raises TooManyRequests.
+
+    Downloads of single files come in bursts, so they count only after they have used up an allowance for each hour.
+    """
     most = ports.settings.request_limit
     if not most:
         return
@@ -28,11 +35,13 @@ def limit_requests(ports: Ports, request: Request, route: Route, caller: Caller)
         key, origin = f"user {caller.subject}", "from you"
     else:
         key, origin = f"address {_address(ports, request)}", "without a token from your address"
+    if is_download and not ports.count_request(f"downloads of {key}", most * _DOWNLOAD_FACTOR, "", _DOWNLOAD_SECONDS):
+        return
     alike = ""
     if route.fleet is not None:
         key = f"fleet of {key}"  # so that a fleet's downloads can't delay its recalls
         alike = repr([request.scope["path"], *map(request.query_params.get, route.fleet)])[:500]
-    if wait := ports.count_request(key, most, alike):
+    if wait := ports.count_request(key, most, alike, WINDOW_SECONDS):
         message = f"more than {most} requests {origin} in {WINDOW_SECONDS} seconds: repeat this one in {wait} s"
         raise TooManyRequests(message, retry_after=wait)
 
@@ -50,7 +59,7 @@ def limit_failed_sign_ins(ports: Ports, request: Request, route: Route) -> Itera
         if isinstance(error, NoToken) or route.auth == "job":
             raise
         most = ports.settings.failed_sign_in_limit
-        if most and (wait := ports.count_request(f"sign-in {_address(ports, request)}", most, "")):
+        if most and (wait := ports.count_request(f"sign-in {_address(ports, request)}", most, "", WINDOW_SECONDS)):
             message = f"more than {most} failed sign-ins from your address in {WINDOW_SECONDS} seconds"
             raise TooManyRequests(f"{message}; {error.message}", retry_after=wait) from error
         raise
