@@ -45,7 +45,8 @@ class FileRows:
         if self.source.suffix != ".parquet":
             return {}
         file = pyarrow.parquet.ParquetFile(pa.BufferReader(pa.py_buffer(self.source.read())))
-        names = [name for name in dict.fromkeys(self.columns) if name in file.schema_arrow.names]
+        stored = set(file.schema_arrow.names)
+        names = [name for name in dict.fromkeys(self.columns) if name in stored]
         if not names:
             return {}
         batch = next(file.iter_batches(len(self.table), columns=names))

@@ -153,7 +153,7 @@ def answers(
         estimator, table = catboost_categories.as_numbers(build, estimator, table)
     known = categories(estimator)
     if known:
-        columns = [build.pick(table, [at])[0] for at in range(sum(block.width for block in table))]
+        columns = build.columns(table)
         table = [_coded(build, block, known[at]) if at in known else block for at, block in enumerate(columns)]
     block = build.joined(table)
     trees = trees or converted(estimator, estimator_outputs.labels(estimator), build.dtype, build.opset)

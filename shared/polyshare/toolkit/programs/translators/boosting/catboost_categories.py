@@ -96,7 +96,7 @@ class _Features:
 
     def __init__(self, build: Builder, info: dict[str, Any], table: Table) -> None:
         self._build = build
-        self._columns = [build.pick([block], [at])[0] for block in table for at in range(block.width)]
+        self._columns = build.columns(table)
         self._numeric = {one["feature_index"]: one for one in info.get("float_features", [])}
         self.categorical: dict[int, _Categorical] = {}
         for one in info["categorical_features"]:

@@ -85,8 +85,12 @@ class Builder(GraphBuilder):
                 chosen.append((block, [column]))
         return [self._part_of(block, columns) for block, columns in chosen]
 
+    def columns(self, table: Table) -> list[Block]:
+        """Each column of a table as a block of its own."""
+        return [self._part_of(block, [column]) for block in table for column in range(block.width)]
+
     def _part_of(self, block: Block, columns: list[int]) -> Block:
-        if columns == list(range(block.width)):
+        if len(columns) == block.width and columns == list(range(block.width)):
             return block
         gathered = self.node("Gather", block.name, self.constant(np.array(columns)), axis=1)
         return replace(block, name=gathered, width=len(columns), sparse=False)

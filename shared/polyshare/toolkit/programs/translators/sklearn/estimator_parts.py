@@ -154,7 +154,8 @@ def indices(spec: Any, names: list[str]) -> list[int]:
     values = list(np.asarray(spec).tolist())
     if values and all(isinstance(v, bool) for v in values):
         return [i for i, chosen in enumerate(values) if chosen]
-    return [names.index(v) if isinstance(v, str) else int(v) for v in values]
+    positions = {name: at for at, name in enumerate(names)}
+    return [positions[v] if isinstance(v, str) else int(v) for v in values]
 
 
 def takes_categories(step: Any) -> bool:

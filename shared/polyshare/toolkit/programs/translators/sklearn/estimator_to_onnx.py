@@ -101,11 +101,12 @@ def _table(build: Builder, inputs: list[dict[str, Any]], columns: list[estimator
     whole = {one["name"]: Block(one["name"], one["shape"][1], one["dtype"]) for one in inputs}
     if estimator_inputs.are_plain(columns):
         return list(whole.values())
+    by_input = {name: build.columns([block]) for name, block in whole.items()}
     table = []
     for column in columns:
         block = Block("", 1, build.dtype)
         if column.input:
-            (block,) = build.pick([whole[column.input["name"]]], [column.position])
+            block = by_input[column.input["name"]][column.position]
         if column.values.are_float32 and block.kind == "float64":
             block = replace(block, name=build.rounded(block.name))
         table.append(replace(block, column=column.name, values=column.values))

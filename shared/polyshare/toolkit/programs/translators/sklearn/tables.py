@@ -6,6 +6,7 @@ converts the other transformers, one at a time.
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
@@ -101,8 +102,7 @@ def _weighted(build: Builder, parts: list[tuple[str, Table]], weights: dict[str,
 def _imputed(build: Builder, step: Any, table: Table) -> Table:
     found, gaps = [], []
     kept, at = set(estimator_parts.kept_by_imputer(step)), 0
-    for given in table:
-        block = given if given.kind == "string" else replace(given, name=build.joined([given]).name, kind=build.dtype)
+    for block in _with_joined_numbers(build, table):
         fill = step.statistics_[at : at + block.width]
         if block.kind == "string":
             values = build.constant(np.array([block.values.text(one) for one in fill]))
@@ -116,6 +116,23 @@ def _imputed(build: Builder, step: Any, table: Table) -> Table:
     if step.add_indicator and len(step.indicator_.features_):
         found += build.pick(gaps, step.indicator_.features_.tolist())
     return found
+
+
+def _with_joined_numbers(build: Builder, table: Table) -> Iterator[Block]:
+    """The table with one block for neighbouring numbers. ONNX Runtime's start takes quadratic time in the nodes."""
+    for _, neighbours in itertools.groupby(table, _joinable):
+        first, *others = neighbours
+        if first.kind == "string":
+            yield first
+        else:
+            block = build.joined([first, *others])
+            yield replace(first, name=block.name, width=block.width, kind=block.kind)
+
+
+def _joinable(block: Block) -> object:
+    """A key that is equal for blocks which later steps treat alike."""
+    has_own_values = block.kind == "string" or block.values.known
+    return object() if has_own_values else repr(block.values.missing)
 
 
 def _replaced(build: Builder, step: Any, block: Block) -> str:
@@ -145,10 +162,12 @@ def _floats(values: Sequence[Any]) -> np.ndarray:
 def _encoded(build: Builder, step: Any, table: Table) -> Table:
     """Look up each value in a table of the encoder's own answers; the first is that to an unknown value."""
     at, found = 0, []
-    for column, known in enumerate(step.categories_):
-        (block,) = build.pick(table, [column])
+    longest = max(map(len, step.categories_))
+    of_unknown = _answers(step, list(map(_unknown, step.categories_)))
+    of_known = _answers(step, [np.resize(known, longest) for known in step.categories_])
+    for column, (block, known) in enumerate(zip(build.columns(table), step.categories_, strict=True)):
         size = _size(step, column)
-        answers = np.vstack([_answers(step, column, asked)[:, at : at + size] for asked in (_unknown(known), known)])
+        answers = np.vstack([of_unknown[:, at : at + size], of_known[: len(known), at : at + size]])
         at += size
         index = category_index(build, block, known)
         found.append(_looked_up(build, answers, index))
@@ -182,10 +201,8 @@ def _unknown(known: np.ndarray) -> np.ndarray:
     return np.array([2 * np.nanmax([0, *known.astype(float)]) + 1])
 
 
-def _answers(step: Any, column: int, values: np.ndarray) -> np.ndarray:
-    """An encoder's answers to these values of a column, beside known values of the other columns."""
-    columns = [np.repeat(known[:1], len(values)) for known in step.categories_]
-    columns[column] = values
+def _answers(step: Any, columns: list[np.ndarray]) -> np.ndarray:
+    """An encoder's answers to the rows that have these columns."""
     rows = pd.DataFrame({at: pd.Series(one, dtype=one.dtype) for at, one in enumerate(columns)})
     try:
         found = step.transform(rows)
@@ -240,8 +257,7 @@ def function(build: Builder, called: Any, name: str) -> str:
 
 def _binned(build: Builder, step: Any, table: Table) -> Table:
     found = []
-    for column, edges in enumerate(step.bin_edges_):
-        (block,) = build.pick([build.joined(table)], [column])
+    for block, edges in zip(build.columns([build.joined(table)]), step.bin_edges_, strict=True):
         passed = build.cast(build.node("GreaterOrEqual", block.name, build.number(edges[1:-1])), "int64")
         number = build.node("ReduceSum", passed, build.constant(np.array([1])), keepdims=0)
         codes = np.arange(len(edges) - 1)[:, np.newaxis] if step.encode == "ordinal" else np.eye(len(edges) - 1)
