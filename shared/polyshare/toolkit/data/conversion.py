@@ -29,6 +29,7 @@ Input = Mapping[
 ]  # name, dtype, shape and perhaps range, as in signature.json; and `known` categories or `bounds`
 _EXACT_FLOATS = 2**53  # a float64 holds every whole number below this
 _UNKNOWN_TARGET = "target"  # stands for a last column of labels
+_ROWS_FOR_MANY_INPUTS = 1024
 _PLANS = 16  # that are kept
 _SPARE_COLUMNS = 1000  # the plan for a header with more unused columns isn't kept
 
@@ -86,6 +87,12 @@ class _Plan:
     def width(self) -> int:
         return sum(map(len, self.columns.values()))
 
+    def batch_rows(self, cells: int) -> int:
+        """The rows of a batch of about so many values. Each input has a fixed cost, so many inputs get more rows."""
+        widest = max(map(len, self.columns.values()))
+        enough = min(cells // widest, _ROWS_FOR_MANY_INPUTS)
+        return max(1, cells // self.width, enough)
+
 
 @dataclass(frozen=True)
 class Conversion:
@@ -118,7 +125,7 @@ class Conversion:
             yield self._one_sample(rows, plan, report)
             return
         count = len(rows)
-        size = max(1, cells // plan.width) if cells else count
+        size = plan.batch_rows(cells) if cells else count
         check_size(rows.file, min(size, count) * plan.width, 1)
         if self.encoding and count <= size:  # as in most requests
             ((name, columns),) = plan.columns.items()
@@ -131,7 +138,7 @@ class Conversion:
 
     def plan(self, rows: Rows) -> _Plan:
         header = _Header.of(rows)
-        is_small = len(header.names) <= len(self.encoding) + _SPARE_COLUMNS
+        is_small = len(header.names) <= self._most_kept_columns
         return self._kept_plan(header) if is_small else self._new_plan(header)
 
     def input_columns(self, table: Table) -> list[str]:
@@ -184,6 +191,10 @@ class Conversion:
         return Encoder(self.encoding, self.options)
 
     @functools.cached_property
+    def _most_kept_columns(self) -> int:
+        return (len(self.encoding) or self._width() or 0) + _SPARE_COLUMNS
+
+    @functools.cached_property
     def _kept_plan(self) -> Callable[[_Header], _Plan]:
         return functools.lru_cache(_PLANS)(self._new_plan)
 
@@ -191,9 +202,8 @@ class Conversion:
         """The columns that a table without a header can have."""
         inputs = encoding.columns_of(self.encoding)
         whole = self.trained_columns()
-        unlabelled = [
-            name for name in whole if name in inputs or name not in (self.target or _UNKNOWN_TARGET, *self.targets)
-        ]
+        labels = {self.target or _UNKNOWN_TARGET, *self.targets}.difference(inputs)
+        unlabelled = [name for name in whole if name not in labels]
         if self.columns or self.labelled or self._has_positions():
             return [whole, unlabelled, inputs]
         return [inputs]  # a further column can be anywhere

@@ -45,7 +45,6 @@ class Reading:
     names: Sequence[str]
     report: ReadingReport
     known: Mapping[str, numbers.Numbers] = field(default_factory=dict)  # columns that were read as numbers already
-    _decimal_marks: list[str] = field(default_factory=list)
 
     def table(self, name: str) -> Table:
         """A table with this column, for the reader of texts."""
@@ -55,8 +54,7 @@ class Reading:
         """Like `table`, with the decimal mark that all columns show."""
         if isinstance(self.rows, Table):
             return self.rows
-        self._decimal_marks = self._decimal_marks or [self.rows.decimal_mark()]
-        return replace(self.rows.table(name), decimal_marks=self._decimal_marks)
+        return replace(self.rows.table(name), decimal_marks=[self.rows.decimal_mark()])
 
     def count(self, marked: bytes, name: str, noun: str, detail: str) -> None:
         """Add a notice about the rows of a column that are `marked` with 1, if there are any."""

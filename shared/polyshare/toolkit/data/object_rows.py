@@ -12,7 +12,7 @@ import itertools
 import math
 import uuid
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any, TypeAlias, cast
 
 import numpy as np
@@ -38,6 +38,7 @@ class ObjectRows:
     cells: Sequence[dict[str, Any]]  # of each row
     has_header: bool = True  # else the names are positions
     first: int = 1  # the number of the first row
+    _decimal_marks: list[str] = field(default_factory=list, init=False, compare=False)  # the cache of `decimal_mark`
 
     @classmethod
     def of(cls, file: str, cells: Sequence[dict[str, Any]]) -> ObjectRows:
@@ -90,9 +91,11 @@ class ObjectRows:
 
     def decimal_mark(self) -> str:
         """The decimal mark that the first rows show in any column; empty if they show none, or both."""
-        cells = itertools.chain.from_iterable(map(dict.values, self.cells[: numbers.SAMPLE]))
-        texts = [as_text(cell) for cell in cells if isinstance(cell, str | float) and not _problem(cell)]
-        return numbers.mark_in(pa.array(texts, pa.string()))
+        if not self._decimal_marks:
+            cells = itertools.chain.from_iterable(map(dict.values, self.cells[: numbers.SAMPLE]))
+            texts = [as_text(cell) for cell in cells if isinstance(cell, str | float) and not _problem(cell)]
+            self._decimal_marks.append(numbers.mark_in(pa.array(texts, pa.string())))
+        return self._decimal_marks[0]
 
     def whole_table(self, report: ReadingReport, *, originals: bool = False) -> Table:
         """All columns as a table of texts, except those with lists. Raises Unreadable."""

@@ -18,6 +18,7 @@ from polyshare.toolkit.data.report import Unreadable
 
 MAX_LINE = 16 * 1024**2  # characters of a line, and of a cell that spans lines
 SIZE = 4 * 1024**2  # bytes of a block; in smaller ones, the calls of Arrow for each column would count
+_COLUMNS, _MOST_GROWTH = 500, 8  # the columns for which SIZE suffices, and the largest factor for wider tables
 _MAX_SIZE = 5 * MAX_LINE  # more bytes than the longest line can have
 LF, CR = b"\n\r"
 
@@ -30,6 +31,11 @@ def lines(file: str, text: Any, first: int = 1) -> Iterator[str]:
             if len(line) > MAX_LINE:
                 raise Unreadable(f"{file}, line {number} is longer than {MAX_LINE >> 20} MiB, which is the limit")
             yield line
+
+
+def widened(size: int, width: int) -> int:
+    """The size of a block for a table of this width. Each column of each block has a fixed cost."""
+    return size * min(max(1, width // _COLUMNS), _MOST_GROWTH)
 
 
 def blocks(file: str, text: Any, first: int, size: int) -> Iterator[bytes]:

@@ -82,7 +82,8 @@ class _Body:
 
     def pieces(self, left_out: LeftOut) -> Iterator[Piece]:
         line = self.top.line
-        parsed = map_ahead(self._parse, blocks.blocks(self.file, self.text, line, self.size), self.threads)
+        size = blocks.widened(self.size, self.top.width)
+        parsed = map_ahead(self._parse, blocks.blocks(self.file, self.text, line, size), self.threads)
         for block, found in parsed:
             if found is None:
                 later = (block for block, _ in parsed)

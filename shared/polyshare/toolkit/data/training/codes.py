@@ -38,7 +38,7 @@ def check_unstated(columns: Mapping[str, np.ndarray], options: Options) -> None:
                 places.setdefault(code, []).append(name)
     missing, problems = list(options.missing or ()), []
     for code, names in places.items():
-        is_ordinary_elsewhere = any(not _is_far(code, values) for name, values in columns.items() if name not in names)
+        is_ordinary_elsewhere = any(not _is_far(code, columns[name]) for name in columns.keys() - names)
         text = spelled_code(code)
         missing += [f"{name}:{text}" for name in names] if is_ordinary_elsewhere else [text]
         counts = (f"{name!r} ({counted(int(np.sum(columns[name] == code)), 'row')})" for name in names)
