@@ -189,7 +189,9 @@ async def _stream(status: int, content: Content, *, head: bool) -> Response:
     headers = {**content.headers, "content-length": str(content.size)}
     if head:
         return Response(status_code=status, headers=headers, media_type=content.media_type)
-    first = await in_thread(lambda: next(content.pieces, b""))
+    first = await in_thread(partial(_first_piece, content))
+    if len(first) == content.size:  # a stream would need a further thread and a task
+        return Response(first, status, headers, content.media_type)
 
     async def pieces() -> AsyncIterator[bytes]:
         piece = first
@@ -198,3 +200,10 @@ async def _stream(status: int, content: Content, *, head: bool) -> Response:
             piece = await in_thread(lambda: next(content.pieces, b""))
 
     return StreamingResponse(pieces(), status, headers, content.media_type)
+
+
+def _first_piece(content: Content) -> bytes:
+    first = next(content.pieces, b"")
+    if len(first) == content.size:
+        next(content.pieces, None)  # lets the source finish
+    return first

@@ -153,15 +153,14 @@ def find_version(ports: Ports, caller: Caller, kind: str, name: str, revision: s
             if revision == "main":
                 raise NotFound(error.message) from error
             raise RevisionNotFound(f"{name[:200]} has no revision {revision[:100]!r} that you can read") from error
-    if found.kind not in accepted or found.organisation != organisation or short not in (found.name, found.id):
-        raise NotFound(f"{name[:200]} is not among the {kind}, or has no revision {revision[:100]!r}")
-    if is_reserved(found):
-        return found
-    try:
-        with ports.catalogue.reading() as connection:
+        if found.kind not in accepted or found.organisation != organisation or short not in (found.name, found.id):
+            raise NotFound(f"{name[:200]} is not among the {kind}, or has no revision {revision[:100]!r}")
+        if is_reserved(found):
+            return found
+        try:
             check_content(connection, found, f"{name}@{found.version}" if found.version else name, allow_revoked=False)
-    except (Conflict, Erased) as error:
-        raise RevisionNotFound(error.message) from error
+        except (Conflict, Erased) as error:
+            raise RevisionNotFound(error.message) from error
     if found.state not in COMPLETE:
         raise RevisionNotFound(f"{name} is {found.state}: it has no files yet")
     return found
