@@ -6,6 +6,7 @@ MLflow does not document `search_utils`, so only this module imports it, and pyp
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from mlflow.entities.model_registry import ModelVersion, ModelVersionTag, RegisteredModel, RegisteredModelTag
@@ -20,6 +21,7 @@ from polyshare.integrations.mlflow.plugins import names
 from polyshare.integrations.mlflow.plugins.model import NamedModel, milliseconds
 
 _Clauses = Sequence[dict[str, Any]]
+_THREADS = 8
 _NEWEST_FIRST = ["last_updated_timestamp DESC", "name ASC", "version_number DESC"]
 
 
@@ -58,7 +60,9 @@ def search_versions(
             found[id(outline)] = outline, model
     matching = SearchModelVersionUtils.filter([outline for outline, _ in found.values()], text)
     page, following = _page(SearchModelVersionUtils.sort(matching, order or _NEWEST_FIRST), size, token)
-    return PagedList([found[id(one)][1].version(one.version, one.name) for one in page], following)
+    with ThreadPoolExecutor(_THREADS) as threads:  # each version needs a request
+        versions = threads.map(lambda one: found[id(one)][1].version(one.version, one.name), page)
+        return PagedList(list(versions), following)
 
 
 def _candidates(client: Client, clauses: _Clauses) -> Iterator[tuple[str, NamedModel]]:
