@@ -71,8 +71,7 @@ def run() -> list[Row]:
 
 
 def _ours(running: Stack, work: Path, name: str, kind: str, turn: int) -> float:
-    url = running.profile.url.replace("{function}", "hf")
-    environ = {"HF_ENDPOINT": url, "HF_TOKEN": running.profile.token, "HF_HOME": str(work / "cache")}
+    environ = {"HF_ENDPOINT": running.url("hf"), "HF_TOKEN": running.profile.token, "HF_HOME": str(work / "cache")}
     environ |= {"HF_HUB_DISABLE_PROGRESS_BARS": "1"}
     found: Any = reported(cost(python("-c", DOWNLOAD, name, kind, work / f"ours-{kind}-{turn}"), environ))
     return float(found)

@@ -10,7 +10,7 @@ import statistics
 import subprocess
 import sys
 import time
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -71,6 +71,13 @@ def cost(command: Sequence[str | Path], environ: Mapping[str, str] | None = None
     if process.returncode:
         raise RuntimeError(f"{command} ended with {process.returncode}: {output[-3000:]}")
     return Cost(wall, usage.ru_utime + usage.ru_stime, output, usage.ru_maxrss * 1024)
+
+
+def seconds_of(task: Callable[..., object], *arguments: object) -> float:
+    """The wall time of a call."""
+    started = time.perf_counter()
+    task(*arguments)
+    return time.perf_counter() - started
 
 
 def python(*arguments: str | Path) -> list[str | Path]:

@@ -6,7 +6,8 @@ anchored comes from its status, where the registry records each stage.
 
 polyshare is slower, because a registration writes three objects and waits for the disk three times. The peer syncs no
 object. The third object marks the database's position, so that the registry can refuse an older copy of its database.
-These marks take about a fifth of the time.
+These marks take about a fifth of the time, and concurrent registrations share them. Threads gain little more, because
+one Python process serves all functions of a single machine.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from __future__ import annotations
 import os
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +25,7 @@ from benchmarks.stack import Stack, s3_client, stack
 
 DATASETS = 100
 ROUNDS = 9
+THREADS = 8
 BYTES = 4096
 _PATIENCE = 60.0  # seconds
 
@@ -32,21 +35,24 @@ def run() -> list[Row]:
         folder = Path(name)
         with mlflow_server(folder / "mlflow") as server:
             peer = _Peer(running, f"http://127.0.0.1:{server.port}")
-            ours_seconds, peer_seconds, latencies = [], [], []
+            ours_seconds, peer_seconds, latencies, threaded = [], [], [], []
             for turn in range(ROUNDS + 1):
                 files = _files(folder / f"{turn}", DATASETS if turn else 10)
                 mine, waited = _ours(running, files)
                 theirs = peer.put(files)
+                at_once = _from_threads(running, _files(folder / f"threads-{turn}", len(files)))
                 if turn:  # the first run loads lazy imports, for both
                     ours_seconds.append(mine)
                     peer_seconds.append(theirs)
                     latencies += waited
+                    threaded.append(at_once)
     return [
         row(
             f"{DATASETS} datasets of one file registered, s (peer: S3 put + MLflow log_artifact)",
             median(ours_seconds),
             median(peer_seconds),
         ),
+        row(f"the same from {THREADS} threads, s (peer: the same, in turn)", median(threaded), median(peer_seconds)),
         row("from request to ledger, p95 s", percentile(latencies, 0.95)),
     ]
 
@@ -58,6 +64,15 @@ def _ours(running: Stack, files: list[Path]) -> tuple[float, list[float]]:
         made = [(time.time(), client.add_dataset(file).id) for file in files]
         seconds = time.perf_counter() - started
         return seconds, [_anchored_at(client, asset) - requested for requested, asset in made]
+
+
+def _from_threads(running: Stack, files: list[Path]) -> float:
+    with running.client() as client, ThreadPoolExecutor(THREADS) as threads:
+        started = time.perf_counter()
+        *_, last = threads.map(client.add_dataset, files)
+        seconds = time.perf_counter() - started
+        _anchored_at(client, last.id)  # so that the next round starts on an idle registry
+        return seconds
 
 
 def _anchored_at(client: Any, asset: str) -> float:

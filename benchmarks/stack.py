@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
+import sys
 import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -12,6 +13,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+import httpx
+
+from benchmarks.measure import cost
 from harness.paths import ROOT
 from harness.worlds.http_world import ISSUER
 from polyshare.client import Client, Profile
@@ -29,6 +33,18 @@ class Stack:
 
     def client(self) -> Client:
         return Client(self.profile)
+
+    def url(self, function: str) -> str:
+        return self.profile.url.replace("{function}", function)
+
+    def web(self) -> httpx.Client:
+        """A client for plain HTTP and the web page."""
+        headers = {"authorization": f"Bearer {self.profile.token}", "accept": "text/html"}
+        return httpx.Client(headers=headers, timeout=600, follow_redirects=True)
+
+    def command(self, *arguments: str | Path) -> None:
+        """Run `polyshare` with these arguments."""
+        cost([Path(sys.executable).with_name("polyshare"), *arguments])
 
     def s3(self) -> dict[str, str]:
         """The arguments of boto3.client("s3", …) for the same object store."""
