@@ -6,7 +6,7 @@ hashing, uploading, anchoring, three more sandboxes, the gate and the measured a
 stage times are those recorded by the registry and shown by `polyshare status`.
 
 Most of the difference is imports: three fresh sandboxes each import scikit-learn, and the script imports it once.
-Two of them run at the same time, but only after the training. They share no process, because each runs untrusted code.
+Two of them run at the same time, but only after the training. They share no process, because a model can run any code.
 """
 
 from __future__ import annotations

@@ -6,8 +6,8 @@ anchored comes from its status, where the registry records each stage.
 
 polyshare is slower, because a registration writes three objects and waits for the disk three times. The peer syncs no
 object. The third object marks the database's position, so that the registry can refuse an older copy of its database.
-These marks take about a fifth of the time, and concurrent registrations share them. Threads gain little more, because
-one Python process serves all functions of a single machine.
+These marks take about a fifth of the time. Threads gain little, because one Python process serves all functions of a
+single machine.
 """
 
 from __future__ import annotations
