@@ -87,6 +87,17 @@ def test_follower_downloads_the_file_only_if_it_is_named(machine, tmp_path, path
             follower.terminate()
 
 
+@pytest.mark.exhaustive
+def test_certificate_says_why_a_wide_model_has_no_file(machine):
+    pd.DataFrame(np.random.default_rng(0).normal(size=(40, 1026))).add_prefix("c").to_csv(
+        machine.home / "wide.csv", index=False
+    )
+    machine.polyshare("dataset", "add", "wide.csv", "--name", "wide")
+    training = ("model", "add", "--dataset", "local/wide", "--image", "uv:sklearn", "--name", "broad", "--follow")
+    assert "standalone: none, because the model has over 1,024 columns" in machine.polyshare(*training).stdout
+    assert len(answers_of(machine, "local/broad", "wide.csv")) == 40
+
+
 def test_tutorial_shows_the_whole_program():
     program = (ROOT / "examples/device/predict.mjs").read_text()
     assert program in (ROOT / TUTORIAL).read_text()

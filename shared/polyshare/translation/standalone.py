@@ -15,6 +15,7 @@ from polyshare.translation.dialogue import Dialogue
 from polyshare.translation.runs import MAX_JSON, Runs, TranslationFailed
 
 _LARGEST_MODEL = 512 * 1024**2  # bytes; the gate holds it several times
+_MOST_COLUMNS = 1024  # the time that ONNX Runtime needs to open a file grows with the square of its inputs
 
 
 def add(runs: Runs, gate: Dialogue, document: Certificate, result: Path, charset: str | None) -> Standalone:
@@ -23,6 +24,9 @@ def add(runs: Runs, gate: Dialogue, document: Certificate, result: Path, charset
         return Standalone(reason="the model takes no table")
     if document.onnx.data or document.onnx.size > _LARGEST_MODEL:
         return Standalone(reason=f"the model has over {_LARGEST_MODEL >> 20} MiB")
+    columns = {feature.column for feature in document.inputs.encoding} or document.inputs.signature
+    if len(columns) > _MOST_COLUMNS:
+        return Standalone(reason=f"the model has over {_MOST_COLUMNS:,} columns")
     reading = {"charset": charset} if charset else {}
     files = {
         "model.onnx": shutil.copyfile(result / "model.onnx", runs.work / "certified.onnx"),  # no result may have a link

@@ -79,7 +79,7 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial
     if model != _STANDALONE_MODEL:
         _refuse_raw_columns(certificate, document)
         return BrowserTrial(None, {}, classes, _preprocessing(rules))
-    if max(len(certificate.inputs.signature), _window_values(certificate)) > _MOST_FIELDS:
+    if _window_values(certificate) > _MOST_FIELDS:
         raise Conflict(f"its form would have over {_MOST_FIELDS:,} fields: use polyshare run")
     described = read_file(ports, caller, document.id, _STANDALONE_DESCRIPTION, limit=_LARGEST_JSON)
     try:
