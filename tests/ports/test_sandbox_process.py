@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+import tempfile
 from dataclasses import replace
 from pathlib import Path
 
@@ -170,3 +171,12 @@ def test_without_landlock_writing_past_a_mount_fails_the_run(tmp_path):
 def test_bubblewrap_stays_the_choice_where_it_works(monkeypatch):
     monkeypatch.setenv("POLYSHARE_TRUST_ALL_CODE", "1")
     assert choose("uv:", trusted=True) == bubblewrap.probe()
+
+
+def test_installation_below_tmp_keeps_its_path(tmp_path):
+    with tempfile.TemporaryDirectory(dir="/tmp") as installed:
+        Path(installed, "python").symlink_to(PYTHON)
+        run = run_of(tmp_path, "")
+        run = replace(run, command=(f"{installed}/python", "-c", ""), mounts=(Mount(Path(installed), installed),))
+        finished = PlainProcess().run(run)
+    assert finished.status == "done", finished.reason

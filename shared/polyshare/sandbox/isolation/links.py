@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Sequence
 from pathlib import Path
 
 from polyshare.sandbox.run import HOME, Mount
@@ -15,9 +15,10 @@ _INPUT = Path("/opt/ml/input")
 class Links:
     """Fills the empty folder `root`, so that ROOT/opt/ml/model leads to the folder that would be mounted there."""
 
-    def __init__(self, root: Path, mounts: Iterable[Mount]) -> None:
+    def __init__(self, root: Path, mounts: Sequence[Mount]) -> None:
         self.root = root
         moved = {Path(one.inside): one.host.resolve() for one in mounts if str(one.host) != one.inside}
+        self._unmoved = [one.host for one in mounts if str(one.host) == one.inside]
         self.targets = _with_whole_input(moved)
         for inside, target in sorted(self.targets.items()):
             link = root / inside.relative_to("/")
@@ -26,6 +27,8 @@ class Links:
 
     def real(self, text: str) -> str:
         """Replace the sandbox's paths in a text. A plain path avoids the link if it can keep its name."""
+        if any(map(Path(text).is_relative_to, self._unmoved)):  # such as a Python below /tmp
+            return text
         for inside, target in self.targets.items():
             is_plain = re.fullmatch(rf"{re.escape(str(inside))}(/[\w./-]*)?", text)
             if is_plain and inside.name == target.name:
