@@ -77,7 +77,7 @@ class Allowed:
 
     def __init__(self, rules: Rules) -> None:
         self._columns = [
-            (name, at, set(_comparable(np.array(values, object if isinstance(values[0], str) else float))))
+            (name, at, precision_of(values), set(_comparable(np.array(values), precision_of(values))))
             for name, columns in (rules.get("allowed") or {}).items()
             for at, values in enumerate(columns)
             if values
@@ -85,18 +85,25 @@ class Allowed:
 
     def first_other(self, feed: Feed) -> tuple[str, int, int] | None:
         """The input, the row and the column of a value that the model refuses."""
-        for name, at, allowed in self._columns:
-            cells = _comparable(feed[name][:, at]) if feed[name].ndim == 2 and at < feed[name].shape[1] else []
+        for name, at, precision, allowed in self._columns:
+            has_column = feed[name].ndim == 2 and at < feed[name].shape[1]  # else the run will say so
+            cells = _comparable(feed[name][:, at], precision) if has_column else []
             if not allowed.issuperset(cells):
                 return name, next(row for row, cell in enumerate(cells) if cell not in allowed), at
         return None
 
 
-def _comparable(cells: np.ndarray) -> list[object]:
-    """Numbers are rounded to float32, as their categories may be. NaN becomes a number that equals itself."""
-    if cells.dtype != object:
-        cells = np.nan_to_num(cells.astype(np.float32), nan=np.inf)
-    return list(cells.tolist())
+def precision_of(categories: Sequence[str | float | None]) -> str:
+    """The type in which cells are compared with these categories. Those with fractions may have passed float32."""
+    if isinstance(categories[0], str):
+        return "object"
+    return "float32" if any(float(category or 0) % 1 for category in categories) else "float64"
+
+
+def _comparable(cells: np.ndarray, precision: str) -> list[object]:
+    """NaN becomes a number that equals itself."""
+    typed = cells.astype(precision)
+    return list((typed if precision == "object" else np.nan_to_num(typed, nan=np.inf)).tolist())
 
 
 class Tie:

@@ -18,7 +18,7 @@ from onnx import TensorProto, helper
 
 from harness.seed import SEED
 from polyshare.toolkit.data.cells import prose
-from polyshare.toolkit.inference import Predictor
+from polyshare.toolkit.inference import Predictor, Refused
 from polyshare.toolkit.programs.gate.standalone import check
 from tests.translation.tables.generator import as_csv
 
@@ -163,6 +163,22 @@ def test_times_of_day_and_dates_of_format_2(tmp_path):
 def test_numbers(tmp_path, feature, reading, clean, wrong):
     device = Device(tmp_path, [{"column": "cell", **feature}], reading=reading)
     assert device.flags([*clean, *wrong]) == wrong
+
+
+@pytest.mark.parametrize(
+    ("allowed", "clean", "wrong"),
+    [
+        ([100_000_000, 7], [7, 100_000_000], [100_000_001, math.nan]),
+        ([float(np.float32(0.1)), None], [0.1, math.nan], [0.2]),
+    ],
+)
+def test_only_allowed_numbers_get_an_answer(tmp_path, allowed, clean, wrong):
+    device = Device(tmp_path, [{"column": "cell"}], allowed={"X": [allowed]})
+    assert device.run(cell=[*clean, *wrong])[1].tolist() == [False] * len(clean) + [True] * len(wrong)
+    for cell in wrong:
+        with pytest.raises(Refused, match="unknown category"):
+            Predictor(device.model, device.rules).predict([{"cell": cell}])
+    assert len(Predictor(device.model, device.rules).predict([{"cell": cell} for cell in clean])) == len(clean)
 
 
 def test_shares_and_gaps_that_the_model_refuses(tmp_path):

@@ -18,6 +18,7 @@ from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.raw_columns import RawColumn
 from polyshare.toolkit.data.report import ReadingReport
 from polyshare.toolkit.data.table import Table
+from polyshare.toolkit.inference.received import precision_of
 from polyshare.toolkit.programs.gate.standalone import characters
 from polyshare.toolkit.programs.gate.standalone.graph import Value, containing, literal, one_of
 from polyshare.toolkit.programs.onnx_files import strings
@@ -59,7 +60,8 @@ def is_among(cells: Value, allowed: Sequence[Any]) -> Value:
     """`allowed` has texts, or else numbers with None for NaN."""
     if isinstance(allowed[0], str):
         return cells.looked_up(dict.fromkeys(allowed, 1), 0).cast("bool")
-    found = cells.cast("float32").column().equals(cells.graph.exact(np.array(allowed, np.float32))).any()
+    precision = precision_of(allowed)
+    found = cells.cast(precision).column().equals(cells.graph.exact(np.array(allowed, precision))).any()
     return found | cells.is_nan() if None in allowed else found
 
 

@@ -78,7 +78,7 @@ def _numbers(plan: Plan, column: RawColumn, at: int, shares: np.ndarray) -> np.n
         constant = allowed[0]
     span = feature.get("bounds") or feature.get("clock")
     if constant is not None:
-        return np.full(len(shares), constant)
+        return np.full(len(shares), constant, float)
     if span and wanted["name"] not in plan.rules.get("codes", {}):
         values = np.round(span[0] + shares * (span[1] - span[0]), 4)
         return values if wanted["dtype"].startswith("float") else np.round(values)
