@@ -13,6 +13,7 @@ import pytest
 from harness.documentation.manual import blocks
 from harness.machines.machine import Machine, wait_until
 from harness.paths import ROOT
+from polyshare.translation import model_search
 from tests.translation.tables import device
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), pytest.mark.filterwarnings("ignore:notice")]
@@ -66,6 +67,10 @@ def test_imported_folder_keeps_its_columns_unless_its_model_was_changed(machine)
     with machine.client() as client:
         moved = client.load("local/moved").predict(rows).to_pandas()
         assert moved.equals(client.load("local/species@1").predict(rows).to_pandas())
+
+    for described in ({"target": "species"}, {"columns": list("abcdefghi")}):
+        found = model_search.find(machine.home / "onnx", described=described)
+        assert (found.file, bool(found.certified)) == ("model.onnx", "target" in described)
 
     shutil.copytree(machine.home / "onnx", machine.home / "changed", ignore=shutil.ignore_patterns("polyshare.json"))
     shutil.copy(machine.home / "changed/standalone.onnx", machine.home / "changed/model.onnx")

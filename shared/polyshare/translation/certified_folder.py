@@ -31,7 +31,7 @@ def read(folder: Path) -> Certificate | None:
     if found.onnx.digest != str(hash_file(folder / MODEL).digest):
         raise Invalid(
             f"{CERTIFICATE} says how rows become the inputs of a model, but not of this {MODEL}: "
-            "import the unchanged folder, or describe this file with --signature"
+            "import the unchanged folder, or describe the inputs of this file with --signature"
         )
     return found
 

@@ -16,6 +16,7 @@ import msgspec
 
 from polyshare.domain.manifest import check_path
 from polyshare.domain.selection import few
+from polyshare.domain.translations import STANDALONE
 from polyshare.errors import Invalid
 from polyshare.toolkit.model_files import content, formats
 from polyshare.toolkit.model_files.thresholds import SET_ASIDE, thresholds_in
@@ -73,10 +74,10 @@ def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | N
     `file` chooses among several models. `described` replaces the folder's signature.json.
     """
     signature = read_signature(folder) if described is None else checked(rooted(folder, described), "the signature")
-    is_described = signature.stated or file not in (None, "", certified_folder.MODEL)
-    if not is_described and (certified := certified_folder.read(folder)):
-        signature = checked(certified_folder.description_of(certified), certified_folder.CERTIFICATE)
-        return NativeModel(_ONNX, certified_folder.MODEL, signature, certified=certified)
+    is_other_file = (file or signature.model or certified_folder.MODEL) != certified_folder.MODEL
+    if not (is_other_file or signature.describes_inputs) and (certified := certified_folder.read(folder)):
+        merged = checked(certified_folder.description_of(certified) | signature.stated, signature.origin)
+        return NativeModel(_ONNX, certified_folder.MODEL, merged, certified=certified)
     if file:
         signature = _choosing(folder, whole_path(folder, file), signature)
     stated = _stated_translators(signature)
@@ -88,6 +89,8 @@ def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | N
     elif place != folder and _is_pretrained_weights(place):
         place = place.parent
     found = _recognised(place, candidates)
+    if (_ONNX, folder / certified_folder.MODEL) in found:
+        found = [one for one in found if one[1] != folder / STANDALONE[0]]
     if stated and not found:
         if "source" not in signature.stated:  # weights alone can be of any framework
             _refuse_other_framework(folder, place, signature)

@@ -317,7 +317,7 @@ def _described(converted: certify.Converted, runs: Runs) -> certify.Converted:
         )
     if certified := runs.native.certified:
         rules = certified.rules()
-        classes = certified.classes or rules["classes"]
+        classes = converted.classes or certified.classes or rules["classes"]
         return replace(converted, texts=certified.inputs.texts, allowed=rules["allowed"], classes=classes)
     texts = converted.texts
     if [one.get("dtype") for one in converted.inputs] == ["string"] and described.column_names and not texts:
