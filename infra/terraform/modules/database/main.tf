@@ -4,9 +4,6 @@ locals {
 
   url = local.is_own ? "postgresql://polyshare@postgres.${var.namespace}.svc/polyshare" : var.url
 
-  # Jobs are immutable, so each image has its own.
-  migration = "migrate-${substr(sha256(join(" ", concat([var.images.migrate, local.url], var.backed_up_format[*], [for field in var.placement : jsonencode(field)]))), 0, 8)}"
-
   container_security = {
     allowPrivilegeEscalation = false
     capabilities             = { drop = ["ALL"] }
@@ -114,59 +111,25 @@ locals {
     }
   }
 
-  migrate = {
-    "policy/migrate" = {
-      apiVersion = "networking.k8s.io/v1"
-      kind       = "NetworkPolicy"
-      metadata   = { name = "migrate", namespace = var.namespace, labels = local.labels }
-      spec = {
-        podSelector = { matchLabels = { app = "migrate" } }
-        policyTypes = ["Ingress", "Egress"]
-        egress = [
-          { ports = [{ port = 53, protocol = "UDP" }, { port = 53, protocol = "TCP" }] }, # DNS, at any address
-          {
-            to = [merge(
-              { for key, value in { podSelector = { matchLabels = { app = "postgres" } } } : key => value if local.is_own },
-              { for key, value in { ipBlock = { cidr = try(var.destination.cidr, "0.0.0.0/0") } } : key => value if !local.is_own },
-            )]
-            ports = [{ port = try(var.destination.port, 5432), protocol = "TCP" }]
-          },
-        ]
-      }
-    }
-    "migration" = {
-      apiVersion = "batch/v1"
-      kind       = "Job"
-      metadata   = { name = local.migration, namespace = var.namespace, labels = local.labels }
-      spec = {
-        backoffLimit = 1000000 # the server can be hours late, and no apply repeats a failed Job
-        template = {
-          metadata = { labels = merge(local.labels, { app = "migrate" }) }
-          spec = merge(var.placement, {
-            restartPolicy                = "OnFailure"
-            automountServiceAccountToken = false
-            enableServiceLinks           = false
-            securityContext              = { seccompProfile = { type = "RuntimeDefault" } }
-            containers = [{
-              name  = "migrate"
-              image = var.images.migrate
-              args  = ["polyshare.catalogue", "upgrade"]
-              env = concat(
-                [{ name = "POLYSHARE_DATABASE", value = "${local.url}${strcontains(local.url, "?") ? "&" : "?"}password_file=/secrets/password" }],
-                [for format in var.backed_up_format[*] : { name = "POLYSHARE_BACKED_UP_FORMAT", value = format }],
-              )
-              securityContext = merge(local.container_security, { runAsNonRoot = true })
-              resources       = { requests = { cpu = "50m", memory = "128Mi" }, limits = { memory = "512Mi" } }
-              volumeMounts    = [{ name = "secret", mountPath = "/secrets", readOnly = true }]
-            }]
-            volumes = [{ name = "secret", secret = { secretName = var.secret } }]
-          })
-        }
-      }
-    }
-  }
+  manifests = merge(local.server, { "policy/migrate" = module.migration.policy, "migration" = module.migration.job })
+}
 
-  manifests = merge(local.server, local.migrate)
+module "migration" {
+  source = "../setup-job"
+
+  app       = "migrate"
+  namespace = var.namespace
+  placement = var.placement
+  secret    = var.secret
+  server    = { app = local.is_own ? "postgres" : null, cidr = try(var.destination.cidr, null), port = try(var.destination.port, 5432) }
+  container = {
+    image = var.images.migrate
+    args  = ["polyshare.catalogue", "upgrade"]
+    env = merge(
+      { POLYSHARE_DATABASE = "${local.url}${strcontains(local.url, "?") ? "&" : "?"}password_file=/secrets/password" },
+      { for format in var.backed_up_format[*] : "POLYSHARE_BACKED_UP_FORMAT" => format },
+    )
+  }
 }
 
 module "volumes" {

@@ -15,7 +15,7 @@ output "destination" {
 
 output "migration" {
   description = "Name of the Job that migrates the database."
-  value       = local.migration
+  value       = module.migration.job.metadata.name
 }
 
 output "manifests" {

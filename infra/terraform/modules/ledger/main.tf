@@ -177,59 +177,22 @@ locals {
     flatten([for account in sort(var.writers) : ["--writer", account]]),
   )
 
-  # Deployment is idempotent. Jobs are immutable, so each command has its own.
-  deployment = {
-    "policy/deploy" = {
-      apiVersion = "networking.k8s.io/v1"
-      kind       = "NetworkPolicy"
-      metadata   = { name = "ledger-deploy", namespace = var.namespace, labels = local.labels }
-      spec = {
-        podSelector = { matchLabels = { app = "ledger-deploy" } }
-        policyTypes = ["Ingress", "Egress"]
-        egress = [
-          { ports = [{ port = 53, protocol = "UDP" }, { port = 53, protocol = "TCP" }] }, # DNS, at any address
-          {
-            to    = [{ podSelector = { matchLabels = { app = "validator" } } }]
-            ports = [{ port = 8545, protocol = "TCP" }]
-          },
-        ]
-      }
-    }
-    "deploy" = {
-      apiVersion = "batch/v1"
-      kind       = "Job"
-      metadata = {
-        name   = "ledger-deploy-${substr(sha256(jsonencode(concat([local.deploying, var.images.deploy], values(var.placement)))), 0, 8)}", namespace = var.namespace
-        labels = local.labels
-      }
-      spec = {
-        backoffLimit = 1000000 # the validators can be hours late, and no apply repeats a failed Job
-        template = {
-          metadata = { labels = merge(local.labels, { app = "ledger-deploy" }) }
-          spec = merge(var.placement, {
-            restartPolicy                = "OnFailure"
-            automountServiceAccountToken = false
-            enableServiceLinks           = false
-            securityContext              = { seccompProfile = { type = "RuntimeDefault" } }
-            containers = [{
-              name            = "deploy"
-              image           = var.images.deploy
-              args            = local.deploying
-              env             = [{ name = "HOME", value = "/tmp" }]
-              securityContext = merge(local.container_security, { runAsNonRoot = true })
-              resources       = { requests = { cpu = "50m", memory = "128Mi" }, limits = { memory = "512Mi" } }
-              volumeMounts    = [{ name = "owner", mountPath = "/secrets", readOnly = true }]
-            }]
-            volumes = [{ name = "owner", secret = { secretName = var.secrets.owner } }]
-          })
-        }
-      }
-    }
-  }
+  deployment = { "policy/deploy" = module.deployment.policy, "deploy" = module.deployment.job }
 
   rpc = join(",", [for host in local.hosts : "http://${host}:8545"])
 
   manifests = merge(local.services, local.nodes, local.deployment)
+}
+
+module "deployment" {
+  source = "../setup-job"
+
+  app       = "ledger-deploy"
+  namespace = var.namespace
+  placement = var.placement
+  secret    = var.secrets.owner
+  server    = { app = "validator", port = 8545 }
+  container = { image = var.images.deploy, args = local.deploying, env = { HOME = "/tmp" } }
 }
 
 module "volumes" {

@@ -138,57 +138,7 @@ locals {
     }
   }
 
-  buckets = {
-    "policy/buckets" = {
-      apiVersion = "networking.k8s.io/v1"
-      kind       = "NetworkPolicy"
-      metadata   = { name = "buckets", namespace = var.namespace, labels = local.labels }
-      spec = {
-        podSelector = { matchLabels = { app = "buckets" } }
-        policyTypes = ["Ingress", "Egress"]
-        egress = [
-          { ports = [{ port = 53, protocol = "UDP" }, { port = 53, protocol = "TCP" }] }, # DNS, at any address
-          {
-            to = [merge(
-              { for key, value in { podSelector = { matchLabels = { app = "store" } } } : key => value if local.is_own },
-              { for key, value in { ipBlock = { cidr = try(var.destination.cidr, "0.0.0.0/0") } } : key => value if !local.is_own },
-            )]
-            ports = [{ port = local.port, protocol = "TCP" }]
-          },
-        ]
-      }
-    }
-    "buckets" = {
-      apiVersion = "batch/v1"
-      kind       = "Job"
-      # Jobs are immutable, so each command has its own.
-      metadata = {
-        name   = "buckets-${substr(sha256(jsonencode(concat([local.making, var.images.buckets], values(var.placement)))), 0, 8)}", namespace = var.namespace
-        labels = local.labels
-      }
-      spec = {
-        backoffLimit = 1000000 # the server can be hours late, and no apply repeats a failed Job
-        template = {
-          metadata = { labels = merge(local.labels, { app = "buckets" }) }
-          spec = merge(var.placement, {
-            restartPolicy                = "OnFailure"
-            automountServiceAccountToken = false
-            enableServiceLinks           = false
-            securityContext              = { seccompProfile = { type = "RuntimeDefault" } }
-            containers = [{
-              name            = "buckets"
-              image           = var.images.buckets
-              args            = local.making
-              securityContext = merge(local.container_security, { runAsNonRoot = true })
-              resources       = { requests = { cpu = "50m", memory = "128Mi" }, limits = { memory = "512Mi" } }
-              volumeMounts    = [{ name = "keys", mountPath = "/secrets", readOnly = true }]
-            }]
-            volumes = [{ name = "keys", secret = { secretName = var.secrets.keys } }]
-          })
-        }
-      }
-    }
-  }
+  buckets = { "policy/buckets" = module.buckets.policy, "buckets" = module.buckets.job }
 
   port = local.is_own ? 8333 : try(var.destination.port, 443)
 
@@ -196,6 +146,17 @@ locals {
     { for key, value in local.own : key => value if local.is_own },
     { for key, value in local.buckets : key => value if var.url == null && var.secrets.keys != "" },
   )
+}
+
+module "buckets" {
+  source = "../setup-job"
+
+  app       = "buckets"
+  namespace = var.namespace
+  placement = var.placement
+  secret    = var.secrets.keys
+  server    = { app = local.is_own ? "store" : null, cidr = try(var.destination.cidr, null), port = local.port }
+  container = { image = var.images.buckets, args = local.making }
 }
 
 module "volumes" {

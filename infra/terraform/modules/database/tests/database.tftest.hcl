@@ -90,7 +90,7 @@ run "a_stated_backup_starts_another_migration" {
   }
 
   assert {
-    condition     = output.manifests["migration"].spec.template.spec.containers[0].env[1].value == "8"
+    condition     = output.manifests["migration"].spec.template.spec.containers[0].env[0] == { name = "POLYSHARE_BACKED_UP_FORMAT", value = "8" }
     error_message = "The migration doesn't learn of the backup."
   }
   assert {
