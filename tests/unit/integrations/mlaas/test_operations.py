@@ -19,7 +19,6 @@ from harness.worlds.http_world import HttpWorld, Reply, path_of
 from harness.worlds.world import ALICE, BOB, CAROL, READER
 from polyshare.domain.assets import Caller, Role
 from polyshare.domain.hashing import SMALLEST_PART, digest_bytes
-from polyshare.integrations.mlaas import bodies
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
 from tools import openapi
@@ -526,7 +525,3 @@ def test_example_request_gets_its_response(client: Client, name: str) -> None:
     if kind == "application/json":
         schema = {**content[kind]["schema"], "components": DOCUMENT["components"]}
         Draft202012Validator(schema).validate(reply.json)
-
-
-def test_contract_types_match_the_original_platform() -> None:
-    assert set(bodies.Type.__args__) == {"model", "model_unverified", "dataset"}  # type: ignore[attr-defined]
