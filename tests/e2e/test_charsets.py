@@ -5,7 +5,6 @@ import random
 import pytest
 
 from harness.samples.parcels import text, write
-from polyshare import api
 
 CHARSET = ("--param", "charset=cp1250")
 ADVICE = "use --param charset=cp1252 in western Europe and the Americas, or charset=cp1250 in central Europe"
@@ -71,9 +70,6 @@ def test_own_program_states_it_to_pandas_and_an_example_needs_it_again(stack, da
     example = stack.json("dataset", "add", str(folder))["id"]
     refused = stack.polyshare("translate", "local/own-czech", "--example", example, expect=1)
     assert "use --charset cp1252 in" in printed(refused)
+    stack.polyshare("translate", "local/own-czech", "--example", example, "--charset", "cp1250", "--wait")
     with stack.client() as client:
-        body = api.Translate(model="local/own-czech", example=example, charset="cp1250")
-        translation = client._endpoint.call("POST", "translate", "/", api.Registered, body).id
-        *_, last = client.follow(translation)
-        assert last.state == "translated"
-        assert client.certificate(translation).answers.examples == 2
+        assert client.certificate("local/own-czech").answers.examples == 2

@@ -24,6 +24,7 @@ from polyshare.errors import Invalid
     help="Typical rows, texts, images or sounds: a file, a folder or a registered dataset. A column "
     "polyshare_answer has the answers that the translation must give.  [default: the model's own dataset]",
 )
+@click.option("--charset", metavar="cp1250", help="The character set of the example, if it isn't Unicode.")
 @click.option("--opset", type=click.IntRange(9, 26), help="ONNX opset version.  [default: the newest supported]")
 @click.option(
     "--dtype",
@@ -62,6 +63,7 @@ def translate(
     out: Output,
     model: str,
     example: str | None,
+    charset: str | None,
     opset: int | None,
     dtype: Literal["float32", "float64", "float16", "int8"] | None,
     max_loss: float | None,
@@ -81,6 +83,7 @@ def translate(
         registered = client.translate(
             model,
             example=example,
+            charset=charset,
             opset=opset,
             dtype=dtype,
             max_loss=max_loss,

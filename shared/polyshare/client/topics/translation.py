@@ -22,6 +22,7 @@ class Translation(Queries):
         model: str,
         *,
         example: str | PathLike[str] | None = None,
+        charset: str | None = None,
         opset: int | None = None,
         dtype: Literal["float32", "float64", "float16", "int8"] | None = None,
         max_loss: float | None = None,
@@ -45,6 +46,7 @@ class Translation(Queries):
             example: Typical rows, texts, images or sounds: a dataset, or a file or folder to register privately, once.
                 Default: the model's own dataset. The translation fails if it can't read the example,
                 or gives other answers than the example's column `polyshare_answer`.
+            charset: The character set of the example, such as `cp1250`, if it isn't Unicode.
             opset: The ONNX opset. Default: the newest that the converter supports.
             dtype: The type of floating-point inputs. Default: the type in which the model computes.
                 `float16` and `int8` make a network smaller instead, at a loss that is measured on real rows.
@@ -78,6 +80,7 @@ class Translation(Queries):
         body = api.Translate(
             model=model,
             example=reference,
+            charset=charset,
             opset=opset,
             dtype=dtype,
             max_loss=max_loss,
