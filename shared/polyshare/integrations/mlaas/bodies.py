@@ -142,7 +142,7 @@ class Checked(Struct):
 
 
 class ContractVerified(Struct, kw_only=True):
-    """Whether the contract commits to content with this hash, with all checks."""
+    """Whether the contract commits to content with this hash, and neither it nor a source is revoked."""
 
     address: str
     id: str

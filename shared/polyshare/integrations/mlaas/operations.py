@@ -33,6 +33,7 @@ from polyshare.operations.registration.reserve import details_of, is_reserved, r
 from polyshare.operations.registration.staging import Staging
 from polyshare.operations.storage.room import check_room
 from polyshare.operations.tallies import counting_refusal
+from polyshare.operations.usable import is_usable
 from polyshare.verify import Report
 from polyshare.verify.steps import Steps
 
@@ -269,13 +270,15 @@ def verify(ports: Ports, caller: Caller, address: str, res_hash: str, type: str 
     if steps.check_document():
         steps.check_ledger(ports.ledger().asset)
     report = Report(address, tuple(steps.checks))
+    with ports.catalogue.reading() as connection:
+        is_recalled = not is_usable(connection, row)
     return bodies.ContractVerified(
         address=address.lower(),
         id=row.id,
         type=type_of(row),
         res_hash=wanted,
-        verified=is_equal and report.verdict in ("verified", "revoked"),
-        revoked=row.revoked is not None,
+        verified=is_equal and report.verdict == "verified" and not is_recalled,
+        revoked=is_recalled,
         checks=[
             bodies.Checked("res_hash", "proven" if is_equal else "refuted", _explain(wanted, hashes, entries)),
             *(bodies.Checked(check.name, check.outcome, check.detail) for check in steps.checks),

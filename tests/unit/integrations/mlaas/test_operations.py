@@ -373,6 +373,21 @@ def test_registration_is_described_after_a_rebuild(client: Client) -> None:
     assert [client.call("GET", path).json for path in paths] == before
 
 
+def test_a_recalled_asset_and_its_models_are_not_verified(client):
+    dataset = client.dataset()
+    model = client.world.imported({"model.bin": ROWS + b"1"}, trained_on=[dataset])
+    client.world.settle()
+    hashes = {client.state(dataset)["address"]: hex_of(ROWS), model.address: hex_of(ROWS + b"1")}
+
+    def verdicts():
+        answers = [client.call("POST", f"/contract/{at}/verify", query=f"res_hash={hashes[at]}").json for at in hashes]
+        return {(answer["verified"], answer["revoked"]) for answer in answers}
+
+    assert verdicts() == {(True, False)}
+    client.world.govern("revoke", dataset, {"reason": "poisoned"})
+    assert verdicts() == {(False, True)}
+
+
 def test_verification_checks_the_hash_and_the_ledger(client: Client) -> None:
     dataset = client.dataset()
     address = client.call("POST", "/contract/dataset", {"id": dataset}).json["contract_address"]
