@@ -143,6 +143,16 @@ def test_columns_and_single_moments_are_converted_as_python_does(name):
     assert days([moment.isoformat() for moment in sent], {"zone": name}) == days(list(map(str, local)), {})
 
 
+@pytest.mark.parametrize(
+    ("zone", "recorded"),
+    [("Europe/Lisbon", {"zone": "Europe/London"}), ("Africa/Casablanca", {"offsets": ["+00:00", "+01:00"]})],
+)
+def test_offsets_of_western_europe_let_utc_be_converted_in_summer(zone, recorded):
+    cells = [moment.isoformat() for moment in YEAR.tz_convert(zone)]
+    table = Table("a.csv", {"at": pa.chunked_array([[*cells, ""]])}, np.arange(len(cells) + 1), ",")
+    assert moments.local_time_of([table], "at", None, Options()) == recorded
+
+
 def test_single_moment_that_needs_a_notice_or_a_refusal_has_no_local_time():
     moment = datetime.datetime.fromisoformat("2024-07-01T12:00+02:00")
     assert zones.local_time(moment, SEASONS) == datetime.datetime(2024, 7, 1, 12)

@@ -14,6 +14,7 @@ from polyshare.toolkit.data.report import ReadingReport, Unreadable, as_typed, c
 from polyshare.toolkit.data.table import Table
 
 _UNIX_TIME = re.compile(r"\d{10}(\d{3}){0,3}(\.\d+)?")
+_WESTERN_EUROPE = {"zone": "Europe/London"}  # Ireland and Portugal have the same clocks
 
 
 def times_of(
@@ -138,7 +139,17 @@ def local_time_of(tables: Sequence[Table], name: str, order: str | None, options
     names = {table.zones[name] for table in tables if name in table.zones} | {zone.name for zone in stated if zone.name}
     if len(names) == 1 and all(zone.is_resolved for zone in stated):
         return {"zone": names.pop()}
-    return {"offsets": sorted({offset for table in tables for offset in offsets_of(table, name, order, options)})}
+    offsets = sorted({offset for table in tables for offset in offsets_of(table, name, order, options)})
+    if offsets == ["+00:00", "+01:00"] and all(_is_western_european(table, name, order, options) for table in tables):
+        return _WESTERN_EUROPE  # with these offsets alone, a time in UTC would count as local time in summer too
+    return {"offsets": offsets}
+
+
+def _is_western_european(table: Table, name: str, order: str | None, options: Options) -> bool:
+    clocks = times.after_date(table.columns[name])
+    written = days_of(table, name, order, options) * zones.DAY + clocks.minutes
+    dated = ((zone, written[rows][~np.isnan(written[rows])]) for zone, rows in clocks.by_zone())
+    return not any(zones.shifts(zone, minutes, _WESTERN_EUROPE).any() for zone, minutes in dated)
 
 
 def offsets_of(table: Table, name: str, order: str | None, options: Options) -> set[str]:
