@@ -1,4 +1,4 @@
-"""Translations of format 2 follow their models, but an upgrade adds no reader and deletes no file."""
+"""An upgrade gives no translation another reader, deletes no file, and keeps the translation that an alias serves."""
 
 import os
 import pickle
@@ -9,11 +9,14 @@ from pathlib import Path
 import pytest
 
 from harness.machines import releases
-from harness.worlds.world import World, listed_for, rebuilt
+from harness.worlds.world import ADMIN, ALICE, World, listed_for, rebuilt
 from polyshare.catalogue.migrate import upgrade
 from polyshare.errors import Erased
+from polyshare.operations.reading.status import status
 from polyshare.ports import Bucket
 from polyshare.stack.doctor.machine import older_translations
+
+pytestmark = pytest.mark.slow
 
 MEMBERS = {"alice", "bob", "rita", "ada"}
 ALL = {*MEMBERS, "carol", "dave", "anybody"}
@@ -24,18 +27,36 @@ def advice(world):
         return {one.found[:36]: one.advice.partition("polyshare ")[2] for one in older_translations(connection)}
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("from_journal", [False, True])
-def test_owner_decides(from_journal, tmp_path):
-    database, program = f"sqlite:///{tmp_path}/db", Path(__file__).with_name("programs") / "fill_translations.py"
-    environ = os.environ | releases.environ(releases.RELEASES[2])
-    subprocess.run([sys.executable, program, database], env=environ, cwd=tmp_path, check=True)
-    ids, objects = pickle.loads((tmp_path / "stored").read_bytes())
-    onnx = {case: translation for case, (_, translation) in ids.items()}
+def upgraded_world(number, program, folder):
+    """The ids that a program has registered with the release of this format, and its world after an upgrade."""
+    database = f"sqlite:///{folder}/db"
+    command = [sys.executable, Path(__file__).with_name("programs") / program, database]
+    subprocess.run(command, env=os.environ | releases.environ(releases.RELEASES[number]), cwd=folder, check=True)
+    ids, objects = pickle.loads((folder / "stored").read_bytes())
     upgrade(database)
     world = World(seed="later", settings={"database": database})
     for one in objects:
         world.store.put(*one)
+    return ids, world
+
+
+@pytest.mark.parametrize("is_recalled", [False, True])
+def test_alias_with_a_requirement_keeps_its_translation(is_recalled, tmp_path):
+    (model, served), world = upgraded_world(4, "fill_requirement.py", tmp_path)
+    assert status(world.ports, ALICE, model).translation == served
+    if is_recalled:
+        world.govern("revoke", served, {"reason": "wrong"}, ADMIN)
+    else:
+        newer = world.post("translate", "/", {"model": model, "opset": 14}, ADMIN)
+        world.settle()
+        assert status(world.ports, ADMIN, newer.id).state == "translated"
+    assert status(rebuilt(world).ports, ALICE, model).translation == served
+
+
+@pytest.mark.parametrize("from_journal", [False, True])
+def test_owner_decides(from_journal, tmp_path):
+    ids, world = upgraded_world(2, "fill_translations.py", tmp_path)
+    onnx = {case: translation for case, (_, translation) in ids.items()}
     blobs = len(list(world.store.list(Bucket.BLOBS)))
     if from_journal:
         rebuilt(world)

@@ -1,14 +1,11 @@
 """An alias with a requirement serves only the translation that met it, whatever happens to the others."""
 
 import pytest
-import sqlalchemy as sa
 
 from harness.worlds.scored_models import add_bad_model, add_model, add_rows, evaluate
 from harness.worlds.scored_models import translation as translation_files
 from harness.worlds.world import ADMIN, ALICE, CAROL, World
-from polyshare.catalogue.tables import stages
 from polyshare.errors import Forbidden
-from polyshare.operations.evaluations.pins import PINNED
 from polyshare.operations.reading.archive import translation_of
 from polyshare.operations.reading.status import status
 from polyshare.operations.recovery.rebuild import rebuild
@@ -105,14 +102,11 @@ def test_an_admins_replacement_is_served_when_it_meets_the_requirements_of_all_a
 
 
 @pytest.mark.parametrize("action", ["revoke", "erase"])
-@pytest.mark.parametrize("is_from_earlier_release", [False, True])
-def test_no_other_translation_stands_in_for_a_recalled_one(world, model, dataset, action, is_from_earlier_release):
+def test_no_other_translation_stands_in_for_a_recalled_one(world, model, dataset, action):
     newer = translate(world, model)
     evaluate(world, newer, dataset)
     require(world, dataset, no_worse=["f1"])
     promote(world, model)
-    if is_from_earlier_release:
-        forget_pins(world)
     recall(world, action, newer.id)
     rebuilt(world)
     assert served(world, model) == newer.id
@@ -121,22 +115,6 @@ def test_no_other_translation_stands_in_for_a_recalled_one(world, model, dataset
     assert served(world, model) == newer.id
     evaluate(world, replacement, dataset)
     assert served(world, model) == replacement.id
-
-
-def forget_pins(world):
-    """Earlier releases recorded none."""
-    with world.catalogue.transaction() as connection:
-        connection.execute(sa.delete(stages).where(stages.c.stage == PINNED))
-
-
-def test_a_registry_of_an_earlier_release_keeps_serving_the_same_translation(world, model):
-    promote(world, model)
-    unevaluated = translate(world, model, ADMIN)
-    world.post("translate", "/", {"model": model.id, "opset": 14}, ADMIN)
-    forget_pins(world)
-    assert served(world, model) == unevaluated.id
-    world.settle()
-    assert served(world, model) == unevaluated.id
 
 
 def test_a_partner_gets_the_pinned_translation_or_none(world, model):
