@@ -108,7 +108,8 @@ class Definition:
         match self.node.decorator_list:
             case [ast.Call(ast.Name("keywords_of"), [kind])]:
                 owners = [Definition.of(base) for base in self._resolve(kind).__mro__ if "polyshare" in base.__module__]
-                return [(owner, field) for owner in reversed(owners) for field in owner.fields()]
+                by_name = {field.name: (owner, field) for owner in reversed(owners) for field in owner.fields()}
+                return list(by_name.values())  # a subclass can redefine a field
         return []
 
     def _resolve(self, node: ast.AST) -> Any:

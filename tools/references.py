@@ -7,6 +7,7 @@ import enum
 import inspect
 import re
 import textwrap
+from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Any
 
@@ -39,6 +40,7 @@ from polyshare.transport.webhook import ATTEMPT_SECONDS
 from tools.definitions import Definition
 
 FOLDER = ROOT / "docs" / "reference"
+_COMMON = 3  # an option of this many commands is described once
 _TOPICS = (Registration, Translation, Evaluation, Queries, Reading, Governance, Credentials, Subscriptions)
 # The variables that are not fields of Settings.
 VARIABLES = {
@@ -134,7 +136,14 @@ def _python() -> Iterator[str]:
         "or `Erased`. Topics and methods name their other [errors](#errors)."
     )
     yield "### Common arguments"
-    yield _table(("argument", "meaning"), ((f"`{name}`", text) for name, text in sorted(common_arguments().items())))
+    yield "A method's own table leaves out these arguments, unless they mean something else there."
+    kinds = {
+        name: kind
+        for method in reversed(functions(Client))
+        for name, kind in method.arguments.items()
+        if name not in method.described
+    }
+    yield _arguments({name: kinds[name] for name in sorted(kinds)}, common_arguments())
     for title, text, methods in topics():
         yield f"## {title}"
         yield text
@@ -166,16 +175,17 @@ def _function(function: Definition, title: str) -> Iterator[str]:
     yield f"### {title}"
     yield _code(textwrap.fill(f"{function.node.name}({function.signature})", 100, subsequent_indent="    "))
     yield function.text
-    yield _table(
-        ("argument", "type", "meaning"),
-        (
-            (f"`{name}`", f"`{kind}`", function.described.get(name, "[common](#common-arguments)"))
-            for name, kind in function.arguments.items()
-        ),
-    )
+    repeated = Definition.of(Client.add_model).arguments if title == "trial" else {}
+    own = {name: kind for name, kind in function.arguments.items() if name not in repeated}
+    yield _arguments(own, function.described)
     result = f"`{function.spell(function.node.returns)}`"
     record = next(filter(_is_record, function.classes(function.node.returns)), None)
     yield f"Returns {_link(_title(record), result) if record else result}."
+
+
+def _arguments(kinds: dict[str, str], described: dict[str, str]) -> str:
+    rows = ((f"`{name}`", f"`{kind}`", described[name]) for name, kind in kinds.items() if name in described)
+    return _table(("argument", "type", "meaning"), rows)
 
 
 def _errors() -> Iterator[str]:
@@ -224,26 +234,44 @@ def _commands() -> Iterator[str]:
     yield _table(("topic", "commands"), ((topic, ", ".join(map(_link, of))) for topic, of in COMMANDS.items()))
     yield "Every command has `--help`, and `--json` to print JSON. REF [names an asset](../use.md#naming-assets)."
     yield re.sub(r'(eval ".*")', r"`\1`", cli.polyshare.epilog or "")
-    yield from _subcommands(cli.polyshare, ())
-
-
-def _subcommands(group: click.Group, path: tuple[str, ...]) -> Iterator[str]:
-    for name in group.list_commands(click.Context(group)):
-        command = group.get_command(click.Context(group), name)
-        assert command is not None
-        context, title = click.Context(command), " ".join((*path, name))
-        yield f"{'#' * (2 + len(path))} {title}"
+    commands = dict(_subcommands(cli.polyshare, ()))
+    uses = Counter(option for command in commands.values() for option in _options(command))
+    meanings = dict(option for option, count in reversed(uses.most_common()) if count >= _COMMON)  # one for each flag
+    common = sorted(meanings.items())
+    yield "## Common options"
+    yield _option_table(common)
+    for path, command in commands.items():
+        title = " ".join(path)
+        yield f"{'#' * (1 + len(path))} {title}"
         text = _escape(inspect.cleandoc(command.help or "").replace("\b\n", ""))
         if isinstance(command, click.Group):
             yield text
-            yield from _subcommands(command, (*path, name))
             continue
-        yield f"`polyshare {title} {' '.join(command.collect_usage_pieces(context))}`"
+        yield f"`polyshare {title} {' '.join(command.collect_usage_pieces(click.Context(command)))}`"
         yield text
         yield _code("\n".join(examples_of(title)))
-        options = (one for one in command.params if isinstance(one, click.Option) and "--json" not in one.opts)
-        records = filter(None, (one.get_help_record(context) for one in options))
-        yield _table(("option", "meaning"), ((f"`{flags}`", _escape(meaning)) for flags, meaning in records))
+        yield _option_table([option for option in _options(command) if option not in common])
+        if shared := [f"`{option[0].split()[0]}`" for option in _options(command) if option in common]:
+            yield f"[Common options](#common-options): {', '.join(shared)}"
+
+
+def _subcommands(group: click.Group, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...], click.Command]]:
+    for name in group.list_commands(click.Context(group)):
+        command = group.get_command(click.Context(group), name)
+        assert command is not None
+        yield (*path, name), command
+        if isinstance(command, click.Group):
+            yield from _subcommands(command, (*path, name))
+
+
+def _options(command: click.Command) -> list[tuple[str, str]]:
+    """The flags and the meaning of each option."""
+    options = (one for one in command.params if isinstance(one, click.Option) and "--json" not in one.opts)
+    return list(filter(None, (one.get_help_record(click.Context(command)) for one in options)))
+
+
+def _option_table(options: list[tuple[str, str]]) -> str:
+    return _table(("option", "meaning"), ((f"`{flags}`", _escape(meaning)) for flags, meaning in options))
 
 
 def _settings() -> Iterator[str]:
