@@ -107,7 +107,7 @@ def error_code(sheet, chance):
 def without_percent_signs(sheet, chance):
     for row in chance.choice([sheet.rows, sheet.rows[-1:]]):
         row["discount"] = max(1, int(row["discount"][:-1]))
-    sheet.causes.append("unit")
+    sheet.causes += ["percentage without its sign", "unit"]
 
 
 def shares(sheet, _):
