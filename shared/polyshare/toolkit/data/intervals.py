@@ -1,7 +1,7 @@
 """95% confidence intervals of the metrics in `scores`, for rows that are independent of each other.
 
 All are formulas, so they need no random numbers and only one pass over the rows.
-See docs/scores.md.
+See docs/reference/score-methods.md.
 """
 
 from __future__ import annotations

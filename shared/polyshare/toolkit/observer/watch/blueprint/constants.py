@@ -1,4 +1,4 @@
-"""The list of the constants that a blueprint may contain. docs/access.md repeats it.
+"""The list of the constants that a blueprint may contain. See docs/reference/model-privacy.md.
 
 1. Single numbers and short texts, up to a limit.
 2. A few vectors with one number for each input or each unit of a layer, such as means, but no sampled row.
