@@ -21,7 +21,7 @@ from polyshare.stack.layout import Layout
 if TYPE_CHECKING:
     from polyshare.context import Ports
     from polyshare.operations.governance.exposure import Exposure, LeftReport
-    from polyshare.operations.governance.missing_steps import Unanswering
+    from polyshare.operations.governance.suspect_answers import Suspect
     from polyshare.operations.recovery.check import CheckTally, Damage
 
 
@@ -40,8 +40,8 @@ def check(
     This reads the registry of this machine, which can run meanwhile, or the folder BACKUP. An interrupted check
     continues when you run it again.
 
-    It also lists the models that have more readers than their data, and the logs and reports that earlier erasures
-    have left. They don't change the exit code.
+    It also lists the models that have more readers than their data, those whose answers are refused or may be wrong,
+    and the logs and reports that earlier erasures have left. They don't change the exit code.
     """
     if sum(map(bool, (backup, data, cluster))) > 1:
         raise Invalid("check one thing at a time: a backup, --data or --cluster")
@@ -60,7 +60,7 @@ def check(
     def print_text() -> None:
         _print_exposed(checked.exposed)
         _print_left(checked.left_reports)
-        _print_unanswering(checked.unanswering)
+        _print_suspect(checked.suspect)
         for one in damage:
             echo(f"{style('damaged', fg='red', bold=True)}  {one}")
         verdict = f"problems: {len(damage)}" if damage else "nothing is damaged"
@@ -72,7 +72,7 @@ def check(
             echo("To repair a file, register it again in the same organisation, under any name.")
 
     counts = {"assets": checked.assets, "objects": checked.objects, "bytes": checked.bytes}
-    findings = {"exposed": checked.exposed, "left_reports": checked.left_reports, "unanswering": checked.unanswering}
+    findings = {"exposed": checked.exposed, "left_reports": checked.left_reports, "suspect": checked.suspect}
     out.answer({"well": not damage, **counts, "damage": damage, **findings}, print_text)
     return 1 if damage else 0
 
@@ -91,12 +91,13 @@ def _print_exposed(exposed: list[Exposure]) -> None:
     echo("Its owner can narrow a model's readers: see docs/access.md#models-that-may-reveal-their-data")
 
 
-def _print_unanswering(aliases: list[Unanswering]) -> None:
-    for alias in aliases:
-        subject = f"{alias.alias} ({alias.model} of {alias.owner})"
-        echo(f"{style('unanswering', fg='yellow', bold=True)}  {subject}: {alias.problem}")
-    if aliases:
-        echo("Predictions are refused until the owner runs polyshare translate MODEL, if need be with --own-outputs.")
+def _print_suspect(suspects: list[Suspect]) -> None:
+    for suspect in suspects:
+        aliases = f" ({', '.join(suspect.aliases)})" if suspect.aliases else ""
+        echo(f"{style('suspect', fg='yellow', bold=True)}  {suspect.model}{aliases} of {suspect.owner}")
+        for problem in suspect.problems:
+            effect = "predictions are refused" if problem.refused else "answers may be wrong"
+            echo(f"         {effect}, because {problem.found}; {problem.remedy}")
 
 
 def _print_left(reports: list[LeftReport]) -> None:

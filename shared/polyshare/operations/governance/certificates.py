@@ -20,8 +20,8 @@ _LARGEST = 16 * 1024 * 1024  # bytes
 
 def input_warnings(ports: Ports, caller: Caller, previous: Asset, model: Asset, alias: str) -> list[str]:
     """A warning if the alias's new version needs other inputs than its previous one, as far as the caller can tell."""
-    before = _served_certificate(ports, caller, previous)
-    after = before and _served_certificate(ports, caller, model)
+    before = served_certificate(ports, caller, previous)
+    after = before and served_certificate(ports, caller, model)
     if before is None or after is None:
         return []
     found = differences(before, after)
@@ -33,11 +33,11 @@ def input_warnings(ports: Ports, caller: Caller, previous: Asset, model: Asset, 
 
 def classes_of(ports: Ports, caller: Caller, model: Asset) -> list[str]:
     """Empty if they are unknown."""
-    certificate = _served_certificate(ports, caller, model)
+    certificate = served_certificate(ports, caller, model)
     return list(map(str, certificate.rules()["classes"])) if certificate else []
 
 
-def _served_certificate(ports: Ports, caller: Caller, model: Asset) -> Certificate | None:
+def served_certificate(ports: Ports, caller: Caller, model: Asset) -> Certificate | None:
     """None if there is none, or it can't be read. An alias must be able to move even while the store is down."""
     with ports.catalogue.reading() as connection:
         translation = served_translation(connection, model, ports.clock.now())

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 import msgspec
 import sqlalchemy as sa
@@ -43,10 +43,14 @@ class LeftReport(msgspec.Struct, frozen=True):
     files: list[str]
 
 
-def exposures(ports: Ports) -> Iterator[Exposure]:
+def model_ids(ports: Ports) -> Sequence[str]:
+    """Of all models that have ended, and are not erased."""
     with ports.catalogue.reading() as connection:
-        ids = connection.scalars(_MODELS.order_by(assets.c.id)).all()
-    for model_id in ids:
+        return connection.scalars(_MODELS.order_by(assets.c.id)).all()
+
+
+def exposures(ports: Ports) -> Iterator[Exposure]:
+    for model_id in model_ids(ports):
         with ports.catalogue.reading() as connection:
             model = get_asset(connection, model_id)
             forms = [model, *translations_of(connection, model_id)]

@@ -69,7 +69,7 @@ def row_values_of(ports: Ports, model: Asset) -> list[Finding]:
         with ports.catalogue.reading() as connection:
             source = StoredFiles.of_rows(file_rows(connection, model.id, ["source"]))
         findings += row_values.in_source(source_copies(ports, model.id, source))
-    if not was_searched_for_row_values(model.run) and not _field_of(model, row_values.FIELD):
+    if not was_searched_for_row_values(model.run) and not field_of(model, row_values.FIELD):
         findings += _of_earlier_training(ports, model, model.training_request.get("contract"))
     return findings
 
@@ -82,7 +82,7 @@ def _of_earlier_training(ports: Ports, model: Asset, revision: int | None) -> It
     yield from row_values.shown_by_paths(own, unrecognised)
     yield from _of_built_in_trainer(model, own)
     yield from in_files(Reveal.ROWS, "the example input", [path for path in own if path.endswith(".pt2")])
-    sliced = _WHOLE_TENSOR.findall(_field_of(model, "warnings"))
+    sliced = _WHOLE_TENSOR.findall(field_of(model, "warnings"))
     yield from in_files(Reveal.ROWS, "the whole tensor that a weight was sliced from", sliced)
     yield from _of_descriptions(ports, model, files, revision)
     if revision == 3:
@@ -107,7 +107,7 @@ def _quoted_messages(ports: Ports, model: Asset) -> Iterator[Finding]:
             for row in file_rows(connection, translation.id, ["result", "report"], [_CERTIFICATE])
         ]
     for translation, row in certificates:
-        if _QUOTING_CERTIFICATE.search(_read_end(ports, row, _CERTIFICATE_BYTES)):
+        if _QUOTING_CERTIFICATE.search(read_end(ports, row, _CERTIFICATE_BYTES)):
             place = f"{_CERTIFICATE} of the translation {translation}"
             yield Finding(Reveal.ROWS, f"a quoted error about a file of the data in {place}")
 
@@ -116,7 +116,7 @@ def _unrecognised_by_0_7_0(model: Asset, paths: list[str]) -> list[str]:
     """That release recorded no such list, so the files' names and the training's warnings decide."""
     if spare_checkpoints(model.run) is None:  # nothing was taken from the working folder
         return []
-    doubted = _NAMED_IN_WARNING.findall(_field_of(model, "warnings"))
+    doubted = _NAMED_IN_WARNING.findall(field_of(model, "warnings"))
     return [path for path in paths if path in doubted or _COMPANION.search(path)]
 
 
@@ -128,17 +128,17 @@ def _of_release_0_6_0(ports: Ports, model: Asset, files: Files, own: list[str]) 
 
 
 def _may_be_of_working_folder(ports: Ports, model: Asset) -> bool:
-    warnings = _field_of(model, "warnings")
+    warnings = field_of(model, "warnings")
     if "the model was taken from the working folder" in warnings:
         return True
     with ports.catalogue.reading() as connection:
         logs = file_rows(connection, model.id, ["report"], [_LOG])
-    if log := b"".join(_read_end(ports, row) for row in logs):
+    if log := b"".join(read_end(ports, row) for row in logs):
         return b"polyshare: kept from the working folder" in log
     return len(warnings.encode()) >= _WARNING_BYTES
 
 
-def _field_of(model: Asset, name: str) -> str:
+def field_of(model: Asset, name: str) -> str:
     with suppress(Invalid):  # `check` reports malformed metadata as damage
         return str(Metadata.from_json(model.result_metadata or {}).values().get(name, ""))
     return ""
@@ -148,7 +148,7 @@ def _of_descriptions(ports: Ports, model: Asset, files: Files, revision: int | N
     has_keras = "keras" in str(model.run)  # the run record lists the installed packages
     for path in filter(lambda path: PurePosixPath(path).match(_OBSERVED + "models.json"), files):
         try:
-            entries = decoding.decode(_read_end(ports, files[path]), dict[str, Any])["models"]
+            entries = decoding.decode(read_end(ports, files[path]), dict[str, Any])["models"]
             found = [pair for entry in entries for pair in _of_entry(entry, revision, has_keras)]
         except (msgspec.MsgspecError, UnicodeError, RecursionError, KeyError, TypeError, AttributeError):
             found = [(Reveal.ROWS, "the unreadable content, which may be rows,")]  # a program can write anything there
@@ -174,7 +174,7 @@ def _of_entry(entry: Mapping[str, Any], revision: int | None, has_keras: bool) -
         yield Reveal.CATEGORIES, "the names of dummy columns, which contain categories,"
 
 
-def _read_end(ports: Ports, file: sa.Row[Any], most: int = _READ_BYTES) -> bytes:
+def read_end(ports: Ports, file: sa.Row[Any], most: int = _READ_BYTES) -> bytes:
     """The last bytes of a file; empty if the store fails. A damaged model's owner can then still change its readers."""
     length = min(file.size, most)
     try:

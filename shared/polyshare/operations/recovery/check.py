@@ -25,7 +25,7 @@ from polyshare.ledger.record import clone_code, trust_root
 from polyshare.operations import journal
 from polyshare.operations.access import check_content
 from polyshare.operations.governance.exposure import Exposure, LeftReport, exposures, left_reports
-from polyshare.operations.governance.missing_steps import Unanswering, unanswering_aliases
+from polyshare.operations.governance.suspect_answers import Suspect, suspects
 from polyshare.operations.reading.fetch_asset import document_of
 from polyshare.operations.rule import standing
 from polyshare.operations.uploads import damage
@@ -66,7 +66,7 @@ class CheckTally(msgspec.Struct):
     # The rest needs attention, but is no damage.
     exposed: list[Exposure] = []
     left_reports: list[LeftReport] = []
-    unanswering: list[Unanswering] = []
+    suspect: list[Suspect] = []
 
 
 def check(
@@ -84,7 +84,7 @@ def check(
             threads.shutdown(cancel_futures=True)
     checked.exposed = list(exposures(ports))
     checked.left_reports = left_reports(ports)
-    checked.unanswering = list(unanswering_aliases(ports))
+    checked.suspect = list(suspects(ports))
     return [*found, *_missing_records(ports)]
 
 

@@ -8,7 +8,7 @@ from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, World, rebuilt
 from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.translations import OTHER_ANSWERS, REFUTED, REFUTES
 from polyshare.errors import Conflict, Invalid
-from polyshare.operations.governance.missing_steps import unanswering_aliases
+from polyshare.operations.governance.suspect_answers import suspects
 from polyshare.operations.reading.status import status
 
 CHECKED = {"answers": "checked on 9 examples (label)"}
@@ -49,7 +49,7 @@ def promote(world, model):
 
 
 def unanswering(world):
-    return [found.alias for found in unanswering_aliases(world.ports)]
+    return [alias for found in suspects(world.ports) for alias in found.aliases]
 
 
 @pytest.mark.parametrize("options", [{}, {"file": "model.onnx"}])
