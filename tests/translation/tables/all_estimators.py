@@ -52,7 +52,7 @@ def _translate(residents: Residents, name: str, task: str) -> Outcome:
         except TranslationFailed as error:
             is_refused_by_name = f"there is no ONNX conversion of {name}: use " in str(error)
             return Outcome("refused" if is_refused_by_name else "fault", f"{task}: {error}")
-        difference = comparison.difference(made, folder / "fresh.csv", folder / "native.npz")
+        difference = comparison.difference(made, folder / "fresh.csv", folder / "native.npz", has_names=False)
     return Outcome("fault", f"{task}: {difference}") if difference else Outcome("agrees")
 
 

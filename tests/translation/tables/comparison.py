@@ -13,14 +13,14 @@ from polyshare.translation.pipeline import Translated
 from tests.translation.tables import device
 
 
-def difference(made: Translated, fresh: Path, native: Path) -> str:
+def difference(made: Translated, fresh: Path, native: Path, *, has_names: bool = True) -> str:
     """Describe how the answers differ; empty if they agree. The file `native` has `numbers`, `label` or both."""
     document = certificate.decode(made.certificate.read_bytes())
     try:
         outputs = dict(Predictor(made.model, document.rules(), threads=1).predict(fresh).outputs)
     except (Refused, Unreadable) as error:
         return f"the predictor refused the fresh rows: {error}"
-    if problem := of_standalone(made, fresh, outputs):
+    if has_names and (problem := of_standalone(made, fresh, outputs)):  # only named columns give that file
         return problem
     with np.load(native) as arrays:
         expected = dict(arrays)
