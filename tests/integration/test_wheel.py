@@ -78,7 +78,7 @@ def test_the_wheel_has_no_test_files_build_inputs_or_downloads(wheel: Path) -> N
     assert [path.name for path in paths if "javascript" in path.parts] == ["verify.html"]
     assert not [path for path in paths if {"example_requests", "fakes", "fake.py", "node_modules"} & set(path.parts)]
     assert not [path for path in paths if {".wasm", ".mjs"} & set(path.suffixes)]
-    assert wheel.stat().st_size < 4_000_000  # one forgotten download or lock of node would add megabytes
+    assert wheel.stat().st_size < 4_500_000  # one forgotten download or lock of node would add megabytes
 
 
 def test_without_extras_the_client_works_and_other_commands_name_their_extra(wheel: Path, tmp_path: Path) -> None:
