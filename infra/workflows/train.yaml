@@ -1,5 +1,5 @@
-# A training: place → fetch → run → follow → publish. Argo's own pods must reach the API server, so the run is a
-# plain Job, which fetch describes (jobs/argo/pod.py). follow reports its progress and enforces its time limit.
+# A training: place → fetch → follow → publish. Argo's own pods must reach the API server, so the run is a
+# plain Job, which fetch creates (jobs/argo/pod.py). follow reports its progress and enforces its time limit.
 # publish also runs after the cluster has ended the run: it then uploads the checkpoints for the next attempt.
 # place and follow mostly wait, so runs and functions may evict them: otherwise they could fill the nodes for good.
 # The steps after fetch can use any node, because the nodes that the run may use can be lost or drained.
@@ -45,22 +45,12 @@ spec:
     steps:
     - - {name: place, template: place}
     - - {name: fetch, template: fetch}
-    - - name: run
-        template: launch
-        arguments: {parameters: [{name: job, value: "{{steps.fetch.outputs.parameters.run}}"}]}
-        continueOn: {failed: true, error: true}           # follow reports why
     - - name: follow
         template: follow
         arguments: {parameters: [{name: limits, value: "{{steps.fetch.outputs.parameters.limits}}"}]}
     - - name: publish
         template: publish
         arguments: {parameters: [{name: outcome, value: "{{steps.follow.outputs.parameters.outcome}}"}]}
-  # Not `run`: its pod would be named like the pod of the Job WORKFLOW-run, which on EKS would then get its network policy.
-  - name: launch
-    inputs: {parameters: [{name: job}]}
-    resource:
-      action: create
-      manifest: "{{inputs.parameters.job}}"
   - name: fetch
     podSpecPatch: &selected |
       {"nodeSelector": {{workflow.parameters.node-selector}}}
@@ -91,10 +81,7 @@ spec:
       - {name: job, mountPath: /run/polyshare, readOnly: true}
       - {name: tmp, mountPath: /tmp}
       - {name: work, mountPath: /job}
-    outputs:
-      parameters:
-      - {name: run, valueFrom: {path: /tmp/run.json}}
-      - {name: limits, valueFrom: {path: /tmp/limits.json}}
+    outputs: {parameters: [{name: limits, valueFrom: {path: /tmp/limits.json}}]}
   - name: follow
     inputs: {parameters: [{name: limits}]}
     priorityClassName: "{{workflow.parameters.waiting-priority}}"

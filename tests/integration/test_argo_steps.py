@@ -73,7 +73,7 @@ class Workflow:
         )
 
     def manifest(self) -> dict[str, Any]:
-        return dict(json.loads((self.folder / "run.json").read_text()))
+        return dict(self.kube.objects["jobs", "w-1-run"])
 
     def container(self) -> dict[str, Any]:
         return dict(self.manifest()["spec"]["template"]["spec"]["containers"][0])
@@ -257,16 +257,18 @@ def test_training_runs_all_steps(kube: Kube, platform: Platform, tmp_path: Path)
 def test_each_step_can_be_repeated(kube: Kube, platform: Platform, tmp_path: Path) -> None:
     job = job_of(platform)
     workflow = Workflow(kube, job, tmp_path)
-    for _ in range(2):
-        assert workflow.step().fetch()
+    assert workflow.step().fetch()
     (tmp_path / "claim" / "work" / "model" / "m.bin").write_bytes(b"model")
+    (tmp_path / "limits.json").unlink()
+    assert workflow.step().fetch()  # the run has started, and keeps its files
+    assert (tmp_path / "limits.json").exists()
     run(kube, ended(0))
     for _ in range(2):
         assert workflow.step().follow(LIMITS)
     result = PodOutcome(Finished("done", "", 0, 1, 0, 0), "w-1-run-x", MACHINE)
     for _ in range(2):
         workflow.step().publish(result)
-    assert platform.completions[job.id]["outcome"] == "trained"
+    assert platform.result(job) == {"m.bin": b"model"}
 
 
 def test_run_has_no_network_no_privileges_and_only_its_folders(kube: Kube, platform: Platform, tmp_path: Path) -> None:
@@ -300,7 +302,6 @@ def test_argo_and_kubernetes_substitute_nothing_in_parameters(kube: Kube, platfo
     hostile = "{{workflow.uid}} {{=1+1}} $(HOME) $$(HOME)"
     workflow = Workflow(kube, job_of(platform, parameters={"x": hostile}), tmp_path)
     workflow.step().fetch()
-    assert "{{" not in (tmp_path / "run.json").read_text()
     assert workflow.environ_of_run()["SM_HP_X"] == hostile.replace("$", "$$")
 
 

@@ -1,6 +1,6 @@
 """The steps of a job's workflow on a cluster: `python -m polyshare.jobs.argo.entrypoint STEP`.
 
-A training is place → fetch → run → follow → publish. It survives the loss of any pod of ours: Argo repeats the
+A training is place → fetch → follow → publish. It survives the loss of any pod of ours: Argo repeats the
 step. If the run's pod is lost, publish uploads its checkpoints for the next attempt.
 An ingest is one step, `perform`; a translation or an evaluation is place → perform. The job and its token come in a
 Secret. Steps pass files to each other on the workflow's claim, in a folder that runs don't mount.
@@ -18,6 +18,7 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 import httpx
 import msgspec
@@ -121,18 +122,27 @@ class Step:
         return steps.wait(self._job, self._client, steps.Place(self._out, self._out, builder=BUILDER), wait)
 
     def fetch(self) -> bool:
-        """Fetch and verify the inputs. Output parameters: the run's Job and its limits."""
-        place = self._place(fresh=True)
-        fetched = steps.fetch(self._job, self._client, place)
+        """Fetch and verify the inputs, and start the run. Output parameter: its limits."""
+        has_started = self._api().get(JOBS, self._run) is not None  # if the step is repeated
+        if not has_started and not self._start():
+            return False
+        (self._out / "limits.json").write_text(json.dumps(self._state()["limits"]))
+        return True
+
+    def _start(self) -> bool:
+        fetched = steps.fetch(self._job, self._client, self._place(fresh=True))
         if fetched is None:
             return False
-        state = {"document": msgspec.to_builtins(fetched.document), "begun": fetched.begun}
+        document = msgspec.to_builtins(fetched.document)
+        state = {"document": document, "begun": fetched.begun, "limits": fetched.run.limits.to_json()}
         (self._root / "state.json").write_text(json.dumps(state))
         described = manifest(self._volume.with_temporary_folders(fetched.run), self._run, self._cluster, self._volume)
         in_queue(described, self._cluster, self._job)
-        (self._out / "run.json").write_text(dumps(described))
-        (self._out / "limits.json").write_text(json.dumps(fetched.run.limits.to_json()))
+        self._api().create(JOBS, described)
         return True
+
+    def _state(self) -> dict[str, Any]:
+        return dict(json.loads((self._root / "state.json").read_bytes()))
 
     def follow(self, limits: Limits) -> bool:
         """Report on the run until it has ended. Output parameter: its outcome."""
@@ -177,7 +187,7 @@ class Step:
     def publish(self, outcome: PodOutcome) -> bool:
         """Upload the run's results and report its outcome. Raises Disrupted after the checkpoints of a lost run."""
         self._volume.remove_temporary_folders()  # they may have filled the volume
-        state = json.loads((self._root / "state.json").read_bytes())
+        state = self._state()
         place = self._place()
         document = read_document(state["document"])
         if outcome.is_lost:

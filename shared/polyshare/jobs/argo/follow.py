@@ -21,8 +21,7 @@ from polyshare.sandbox.run import NO_PROGRAM, Finished, Status, ignore_log, neve
 from polyshare.sandbox.supervision.log import JobLog
 from polyshare.waiting import polls
 
-_POLL, _SLOWEST_POLL = 1.0, 5.0  # seconds; the interval grows with the run's duration
-_CREATION = 180.0  # seconds within which the Job must exist
+_POLL, _SLOWEST_POLL = 0.5, 5.0  # seconds; the interval grows with the run's duration
 _PASSED_DEADLINE = 1  # seconds
 _TAIL_BYTES = 16 * 1024
 _LOG_FILE_BYTES = 10 * 1024**2  # a kubelet's default
@@ -133,7 +132,6 @@ class _Watch:
     images: str
     stopping: Callable[[], bool]
     since: float = field(default_factory=time.monotonic)
-    was_created: bool = False
     has_run: bool = False
 
     def seconds(self) -> float:
@@ -143,28 +141,21 @@ class _Watch:
     def poll(self) -> PodOutcome | None:
         """Look at the run once, and report its state. Returns its outcome if it has ended."""
         job, pod = self.api.get(JOBS, self.name), pod_of(self.api, self.name)
-        self._check_exists(job)
-        is_queued = job is not None and (job.get("spec") or {}).get("suspend")
+        if job is None:
+            raise Disrupted(f"the Job {self.name} was deleted while it ran")
+        is_queued = (job.get("spec") or {}).get("suspend")
         if is_queued and self.has_run:  # it would start again among the files that it left
             raise Disrupted("the cluster's queue ended it to run others")
         outcome = _outcome(job, pod, self.limits)
         if is_queued:
             self.since = time.monotonic()
             self.on_wait("for its turn in the cluster's queue")
-        elif outcome is None and self.was_created:
+        elif outcome is None:
             outcome = self._poll_unfinished(pod)
         if outcome is not None and outcome.pod:
             self.on_stage("running")
             self.on_log(_tail(self.api, outcome.pod))
         return outcome
-
-    def _check_exists(self, job: Object | None) -> None:
-        if job is not None:
-            self.was_created = True
-        elif self.was_created:
-            raise Disrupted(f"the Job {self.name} was deleted while it ran")
-        elif self.seconds() > _CREATION:
-            raise Disrupted(f"the Job {self.name} was not created: see step `run` of its workflow")
 
     def _poll_unfinished(self, pod: Object | None) -> PodOutcome | None:
         if pod is not None and _state(pod, RUN).get("running"):
@@ -268,7 +259,7 @@ def _give_up(api: KubernetesApi, job: str, problem: str, limits: Limits) -> PodO
     return PodOutcome(Finished("failed", f"it could not be started: {problem}", None, 0, 0, 0))
 
 
-def _outcome(job: Object | None, pod: Object | None, limits: Limits) -> PodOutcome | None:
+def _outcome(job: Object, pod: Object | None, limits: Limits) -> PodOutcome | None:
     """The outcome of a run; None before its end."""
     if pod is None:
         for ending in (condition_of(job, "Complete"), condition_of(job, "Failed")):
