@@ -20,7 +20,7 @@ PROBLEMS = {
     "logarithm": ("computed from 'price'", True),
     "prepared": ("prepared values", True),
     "recalled": ("revoked", True),
-    "encoder": ("encoder refuses", False),
+    "encoder": ("the model refuses", False),
     "boosted": ("may ignore arguments", False),
     "guessed": ("guessed the character set", False),
     "copy": ("by position", False),

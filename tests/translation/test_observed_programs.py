@@ -354,6 +354,31 @@ def test_unknown_category_is_refused_only_if_its_encoder_refuses_it(trainings, t
         assert found["refused"].tolist() == [False, True, True, True]
 
 
+@pytest.mark.parametrize(
+    ("estimator", "needed"),
+    [("HistGradientBoostingClassifier", ["minutes"]), ("GradientBoostingClassifier", ["heat", "minutes"])],
+)
+def test_gap_is_refused_only_in_the_columns_in_which_the_pipeline_refuses_it(trainings, tmp_path, estimator, needed):
+    steps = "(OneHotEncoder(), ['clay']), (SimpleImputer(), ['water']), (KBinsDiscretizer(), ['minutes'])"
+    prepare = "from sklearn import ensemble; X = df[['heat', 'water', 'minutes', 'clay']];"
+    prepare += f"columns = by_column({steps}, remainder='passthrough', sparse_threshold=0);"
+    prepare += f"model = make_pipeline(columns, ensemble.{estimator}(learning_rate=1, n_iter_no_change=1))"
+    program = ways.SKLEARN.format(prepare=prepare, save=ways.SKLEARN_SAVES["dict"])
+    predictor, made = trainings.translate(trainings.train("sklearn", program, tmp_path))
+    shutil.copytree(made.model.parent, tmp_path / "imported/model")
+    copy, copied = trainings.translate(Trained(tmp_path / "imported"), None)
+    row = {"heat": 900, "water": 6, "minutes": 40, "clay": "red"}
+    gapped = {name: row | {name: np.nan} for name in ("heat", "water", "minutes")}
+    for model, translation in (predictor, made), (copy, copied):
+        for name, other in gapped.items():
+            refusal = pytest.raises(Refused, match=f"row 2, column '{name}' has no value")
+            with refusal if name in needed else nullcontext():
+                assert len(model.predict([row, other]).records()) == 2
+        columns = pd.DataFrame(gapped.values()).to_dict("list")
+        found = device.run(translation.model.with_name("standalone.onnx"), columns)
+        assert found["refused"].tolist() == [name in needed for name in gapped]
+
+
 @pytest.mark.parametrize(("environment", "program", "refusal"), series.cases())
 def test_readings_get_the_programs_final_answers(trainings, tmp_path, environment, program, refusal):
     trained = trainings.train(environment, program, tmp_path, write=series.write_readings)

@@ -330,6 +330,7 @@ class Inputs(msgspec.Struct, frozen=True):
     window: Window | UnsetType = UNSET  # the `encoding` is then that of one of its rows
     # By input, the only values that each of its columns takes, with null for NaN; or null if the column takes any.
     allowed: dict[str, list[list[str | float | None] | None]] | UnsetType = UNSET
+    needed: list[str] | UnsetType = UNSET  # of several inputs, those in which the model refuses a missing number
     refuses_nan: bool | UnsetType = UNSET  # of an imported translation: whether the model that it was made from does
 
     def needs_values(self) -> bool:
@@ -383,6 +384,7 @@ class Certificate(msgspec.Struct, frozen=True):
             },
             "codes": {tensor.name: codes for tensor in self.inputs.signature if (codes := _codes(tensor))},
             "allowed": dict(self.inputs.allowed or {}),
+            "needed": list(self.inputs.needed or []),
             "refuses_nan": self.inputs.needs_values(),
             "classes": self._typed_classes(),
             "positive_class": self.positive_class or None,

@@ -196,6 +196,7 @@ def _inputs(
         image=described.image,
         window=described.window or msgspec.UNSET,
         allowed=converted.allowed or msgspec.UNSET,
+        needed=converted.needed or msgspec.UNSET,
         refuses_nan=certified.inputs.needs_values() if certified else msgspec.UNSET,
     )
 

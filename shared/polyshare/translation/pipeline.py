@@ -318,7 +318,8 @@ def _described(converted: certify.Converted, runs: Runs) -> certify.Converted:
     if certified := runs.native.certified:
         rules = certified.rules()
         classes = converted.classes or certified.classes or rules["classes"]
-        return replace(converted, texts=certified.inputs.texts, allowed=rules["allowed"], classes=classes)
+        texts = certified.inputs.texts
+        return replace(converted, texts=texts, allowed=rules["allowed"], needed=rules["needed"], classes=classes)
     texts = converted.texts
     if [one.get("dtype") for one in converted.inputs] == ["string"] and described.column_names and not texts:
         name = converted.inputs[0]["name"]

@@ -84,13 +84,16 @@ def _of_earlier_translation(ports: Ports, model: Asset, translation: Asset) -> I
         yield Problem("its translation may ignore arguments, such as missing=", "train it again with model add --like")
     if framework == "ONNX" and "certificate.json" in stored_paths(ports, model.id):
         yield Problem("this copy of a translation takes its columns by position", _TRANSLATE)
-    if framework == "scikit-learn" and _has_encoder(ports, model):
-        yield Problem("its translation may answer categories that its encoder refuses", _TRANSLATE)
+    if framework == "scikit-learn" and _may_refuse_rows(ports, model):
+        yield Problem("its translation may answer categories or gaps that the model refuses", _TRANSLATE)
 
 
-def _has_encoder(ports: Ports, model: Asset) -> bool:
+def _may_refuse_rows(ports: Ports, model: Asset) -> bool:
     certificate = served_certificate(ports, registrant_of(model), model)
     if certificate is None:
         return False
     rules = certificate.rules()
-    return any(rules["categories"].values()) or bool(rules["codes"])
+    has_encoder = any(rules["categories"].values()) or bool(rules["codes"])
+    gaps = certificate.inputs.answered.get("nan")
+    refuses_some_gaps = gaps is not None and gaps.native_refused > 0 and not rules["refuses_nan"]
+    return has_encoder or refuses_some_gaps

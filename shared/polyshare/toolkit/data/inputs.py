@@ -68,6 +68,7 @@ class Reader:
         reader = cls(signature["inputs"], features, columns, had_header, target, options, report, texts=texts)
         unfilled = [each for each in features if encoding.kind_of(each) == "numbers" and "missing" not in each]
         needs_values = bool(signature.get("refuses_nan") and (unfilled or not features))
+        needs_values |= bool(signature.get("needed"))
         targets = signature.get("targets") or ()
         window = Window.of(signature, options)
         needs_values |= bool(window and not window.takes_missing)

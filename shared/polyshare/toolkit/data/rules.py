@@ -104,6 +104,7 @@ class Rules(TypedDict, total=False):
     categories: dict[str, list[list[str]]]  # by input of texts, some categories of each column
     codes: dict[str, list[list[float]]]  # likewise, for the inputs of numbers that stand for categories
     allowed: dict[str, list[list[Any] | None]]  # by input, the only values of each column that takes no others
+    needed: list[str]  # the inputs that take no missing value, if others do
     refuses_nan: bool
     classes: list[str | int | float | bool]  # in the order of the model's scores
     positive_class: str | None  # that of the training's scores

@@ -131,6 +131,9 @@ class Network:
             )
         if self._rules.get("refuses_nan") and (row := first_nan(feed.values())) is not None:
             raise Refused(f"{_gap(parts, feed, row)} has no value, and this model needs one")
+        for name in self._rules.get("needed", ()):
+            if (row := first_nan([feed[name]])) is not None:
+                raise Refused(f"{_place(parts, name, row, 0)} has no value, and this model needs one")
         begun = time.perf_counter()
         outputs = self.run(feed)
         seconds = time.perf_counter() - begun

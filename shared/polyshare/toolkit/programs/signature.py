@@ -49,6 +49,7 @@ class Conversion(Signature):
     features: list[str] = field(default_factory=list)  # the names of the columns that the model was fitted on
     imputed: list[int] = field(default_factory=list)  # the positions of the columns whose gaps the model fills
     allowed: dict[str, list[Any]] = field(default_factory=dict)  # as in certificate.Inputs
+    needed: list[str] = field(default_factory=list)  # likewise
     caveats: list[str] = field(default_factory=list)  # likely causes of a failure
     unused: list[str] = field(default_factory=list)  # fitted transformers in the loaded files that are left out
     other_models: list[str] = field(default_factory=list)  # likewise

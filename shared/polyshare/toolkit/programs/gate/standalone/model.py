@@ -96,11 +96,12 @@ def _inputs(graph: Graph, plan: Plan) -> tuple[dict[str, Value], Value]:
     conversion, window = plan.conversion, plan.conversion.window
     blocks = _encoded(graph, plan) if conversion.encoding else _named(graph, plan)
     needs_values = not window.takes_missing if window else plan.rules.get("refuses_nan")
+    needed = set(plan.rules.get("needed", ()))
     for wanted in (wanted for wanted in conversion.inputs if wanted["dtype"] != "string"):
         block = blocks[wanted["name"]]
         if not wanted["dtype"].startswith("float"):  # it takes only whole numbers
             graph.flag((~block.cast(wanted["dtype"]).cast().equals(block)).any())
-        elif needs_values:
+        elif needs_values or wanted["name"] in needed:
             graph.flag(block.is_nan().any())
 
     for name, columns in plan.rules.get("allowed", {}).items():

@@ -24,6 +24,7 @@ from polyshare.toolkit.programs.translators.sklearn import (
     estimator_outputs,
     estimator_parts,
     estimators,
+    gaps,
 )
 from polyshare.toolkit.programs.translators.sklearn.builder import Block, Builder, Table
 from polyshare.toolkit.programs.translators.sklearn.saved_objects import SavedObjects
@@ -93,6 +94,7 @@ def converted(model: Any, options: dict[str, Any], origin: dict[str, Any]) -> tu
         reads_cells=True,
         native={"labels": named.labels},
     )
+    signature.needed = gaps.needed_inputs(model, signature, columns)
     return graph.SerializeToString(deterministic=True), signature
 
 

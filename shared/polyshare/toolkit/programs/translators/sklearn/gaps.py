@@ -1,0 +1,42 @@
+"""Finds the inputs in which a scikit-learn model refuses a missing number. Converted trees would answer it anyway."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import numpy as np
+
+from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.translators.sklearn import estimator_answers
+from polyshare.toolkit.programs.translators.sklearn.estimator_inputs import Column
+
+_MOST_TRIALS = 32  # the neighbouring columns of a wider table share a trial
+
+
+def needed_inputs(model: Any, signature: Conversion, columns: Sequence[Column]) -> list[str]:
+    """Try the model on a row with gaps. For a model with a single input, the gate does that."""
+    unfilled = [one.input for one in columns if one.input and one.is_separate and not one.values.takes_gaps]
+    names = [one["name"] for one in unfilled if one["dtype"].startswith("float")]
+    if not names:
+        return []
+    answer = estimator_answers.answer(model, signature)
+    row = {one["name"]: _ordinary_cell(one) for one in signature.inputs}
+
+    def refuses(gaps: Sequence[str]) -> bool:
+        try:
+            answer(row | {name: np.full((1, 1), np.nan) for name in gaps})
+        except Exception:  # the libraries' errors have no common class
+            return True
+        return False
+
+    if refuses([]) or not refuses(names):
+        return []
+    groups = [group.tolist() for group in np.array_split(names, min(len(names), _MOST_TRIALS))]
+    return [name for group in groups if refuses(group) for name in group]
+
+
+def _ordinary_cell(described: dict[str, Any]) -> np.ndarray:
+    """A batch of one value that the input takes."""
+    values = described.get("categories") or described.get("text") or np.ravel(described.get("range", [1]))
+    return np.array([[values[0]]], str if described["dtype"] == "string" else described["dtype"])
