@@ -140,6 +140,7 @@ def user(deployment: Deployment) -> Iterator[User]:
         install(names)
         (deployment.home / "user").mkdir(exist_ok=True)
         found = User(deployment.home / "user", names)
+        found.environ["AWS_CA_BUNDLE"] = str(deployment.certificate)  # a machine inherits no variable of AWS
         url = f"https://{HOST}"
         more: list[Any] = ["--organisation", "acme", "--trust-root", str(deployment.secrets / "trust-root.json")]
         found.polyshare("login", "--url", url, "--token", deployment.token(), "--rpc", f"http://127.0.0.1:{rpc}", *more)
