@@ -30,7 +30,9 @@ def checkout(progress):
     return folder
 
 
-def test_the_release_gets_data(user, progress):
+def test_the_release_gets_data(user, progress, checkout, monkeypatch):
+    """Its own client fills it."""
+    monkeypatch.setitem(user.environ, "PYTHONPATH", f"{user.environ['PYTHONPATH']}:{checkout / 'shared'}")
     dataset = user.json("dataset", "add", str(ROOT / "examples/digits"), "--name", "digits")["id"]
     assets = dataset, *trained(user, "--name", "forest")
     user.polyshare("alias", "set", "acme/forest", "production")
