@@ -32,6 +32,7 @@ def rows(*, words: bool) -> bytes:
 
 
 def trained(platform: Platform, client: httpx.Client, place: Path, name: str, data: bytes, **parameters: object):
+    """The test rows are the training rows, so their scores have the prefix optimistic_."""
     pinned = environment.resolve(f"uv:{name}")
     inputs = {"train": {"d.csv": data}, "test": {"t.csv": data}, "base": parameters.pop("base", {})}
     job = platform.add("train", inputs, environment=pinned, parameters=parameters, wall=200)
@@ -51,7 +52,7 @@ def test_training_is_reproducible_and_the_model_translates(name, estimator, plat
     assert first["outcome"] == "trained", first["reason"]
     assert trained(platform, client, tmp_path / "2", name, **given)[1] == files
     assert first["metadata"]["framework"] == ("pytorch" if name == "torch" else name)
-    score = first["metadata"]["metric_accuracy" if estimator == "mlp" else "metric_r2"]
+    score = first["metadata"]["metric_optimistic_accuracy" if estimator == "mlp" else "metric_optimistic_r2"]
     assert score == pytest.approx(first["metadata"]["metric_train_score"], abs=1e-6)
     assert score > 0.9
     model = tmp_path / "trained" / "model"
@@ -62,7 +63,7 @@ def test_training_is_reproducible_and_the_model_translates(name, estimator, plat
     assert certificate.decode(made.certificate.read_bytes()).verdict == "agrees"
     folder = write(tmp_path / "data", {"t.csv": given["data"]})
     for metric, found in evaluated(made, folder, tmp_path / "out")["scores"].items():
-        assert found["value"] == pytest.approx(first["metadata"][f"metric_{metric}"], rel=1e-4)
+        assert found["value"] == pytest.approx(first["metadata"][f"metric_optimistic_{metric}"], rel=1e-4)
 
 
 @pytest.mark.parametrize("name", ["tensorflow", "torch"])
@@ -71,11 +72,11 @@ def test_training_continues_from_a_base_model(name, platform, client, tmp_path) 
     first, files = trained(platform, client, tmp_path / "1", name, rows(words=True), **few | {"max_iter": 30})
     again, _ = trained(platform, client, tmp_path / "2", name, rows(words=True), **few, base=files)
     fresh, _ = trained(platform, client, tmp_path / "3", name, rows(words=True), **few)
-    scores = [one["metadata"]["metric_accuracy"] for one in (first, again, fresh)]
+    scores = [one["metadata"]["metric_optimistic_accuracy"] for one in (first, again, fresh)]
     assert min(scores[:2]) > scores[2] + 0.1, "two epochs alone are not enough"
     other = rows(words=True).replace(b"middle", b"high")
     fewer, _ = trained(platform, client, tmp_path / "4", name, other, max_iter=30, base=files)
-    assert fewer["metadata"]["metric_accuracy"] > 0.8, "it has a new last layer for two classes"
+    assert fewer["metadata"]["metric_optimistic_accuracy"] > 0.8, "it has a new last layer for two classes"
     completion, _ = trained(platform, client, tmp_path / "5", name, rows(words=False), base=files)
     assert "answers with classes and not numbers" in completion["reason"]
 

@@ -33,6 +33,7 @@ def rows(*, words: bool) -> bytes:
 
 
 def trained(platform: Platform, client: httpx.Client, place: Path, estimator: str, **parameters: object):
+    """The test rows are the training rows, so their scores have the prefix optimistic_."""
     data = rows(words=estimator not in REGRESSORS)
     parameters = {"estimator": estimator, **parameters}
     inputs = {"train": {"d.csv": data}, "test": {"t.csv": data}, "base": parameters.pop("base", {})}
@@ -60,7 +61,7 @@ def test_training_is_reproducible_and_the_model_translates(estimator, platform, 
     assert certificate.decode(made.certificate.read_bytes()).verdict == "agrees"
     folder = write(tmp_path / "data", {"t.csv": rows(words=estimator not in REGRESSORS)})
     for metric, found in evaluated(made, folder, tmp_path / "out")["scores"].items():
-        assert found["value"] == pytest.approx(first["metadata"][f"metric_{metric}"], rel=1e-4)
+        assert found["value"] == pytest.approx(first["metadata"][f"metric_optimistic_{metric}"], rel=1e-4)
     labelled = b"middle" in made.model.read_bytes()
     assert labelled == (estimator not in REGRESSORS), "the labels are those of the data"
 
@@ -70,7 +71,7 @@ def test_a_base_model_gets_more_trees(estimator, platform, client, tmp_path) -> 
     few = {"n_estimators": 2, "learning_rate": 0.1}
     first, files = trained(platform, client, tmp_path / "1", estimator, **few)
     more, larger = trained(platform, client, tmp_path / "2", estimator, **few | {"n_estimators": 50}, base=files)
-    assert more["metadata"]["metric_accuracy"] >= first["metadata"]["metric_accuracy"]
+    assert more["metadata"]["metric_optimistic_accuracy"] >= first["metadata"]["metric_optimistic_accuracy"]
     assert sum(map(len, larger.values())) > 2 * sum(map(len, files.values()))
     other = "lightgbm" if estimator == "xgboost" else "xgboost"
     completion, _ = trained(platform, client, tmp_path / "3", other, base=files)
