@@ -125,7 +125,7 @@ def test_the_embedded_extra_runs_a_registry(wheel: Path, tmp_path: Path) -> None
         described = httpx.get(f"{url}/openapi.json", trust_env=False).json()
         assert described["servers"] == [{"url": url}]
         reference = httpx.get(f"{url}/page/reference", trust_env=False).text
-        assert "Time limit of the training" in reference
+        assert "The time limit, in seconds" in reference
         assert f"runs polyshare {described['info']['version']}." in reference
         user.polyshare("dataset", "add", "data", "--name", "rows")
         user.polyshare("fetch", "local/rows", "-o", "copy")

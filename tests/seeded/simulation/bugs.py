@@ -105,7 +105,7 @@ def acknowledged_before_the_commit(cluster: Cluster) -> AbstractContextManager[N
     right = register.freeze
 
     def wrong(
-        ports: Ports, asset: str, stored: Any, contents: Any, reused: Any, also: Any = lambda connection: None
+        ports: Ports, asset: str, stored: Any, contents: Any, reused: Any, also: Any = lambda _: None, **options: Any
     ) -> Asset:
         seen: list[Asset] = []
 
@@ -114,7 +114,7 @@ def acknowledged_before_the_commit(cluster: Cluster) -> AbstractContextManager[N
             seen.append(get_asset(connection, asset))
 
         try:
-            return right(ports, asset, stored, contents, reused, look)
+            return right(ports, asset, stored, contents, reused, look, **options)
         except Unavailable:
             if seen:
                 return seen[0]
