@@ -54,7 +54,7 @@ def upload_and_download(page: Page, link: str, folder: Path) -> None:
     page.get_by_role("button", name="Sign in").click()
     page.get_by_role("link", name="Add a dataset").click()
     page.get_by_label("choose a folder").set_input_files(folder)
-    page.get_by_label("Name").fill("forwarded")
+    page.get_by_label("Name").fill(folder.name)  # a used name would need a confirmation
     page.get_by_role("button", name="Register").click()
     with tarfile.open(download(page, "Download with proof")) as archive:
         assert LARGE_BYTES in [member.size for member in archive]
