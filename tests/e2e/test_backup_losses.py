@@ -192,7 +192,7 @@ def test_way_forward_after_a_restore_that_lost_records(machine):
         with machine.client() as client:
             wait_until(lambda: client.document("local/recalled@1").revoked.anchored)
         for name in ("kept", "recalled", "lost"):
-            machine.polyshare("fetch", f"local/{name}@1", "-o", name, environ=member)
+            machine.polyshare("fetch", f"local/{name}@1", "--allow-revoked", "-o", name, environ=member)
         machine.polyshare("audit-ledger", environ=member)
         lose_disk(machine)
         said = machine.polyshare("restore", "backup", UNDO).stdout
