@@ -334,7 +334,7 @@ def _failures(function: ApiFunction, route: Route) -> set[int]:
         failures |= {403, 404, 409, 410, 422}
     if _names_assets(route):
         failures |= {403, 404, 409, 410}
-    if "{" in route.path:
+    if "{" in route.path or any(field.name == "person" for field in _fields(route)):
         failures |= {404}
     if route.auth == "user":
         failures |= {403}
