@@ -12,12 +12,14 @@ from polyshare.translation import agreement, certificate
 from polyshare.translation.pipeline import Translated
 from tests.translation.tables import device
 
+_THREADS = 1  # for both files, because threads change the order of a forest's sum, and so the label of a tie
+
 
 def difference(made: Translated, fresh: Path, native: Path, *, has_names: bool = True) -> str:
     """Describe how the answers differ; empty if they agree. The file `native` has `numbers`, `label` or both."""
     document = certificate.decode(made.certificate.read_bytes())
     try:
-        outputs = dict(Predictor(made.model, document.rules(), threads=1).predict(fresh).outputs)
+        outputs = dict(Predictor(made.model, document.rules(), threads=_THREADS).predict(fresh).outputs)
     except (Refused, Unreadable) as error:
         return f"the predictor refused the fresh rows: {error}"
     if has_names and (problem := of_standalone(made, fresh, outputs)):  # only named columns give that file
@@ -46,7 +48,8 @@ def of_standalone(made: Translated, fresh: Path, outputs: dict[str, np.ndarray])
     file = made.model.with_name("standalone.onnx")
     if not file.exists():
         return f"standalone.onnx: {made.metadata['standalone']}"
-    return device.difference(device.run(file, device.columns_of(fresh.read_text("utf-8"))), outputs)
+    columns = device.columns_of(fresh.read_text("utf-8"))
+    return device.difference(device.run(file, columns, _THREADS), outputs)
 
 
 def _allowed(numbers: np.ndarray, output: agreement.Output) -> np.ndarray:

@@ -13,9 +13,11 @@ _TRUTHS = {"false": 0, "true": 1}
 _OTHER_DATES = ("%Y/%m/%d", "%d.%m.%Y")
 
 
-def run(file, columns):
+def run(file, columns, threads=0):
     """The outputs for lists of cells by column. The file's metadata say which of them are numbers."""
-    session = onnxruntime.InferenceSession(file)
+    options = onnxruntime.SessionOptions()
+    options.intra_op_num_threads = threads
+    session = onnxruntime.InferenceSession(file, options)
     described = json.loads(session.get_modelmeta().custom_metadata_map["polyshare"])
     feed = {
         column["name"]: np.array(
