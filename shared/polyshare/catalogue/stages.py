@@ -1,7 +1,7 @@
 """The stages that an asset has reached. Only this module and the conversion of format 1 use their table.
 
 Users see the stages as an asset's progress, and each new one wakes the requests that wait for the asset. A rebuild
-restores only those that a change of the journal adds.
+restores only those that a change of the journal adds, and the end of a translation.
 """
 
 from __future__ import annotations

@@ -174,11 +174,13 @@ class History:
         return self._move(self._recent(self.facts.sources))
 
     def remove_alias(self):
+        served = self.registry.served()
         try:
             self.world.govern("unalias", f"{_NAME}@{ALIAS}", {})
         except _REFUSALS as refusal:
             self._expect(self.facts.holder is None, f"4: the alias can't be removed: {refusal}")
             raise
+        self.facts.last_served[self.facts.holder] = served
         self.facts.holder, self.facts.is_guarded = None, False
 
     def revoke(self):
@@ -283,7 +285,9 @@ class History:
     def _check(self):
         if self.facts.is_guarded and (served := self.registry.served()):
             has_met = self.facts.translations[served].is_good and served in self.facts.evaluations.values()
-            self._expect(has_met, f"1: the alias serves {self._names[served]}, which has not met the requirement")
+            is_rollback = served == self.facts.last_served.get(self.facts.holder)
+            problem = f"1: the alias serves {self._names[served]}, which has not met the requirement"
+            self._expect(has_met or is_rollback, problem)
         for device in self.devices:
             device.tick()
             using = device.using
@@ -347,8 +351,10 @@ class History:
         return self._names[translation]
 
     def _move(self, model):
+        served = self.registry.served()
         self.world.govern("alias", model, {"alias": ALIAS})
         if self.facts.holder != model:
+            self.facts.last_served[self.facts.holder] = served
             self.facts.holder, self.facts.is_guarded = model, self.facts.is_required
         return self._names[model]
 

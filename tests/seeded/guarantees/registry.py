@@ -48,6 +48,7 @@ class Facts:
     erased: set[str] = field(default_factory=set)  # by name, and not by prune
     pruned: set[str] = field(default_factory=set)
     holder: str | None = None  # of the alias
+    last_served: dict[str, str | None] = field(default_factory=dict)  # the translation of each earlier holder
     is_required: bool = False
     is_guarded: bool = False  # whether the holder got the alias under the present requirement
     partner_evaluations: set[str] = field(default_factory=set)

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection
 
 import sqlalchemy as sa
+from msgspec.structs import replace
 
 from polyshare.api import Requirement
 from polyshare.catalogue.assets import Asset, find_asset, find_assets, get_asset
 from polyshare.catalogue.locks import lock_asset
 from polyshare.catalogue.moves import time_of_loss
-from polyshare.catalogue.stages import stages_of
+from polyshare.catalogue.stages import last_among, stages_of
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import ANONYMOUS, Caller, Role, State, alias_reference
@@ -136,14 +137,27 @@ def _as_it_was_served(
     if lost is None:
         return None
     changes = [one for one in stages_of(connection, model.id) if one.stage in _PIN_CHANGES and one.at <= lost]
-    former = [translation for translation in _finished(connection, model, now) if translation.created <= lost]
+    former = _usable_at(connection, model, lost, now)
     if changes and changes[-1].stage == pins.PINNED:
         former = [translation for translation in former if translation.id == changes[-1].detail]
     if not former:
         return Candidate(model, None) if served is None else None
-    translation = min(former, key=lambda one: "reduced_to" in one.fields)
+    translation = get_asset(connection, min(former, key=lambda one: "reduced_to" in one.fields).id)
     changes_another_alias = translation != served and guarded_aliases(connection, model)
-    return None if changes_another_alias else Candidate(model, translation)
+    return Candidate(model, translation) if is_live(translation) and not changes_another_alias else None
+
+
+def _usable_at(connection: sa.Connection, model: Asset, time: float, now: float) -> list[Asset]:
+    """What `_finished` returned at an earlier time, without the revocations and erasures since then."""
+    usable = []
+    for translation in _own_translations(connection, model, now):
+        ended = last_among(connection, translation.id, State.TRANSLATED)
+        had_ended = (ended.at if ended else translation.created) <= time
+        recalls = [at for at in (translation.revoked, translation.erased) if at is not None]
+        was_recalled = any(at < int(time) for at in recalls)  # a revocation's time has whole seconds
+        if had_ended and not was_recalled:
+            usable.append(replace(translation, revoked=None, erased=None))
+    return pins.standing_for_model(usable)
 
 
 def _why_unusable(
@@ -171,9 +185,12 @@ def _may_replace(connection: sa.Connection, caller: Caller, model: Asset, now: f
 
 def _finished(connection: sa.Connection, model: Asset, now: float) -> list[Asset]:
     """The usable translations that the model's own organisation requested, newest first."""
+    return pins.standing_for_model(list(filter(is_live, _own_translations(connection, model, now))))
+
+
+def _own_translations(connection: sa.Connection, model: Asset, now: float) -> list[Asset]:
     finished = find_assets(connection, _FINISHED, {"model": model.id, **caller_values(pins.registrant_of(model), now)})
-    usable = [translation for translation in finished if is_live(translation) and PARTNER not in translation.fields]
-    return pins.standing_for_model(usable)
+    return [translation for translation in finished if PARTNER not in translation.fields]
 
 
 def _replacements(connection: sa.Connection, model: Asset, now: float) -> list[Asset]:

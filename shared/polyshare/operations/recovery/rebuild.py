@@ -163,6 +163,8 @@ def _restore(
     _restore_idempotency_keys(connection, asset, registration.get("idempotency", ()))
     if registration.get("drop"):
         _restore_drop(connection, asset, registration["drop"])
+    if result is not None and values["state"] == State.TRANSLATED:  # a rollback needs this time
+        add_stage(connection, asset, State.TRANSLATED, result.at)
     add_stage(connection, asset, "rebuilt", now)
     row = get_asset(connection, asset)
     if result is not None:

@@ -13,7 +13,7 @@ from harness.worlds.scored_models import (
     with_released_metrics,
 )
 from harness.worlds.vouched_registry import vouched_registry
-from harness.worlds.world import ADMIN, ALICE, CAROL, World
+from harness.worlds.world import ADMIN, ALICE, CAROL, World, rebuilt
 from polyshare.api import Score
 from polyshare.cli import main
 from polyshare.client.profile import save_profile
@@ -96,6 +96,41 @@ def test_a_rollback_serves_the_translation_that_the_alias_served(world, was_pinn
     assert world.get("query_status", f"/{first.id}").translation == unscored.id
     promote(world, first)
     assert world.get("query_status", f"/{first.id}").translation == served
+
+
+@pytest.mark.parametrize("is_rebuilt", [False, True])
+def test_a_rollback_ignores_a_translation_that_ended_after_the_alias_left(world, is_rebuilt):
+    first, second, dataset = add_model(world), add_model(world), add_rows(world)
+    served = world.get("query_status", f"/{first.id}").translation
+    promote(world, first)
+    world.post("translate", "/", {"model": first.id, "opset": 15})
+    promote(world, second)
+    world.settle()
+    require(world, dataset, where=["f1>=0.9"])
+    if is_rebuilt:
+        rebuilt(world).settle()
+    promote(world, first)
+    assert world.get("query_status", f"/{first.id}").translation == served
+
+
+@pytest.mark.parametrize("action", ["revoke", "erase"])
+@pytest.mark.parametrize("was_served", [True, False])
+def test_a_rollback_needs_scores_only_if_the_served_translation_is_recalled(world, action, was_served):
+    first, second, dataset = add_model(world), add_model(world), add_rows(world)
+    older = world.get("query_status", f"/{first.id}").translation
+    served = world.post("translate", "/", {"model": first.id, "opset": 15}).id
+    world.settle()
+    promote(world, first)
+    promote(world, second)
+    require(world, dataset, where=["f1>=0.9"])
+    recalled = served if was_served else older
+    world.govern(action, recalled, {"reason": "wrong"} if action == "revoke" else {"confirm": recalled}, ADMIN)
+    if was_served:
+        with pytest.raises(Conflict, match="has no evaluation"):
+            promote(world, first)
+        evaluate(world, first, dataset)
+    promote(world, first)
+    assert world.get("query_status", f"/{first.id}").translation == (older if was_served else served)
 
 
 def test_no_worse_skips_a_holder_of_revoked_data(world):
