@@ -380,7 +380,7 @@ def _are_shares(values: np.ndarray, feature: Mapping[str, Any]) -> bool:
     if not len(sizes):
         return True
     usual = max(map(abs, feature.get("bounds") or [1]))
-    has_fractions = bool((sizes % 1).any())
+    has_fractions = bool((sizes != np.floor(sizes)).any())
     return has_fractions and bool(sizes.max() <= max(1, usual) and np.median(sizes) <= usual)
 
 

@@ -222,6 +222,14 @@ def test_file_may_flag_most_real_rows_only_if_the_predictor_refuses_them(tmp_pat
         assert Device(tmp_path, encoding, tmp_path / "data").figures["flagged_real_rows"] == 9
 
 
+def test_made_up_rows_take_the_valid_value_of_their_own_feature(tmp_path):
+    encoding = [{"column": "town", "equals": town} for town in ("Graz", "Linz")]
+    encoding += [{"column": "made"}, {"column": "seen"}]
+    rules = {"valid_values": {"X": [0, 1, 1.7e12, 1.7e9]}, "reading": {"unix_times": {"made": "ms", "seen": "s"}}}
+    features, refused = Device(tmp_path, encoding, **rules).run(town=["Linz"], made=[1.8e12], seen=[1.8e9])
+    assert (features.tolist(), refused.tolist()) == ([[0, 1, 1.8e12, 1.8e9]], [False])
+
+
 def test_model_of_prepared_values_gets_no_file(tmp_path):
     with pytest.raises(check.Impossible, match="needs prepared values"):
         Device(tmp_path, [{"column": "cell"}], preprocessing={"takes": "prepared", "reason": "scaled"})

@@ -83,7 +83,8 @@ def _numbers(plan: Plan, column: RawColumn, at: int, shares: np.ndarray) -> np.n
         values = np.round(span[0] + shares * (span[1] - span[0]), 4)
         return values if wanted["dtype"].startswith("float") else np.round(values)
     valid = plan.rules.get("valid_values", {}).get(wanted["name"]) or [0]
-    return np.full(len(shares), feature.get("missing", valid[at % len(valid)] or 0), float)
+    position = column.positions[0] if column.positions else at
+    return np.full(len(shares), feature.get("missing", valid[position % len(valid)] or 0), float)
 
 
 def _strings(column: RawColumn, shares: np.ndarray) -> np.ndarray:
