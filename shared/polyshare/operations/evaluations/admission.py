@@ -142,13 +142,16 @@ def _as_it_was_served(
         former = [translation for translation in former if translation.id == changes[-1].detail]
     if not former:
         return Candidate(model, None) if served is None else None
-    translation = get_asset(connection, min(former, key=lambda one: "reduced_to" in one.fields).id)
+    as_it_was = min(former, key=lambda one: "reduced_to" in one.fields)
+    translation = get_asset(connection, as_it_was.id)
+    if not is_live(translation):
+        return None
     changes_another_alias = translation != served and guarded_aliases(connection, model)
-    return Candidate(model, translation) if is_live(translation) and not changes_another_alias else None
+    return None if changes_another_alias else Candidate(model, translation)
 
 
 def _usable_at(connection: sa.Connection, model: Asset, time: float, now: float) -> list[Asset]:
-    """What `_finished` returned at an earlier time, without the revocations and erasures since then."""
+    """What `_finished` returned at an earlier time. Those revoked or erased since then still appear as live."""
     usable = []
     for translation in _own_translations(connection, model, now):
         ended = last_among(connection, translation.id, State.TRANSLATED)
