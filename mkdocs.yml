@@ -73,7 +73,6 @@ nav:
       - docs/records.md
       - docs/jobs.md
       - docs/toolkit.md
-      - docs/development.md
       - docs/tested.md
       - docs/performance.md
   - Reference:

@@ -18,7 +18,7 @@ import rfc8785
 from polyshare.errors import NotFound
 
 LOCK = "requirements.txt"
-CONTENTS = "programs.toml"  # see docs/development.md
+CONTENTS = "programs.toml"  # see CONTRIBUTING.md
 NAME = re.compile(r"[a-z0-9](?:[a-z0-9-]{0,62}[a-z0-9])?")
 _FOR_ENTRY = (
     "polyshare.toolkit.programs.entry",

@@ -1,7 +1,7 @@
 """The list of translators, with the model files and the environment of each.
 
 A translator only converts a model and runs it: the gate, the comparison and the certificate serve all frameworks.
-docs/development.md has the steps for adding one.
+CONTRIBUTING.md has the steps for adding one.
 """
 
 from __future__ import annotations
