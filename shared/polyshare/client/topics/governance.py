@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING
 
 from polyshare import api
 from polyshare.client.endpoint import segment
@@ -125,7 +125,7 @@ class Governance(Reading):
     def attest(
         self,
         ref: str | api.AssetDocument,
-        outcome: api.Repeated | Literal["SAME-MODEL"],
+        outcome: api.Repeated,
         machine: Mapping[str, str],
         *,
         detail: str = "",

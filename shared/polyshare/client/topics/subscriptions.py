@@ -31,8 +31,8 @@ class Subscriptions(Session):
 
         Args:
             url: The receiver.
-            on: Some of `dataset`, `imported`, `trained`, `translated`, `evaluated`, `failed`, `alias` and `revoked`.
-                Default: all.
+            on: Some of `dataset`, `imported`, `trained`, `translated`, `evaluated`, `failed`, `alias`, `retrained` and
+                `revoked`. Default: all.
             only: `org` or `org/name`: only these assets, and their translations and evaluations.
         """
         names = on.replace(",", " ").split() if isinstance(on, str) else on
