@@ -1,7 +1,7 @@
 """Finds the routes of a path.
 
 Starlette's router takes the first route that fits. Here a reference has one segment or two, so /a/share fits several
-paths, and their rank and the method decide.
+paths, and their rank and the method decide. Litestar's import would almost double the CPU time of a function's start.
 """
 
 from __future__ import annotations
