@@ -67,7 +67,7 @@ lint: setup-dev  ## style, types for Linux and for Windows, and the layers of im
 # The manual links to these files, so the site contains them too.
 MANUAL := README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE docs examples infra contracts/README.md harness/skips.py tests/infra/platform/conftest.py \
   shared/polyshare/verify/javascript/verify.html shared/polyshare/translation/certificate.schema.json \
-  shared/polyshare/stack/doctor/parts.toml shared/polyshare/domain/signature.py
+  benchmarks/recorded.json shared/polyshare/stack/doctor/parts.toml shared/polyshare/domain/signature.py
 
 docs: .make/zensical .make/node  ## build the manual as a site with search in .make/site, and check its links
 	@rm -rf .make/manual && mkdir .make/manual

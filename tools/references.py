@@ -16,7 +16,7 @@ import msgspec
 
 from harness.paths import ROOT
 from polyshare import AsyncClient, Client, Model, cli, errors, verify
-from polyshare.api import WEBHOOK_EVENTS, WebhookData
+from polyshare.api import WEBHOOK_EVENTS, AssetDocument, Conformance, LedgerProof, TrustRootDocument, WebhookData
 from polyshare.cli.examples import examples_of
 from polyshare.cli.table import COMMANDS
 from polyshare.client import Profile
@@ -42,6 +42,8 @@ from tools.definitions import Definition
 FOLDER = ROOT / "docs" / "reference"
 _COMMON = 3  # an option of this many commands is described once
 _TOPICS = (Registration, Translation, Evaluation, Queries, Reading, Governance, Credentials, Subscriptions)
+# The types whose parts have a schema of their own.
+_SPECIFIED_ELSEWHERE = (AssetDocument, Certificate, Conformance, LedgerProof, TrustRootDocument)
 # The variables that are not fields of Settings.
 VARIABLES = {
     "POLYSHARE_URL": "the registry's address. The profile is ignored if it names another registry",
@@ -200,7 +202,11 @@ def _errors() -> Iterator[str]:
 
 def _types() -> Iterator[str]:
     yield "## Types"
-    yield "Times are Unix seconds, and sizes are bytes. [agreement.md](../agreement.md) explains a certificate's parts."
+    yield (
+        "Times are Unix seconds, and sizes are bytes. The parts of documents and proofs are in "
+        "[proof.schema.json](../proof.schema.json), those of certificates in [their schema](certificate.md#the-file), "
+        "and the other types of `api` in the [OpenAPI document](../openapi.json)."
+    )
     waiting: list[type] = [Profile, verify.LocalFiles]
     waiting += [
         kind for owner in (Client, verify) for one in functions(owner) for kind in one.classes(one.node.returns)
@@ -213,7 +219,7 @@ def _types() -> Iterator[str]:
         for base in map(Definition.of, filter(_is_record, reversed(kind.__mro__))):
             for field in base.fields():
                 found[kind].append(f"{field.name}: {base.spell(field.type)}  # {field.comment}".removesuffix("  # "))
-                waiting += [] if kind is Certificate else base.classes(field.type)
+                waiting += [] if kind in _SPECIFIED_ELSEWHERE else base.classes(field.type)
     for kind in sorted(found, key=_title):
         yield f"### {_title(kind)}"
         yield Definition.of(kind).text
@@ -247,7 +253,8 @@ def _commands() -> Iterator[str]:
         if isinstance(command, click.Group):
             yield text
             continue
-        yield f"`polyshare {title} {' '.join(command.collect_usage_pieces(click.Context(command)))}`"
+        if arguments := command.collect_usage_pieces(click.Context(command))[1:]:  # the first is [OPTIONS]
+            yield f"`polyshare {title} {' '.join(arguments)}`"
         yield text
         yield _code("\n".join(examples_of(title)))
         yield _option_table([option for option in _options(command) if option not in common])
