@@ -21,7 +21,7 @@ def servers(seen: EarlierResults) -> Iterator[Finding]:
         yield from _from_a_pod(seen.cluster)
     except NoPod as error:  # the account may not create Jobs, or the cluster can't start the pod
         found = f"checked from this machine, which a server outside the cluster may refuse, because {error.message}"
-        yield Finding(_WHAT, True, found, "see docs/deploy.md#check-a-cluster", warning=True)
+        yield Finding(_WHAT, True, found, "see docs/reference/cluster-checks.md", warning=True)
         yield from examine_state(ForwardedServers(seen))
 
 
