@@ -15,6 +15,7 @@ from polyshare.client.connection import Connection
 from polyshare.client.files import upload
 from polyshare.client.files.next_version import Edited
 from polyshare.client.registration.next_metadata import note_losses
+from polyshare.client.registration.plain_values import plain_values
 from polyshare.disk.folder import LocalSource, manifest_of
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Visibility
@@ -35,6 +36,7 @@ class Details:
     allow_stale: bool = False
 
     def __post_init__(self) -> None:
+        object.__setattr__(self, "metadata", plain_values(self.metadata))
         if isinstance(self.unset, str):  # a single name
             object.__setattr__(self, "unset", [self.unset])
 

@@ -19,6 +19,7 @@ from polyshare.client.connection import Connection
 from polyshare.client.proofs.documents import checked_document
 from polyshare.client.registration import next_metadata, training_packages
 from polyshare.client.registration.like import has_test_folder, request_of
+from polyshare.client.registration.plain_values import plain_values
 from polyshare.client.registration.request import declared_files, signed, split_name, submit
 from polyshare.client.registration.source import GITIGNORE, select_source
 from polyshare.client.training_options import Training
@@ -32,7 +33,7 @@ from polyshare.domain.program import check_arguments, check_seed
 from polyshare.domain.saved import RESUMED
 from polyshare.domain.selection import Selection
 from polyshare.domain.signature import ARGUMENTS_FIELD, SEED_FIELD, arguments_digest, training_root
-from polyshare.errors import Conflict, Forbidden
+from polyshare.errors import Conflict, Forbidden, Invalid
 from polyshare.jobs import requested_signature
 from polyshare.jobs.requirements import FILE as REQUIREMENTS_FILE
 from polyshare.sandbox import definitions
@@ -68,6 +69,7 @@ class TrainingPlan:
 
 def plan(connection: Connection, training: Training, progress: Progress) -> TrainingPlan:
     """Combine the user's choices with those of an earlier model. Raises Invalid."""
+    training = _with_plain_values(training)
     requirements = training_packages.find(training.requirements, training.source, training.inputs, progress)
     defaults: dict[str, Any] = {}
     earlier = None
@@ -139,6 +141,16 @@ def _note_warnings(registered: api.Registered, progress: Progress) -> None:
     for warning in registered.warnings:
         if not warning.startswith(REQUIREMENTS_FILE):
             progress.note(f"warning: {warning}")
+
+
+def _with_plain_values(training: Training) -> Training:
+    """The training as a request can carry it. Raises Invalid."""
+    for ref in (training.dataset, *training.inputs.values()):
+        if isinstance(ref, PathLike):
+            raise Invalid(f"{ref} is a path: register it with add_dataset, and pass the dataset's name")
+    metadata = plain_values(training.metadata)
+    parameters = plain_values(training.parameters)
+    return msgspec.structs.replace(training, metadata=metadata, parameters=parameters)
 
 
 def _earlier_model(connection: Connection, ref: str, training: Training) -> api.AssetDocument:

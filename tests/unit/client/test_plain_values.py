@@ -1,0 +1,61 @@
+"""Metadata and parameters in Python can be what a training program has at hand, such as numpy's numbers."""
+
+import math
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from harness.samples.folders import write
+from harness.worlds.world import IMAGE
+from polyshare.client import Client
+from polyshare.client.registration.next_metadata import fields_of
+from polyshare.errors import Invalid
+
+SCORES = {"accuracy": np.float64(0.75), "rows": np.int64(12), "is_best": np.True_, "loss": math.inf}
+PLAIN = {"accuracy": 0.75, "rows": 12, "is_best": True, "loss": "inf"}
+
+
+@pytest.fixture
+def client(late):
+    with Client() as client:
+        yield client
+
+
+@pytest.fixture
+def dataset(late):
+    with late.server.lock:
+        return late.world.dataset().id
+
+
+def test_metadata_keep_their_values(client, dataset, tmp_path):
+    folder = write(tmp_path / "files", {"rows.csv": "a\n1\n"})
+    client.add_dataset(folder, name="bare")
+    registrations = [
+        client.add_dataset(folder, name="rows", metadata=SCORES),
+        client.import_model(folder, name="imported", metadata=SCORES),
+        client.edit("acme/bare", metadata=SCORES),
+        client.add_model(dataset=dataset, image=IMAGE, metadata=SCORES),
+    ]
+    for registered in registrations:
+        assert fields_of(client.document(registered.id)).items() >= PLAIN.items()
+
+
+def test_parameters_keep_their_values(client, dataset):
+    def recorded(parameters):
+        model = client.add_model(dataset=dataset, image=IMAGE, parameters=parameters)
+        return client.document(model.id).request.request["parameters"]
+
+    assert recorded(SCORES) == PLAIN
+    assert recorded({"sizes": np.array([8, 4])}) == recorded({"sizes": [np.int64(8), 4]}) == recorded({"sizes": [8, 4]})
+
+
+def test_other_values_are_refused_by_name(client, dataset):
+    with pytest.raises(Invalid, match=r"'scaler' .* object"):
+        client.add_model(dataset=dataset, image=IMAGE, parameters={"scaler": object()})
+
+
+@pytest.mark.parametrize("inputs", [{"dataset": Path("digits")}, {"inputs": {"train": Path("digits")}}])
+def test_a_folder_is_no_input(client, inputs):
+    with pytest.raises(Invalid, match="add_dataset"):
+        client.add_model(image=IMAGE, **inputs)
