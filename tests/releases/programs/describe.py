@@ -19,4 +19,6 @@ with Client() as client:
         "trust_root": client.trust_root(),
         "audit": client.audit(asset=client.status("local/erased@1").id),
     }
+    if hasattr(client, "people"):  # since format 9
+        answers["roles"] = {person.name: person.role for person in client.people().people}
 print(json.dumps(msgspec.to_builtins(answers)))

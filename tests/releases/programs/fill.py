@@ -39,3 +39,11 @@ with Client() as client:
     for name in ("digits", "forest", "packed", "parts", "private", "shared", "imported"):
         client.fetch(f"local/{name}", Path("fetched", name))
     client.fetch(translation.id, "fetched/translation")
+
+    if hasattr(client, "retrain"):  # since format 9
+        client.set_alias(forest.id, "nightly")
+        client.require("local/forest@nightly", digits.id, no_worse=["accuracy"])
+        client.retrain("local/forest@nightly", "local/shared")
+        client.share("local/forest@nightly", "fleet", reveal=client.grants(forest.id).row_values)
+        client.create_token("pipeline", for_organisation=True)
+        client.set_role("leaver", "none", force=True)
