@@ -50,9 +50,20 @@ def test_parameters_keep_their_values(client, dataset):
     assert recorded({"sizes": np.array([8, 4])}) == recorded({"sizes": [np.int64(8), 4]}) == recorded({"sizes": [8, 4]})
 
 
-def test_other_values_are_refused_by_name(client, dataset):
-    with pytest.raises(Invalid, match=r"'scaler' .* object"):
-        client.add_model(dataset=dataset, image=IMAGE, parameters={"scaler": object()})
+def test_limits_keep_their_values(client, dataset):
+    model = client.add_model(dataset=dataset, image=IMAGE, seconds=np.int64(60))
+    assert client.document(model.id).request.request["limits"]["wall_seconds"] == 60
+
+
+@pytest.mark.parametrize("value", [object(), b"ab", np.longdouble(1.5)], ids=lambda value: type(value).__name__)
+def test_other_values_are_refused_by_name(client, dataset, value):
+    with pytest.raises(Invalid, match="'scale' "):
+        client.add_model(dataset=dataset, image=IMAGE, parameters={"scale": value})
+
+
+def test_a_name_is_a_text(client, tmp_path):
+    with pytest.raises(Invalid, match="the name 1 "):
+        client.add_dataset(write(tmp_path / "files", {"rows.csv": "a"}), metadata={1: 2})
 
 
 @pytest.mark.parametrize("inputs", [{"dataset": Path("digits")}, {"inputs": {"train": Path("digits")}}])

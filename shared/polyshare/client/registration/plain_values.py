@@ -16,7 +16,11 @@ def plain_values(fields: Mapping[str, Any]) -> dict[str, Any]:
     return {name: _plain_value(name, value) for name, value in fields.items()}
 
 
-def _plain_value(name: str, value: object) -> Any:
+def _plain_value(name: object, value: object) -> Any:
+    if not isinstance(name, str):
+        raise Invalid(f"the name {name!r} is no text")
+    if isinstance(value, bytes):
+        raise Invalid(f"{name!r} has bytes: decode them to text")
     try:
         plain = msgspec.to_builtins(value, enc_hook=_from_array)
     except TypeError as error:
@@ -27,6 +31,7 @@ def _plain_value(name: str, value: object) -> Any:
 
 
 def _from_array(value: Any) -> Any:
-    if not hasattr(value, "tolist"):
+    plain = value.tolist() if hasattr(value, "tolist") else value
+    if type(plain) is type(value):  # numpy keeps the numbers that Python lacks, such as longdouble
         raise TypeError(f"it has the type {type(value).__name__}")
-    return value.tolist()
+    return plain

@@ -39,6 +39,8 @@ from polyshare.jobs.requirements import FILE as REQUIREMENTS_FILE
 from polyshare.sandbox import definitions
 from polyshare.verify.document import content_of, job_request_of
 
+_NUMERIC_OPTIONS = ("seconds", "memory", "disk", "cpus", "gpus", "seed")
+
 
 @contextmanager
 def unpacked(training: Training) -> Iterator[Training]:
@@ -150,7 +152,8 @@ def _with_plain_values(training: Training) -> Training:
             raise Invalid(f"{ref} is a path: register it with add_dataset, and pass the dataset's name")
     metadata = plain_values(training.metadata)
     parameters = plain_values(training.parameters)
-    return msgspec.structs.replace(training, metadata=metadata, parameters=parameters)
+    numbers = plain_values({name: getattr(training, name) for name in _NUMERIC_OPTIONS})
+    return msgspec.structs.replace(training, metadata=metadata, parameters=parameters, **numbers)
 
 
 def _earlier_model(connection: Connection, ref: str, training: Training) -> api.AssetDocument:
