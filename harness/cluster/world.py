@@ -26,7 +26,7 @@ from harness.paths import ROOT
 from polyshare.stack.layout import write_json
 
 FOLDER = ROOT / "infra" / "workflows"
-_PACKAGES = ("httpx", "kubernetes", "msgspec", "pycryptodome", "rfc8785")  # of the steps of a job
+_PACKAGES = ("httpx", "kubernetes", "msgspec", "pycryptodome", "rfc8785", "webencodings")  # of the steps of a job
 SITE = "/usr/local/lib/python3.11/dist-packages"  # of Debian's Python
 
 
