@@ -33,7 +33,7 @@ _EPOCH = datetime.date(1970, 1, 1).toordinal()
 _DATES_AT_ONCE = 2**14  # their waves need several times the memory of their features
 _MANY_DATES = 1000
 _CURRENCY_SIGNS = {"usd": "$", "us$": "$", "eur": "€", "gbp": "£"}
-_CODES = np.array([*bounds.CODES, *(np.float32(code) for code in bounds.CODES if code % 1)])
+_CODES = frozenset([*bounds.CODES, *(float(np.float32(code)) for code in bounds.CODES if code % 1)])
 _MISSING = -2  # instead of the position of a category
 
 
@@ -132,8 +132,9 @@ class Numbers:
 
     def _refuse_codes(self, values: np.ndarray, is_far: np.ndarray, reading: Reading, at: int) -> None:
         feature, far = self._features[at], values[is_far]
-        is_code = np.isin(far, _CODES) | (np.isfinite(far) & (np.abs(far) >= bounds.HUGE))
-        for code in itertools.filterfalse(self._options.is_valid, np.unique(far[is_code]).tolist()):
+        huge = filter(math.isfinite, far[np.abs(far) >= bounds.HUGE].tolist())
+        codes = _CODES.intersection(far.tolist()).union(huge)
+        for code in itertools.filterfalse(self._options.is_valid, sorted(codes)):
             where = reading.rows.where(int(np.argmax(values == code)), reading.names[self.span.start + at])
             low, high = feature.get("bounds") or feature["clock"]
             text = words.spelled_code(code)
