@@ -23,6 +23,7 @@ RELEASES = {  # the commit that released each format
     6: "9944be19d773c6463da11f93764048fa1058ae99",
     7: "2ac6c9760618e67df7b290142ca0afd5ef538575",
     8: "bb008ceefb1f7447a50901328d6f67a8f595851d",
+    9: "865695ffa01c545fdf23d2d4458dcfa01b357650",
 }
 SINCE_FORMAT_2 = [number for number in RELEASES if number > 1]  # `up` migrates their data
 
