@@ -202,7 +202,10 @@ def wait_until(true: Callable[[], object], seconds: float = 60.0, what: str = "i
 
 
 def s3(key: Any) -> S3Client:
-    """boto3 with an organisation's inbox key, ignoring this machine's AWS settings."""
+    """boto3 with an organisation's inbox key, ignoring this machine's AWS settings.
+
+    It retries once, because MinIO closes the connection without notice after it has refused to send an object.
+    """
     import boto3
     from botocore.config import Config
 

@@ -19,6 +19,7 @@ from botocore.client import Config
 from botocore.exceptions import ClientError
 from botocore.parsers import ResponseParserError
 
+from harness.machines.machine import s3
 from harness.paths import ROOT as ROOT_FOLDER
 from harness.servers.minio import ROOT_KEY, Minio, SessionCredentials
 from harness.servers.upload_keys import assert_only_uploads
@@ -255,7 +256,7 @@ def test_session_on_minio_has_only_its_prefix(server: Seaweed, minio: Minio) -> 
     bucket = minio.buckets("sessions")[Bucket.INBOX]
     settings = replace(server.settings, s3_endpoint=minio.endpoint, sts_endpoint=minio.endpoint, bucket_inbox=bucket)
     found = inbox_session(settings, StaticCredentials(*ROOT_KEY), "mine")
-    mine = Mine(found.access_key, found.secret_key, found.session_token).client("s3", minio.endpoint)
+    mine = s3(found)
     mine.get_bucket_location(Bucket=bucket)
     mine.put_object(Bucket=bucket, Key="mine/a", Body=b"x")
     assert mine.list_objects_v2(Bucket=bucket, Prefix="mine/")["KeyCount"] == 1
@@ -285,7 +286,7 @@ def test_session_of_an_organisation_with_a_private_source_reads_only_the_others(
         settings = replace(settings, s3_endpoint=minio.endpoint, sts_endpoint=minio.endpoint, bucket_inbox=bucket)
     readable = ["ours/open/", "ours/p*", *(f"ours/{number}.csv" for number in range(others))]
     found = inbox_session(settings, StaticCredentials(*root), "ours", readable=readable)
-    client = Mine(found.access_key, found.secret_key, found.session_token).client("s3", settings.s3_endpoint)
+    client = s3(found)
 
     def is_readable(key):
         client.put_object(Bucket=found.bucket, Key=key, Body=b"rows")
