@@ -14,8 +14,8 @@ from polyshare.client.auth.signing import sign, signer
 from polyshare.client.connection import Connection
 from polyshare.client.files import upload
 from polyshare.client.files.next_version import Edited
+from polyshare.client.plain_values import plain_values
 from polyshare.client.registration.next_metadata import note_losses
-from polyshare.client.registration.plain_values import plain_values
 from polyshare.disk.folder import LocalSource, manifest_of
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Visibility

@@ -16,10 +16,10 @@ from polyshare import api
 from polyshare.advice import systems
 from polyshare.client import queries
 from polyshare.client.connection import Connection
+from polyshare.client.plain_values import plain_values
 from polyshare.client.proofs.documents import checked_document
 from polyshare.client.registration import next_metadata, training_packages
 from polyshare.client.registration.like import has_test_folder, request_of
-from polyshare.client.registration.plain_values import plain_values
 from polyshare.client.registration.request import declared_files, signed, split_name, submit
 from polyshare.client.registration.source import GITIGNORE, select_source
 from polyshare.client.training_options import Training
