@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
+from polyshare.client.plain_values import parameter_texts
 from polyshare.errors import Invalid
 from polyshare.toolkit.inference import Predictor, Refused, session
 from polyshare.toolkit.reports import respelled
@@ -34,9 +35,8 @@ class OnnxModel:
 
         `params` say how to read the data, such as {"dates": "dmy"}. MLflow passes None for those that are not set.
         """
-        parameters = {name: str(value) for name, value in (params or {}).items() if value is not None}
         try:
-            answers = self._predictor.predict(data, parameters)
+            answers = self._predictor.predict(data, parameter_texts(params))
         except Refused as error:
             raise Invalid(respelled(str(error), _as_params)) from None  # the cause would advise --param
         for line in answers.notices:

@@ -16,6 +16,7 @@ from polyshare.client.connection import Connection
 from polyshare.client.copies import CopiedRegistry, Copy, Policy, required, verified
 from polyshare.client.files.cache import Cache
 from polyshare.client.notebook import default_progress
+from polyshare.client.plain_values import parameter_texts
 from polyshare.client.profile import Profile, profile_path, read_profile
 from polyshare.errors import Invalid, Undecided
 from polyshare.ledger.record import pinned_trust_root
@@ -75,7 +76,7 @@ class Model:
                 images or sounds. A list can contain the paths of images or sounds.
         """
         try:
-            answers = self.predictor.predict(data, as_parameters(parameters), paths=True)
+            answers = self.predictor.predict(data, parameter_texts(parameters), paths=True)
         except Refused as error:
             raise Invalid(respelled(str(error), _as_keyword)) from None  # the cause would advise --param
         answers.notices[:] = [respelled(notice, _as_keyword) for notice in answers.notices]
@@ -139,11 +140,6 @@ def from_folder(folder: Path, trust_root: TrustRoot | None, policy: Policy, hard
     if policy.is_too_old(copy.proven_at):
         raise Undecided(f"the proof in {folder} is from {minute(copy.proven_at)}, which is too old: fetch it again")
     return Model(copy, hardware)
-
-
-def as_parameters(values: Mapping[str, object]) -> dict[str, str]:
-    """Parameters for reading data as texts, as on the command line. A caller may also write True, 2 or a list."""
-    return {name: value if isinstance(value, str) else json.dumps(value, default=str) for name, value in values.items()}
 
 
 def _as_keyword(name: str, value: str) -> str:

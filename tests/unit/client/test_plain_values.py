@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 from harness.samples.folders import write
+from harness.worlds.served_model import REF, ROWS
 from harness.worlds.world import IMAGE
 from polyshare.client import Client
 from polyshare.client.registration.next_metadata import fields_of
@@ -70,3 +71,28 @@ def test_a_name_is_a_text(client, tmp_path):
 def test_a_folder_is_no_input(client, inputs):
     with pytest.raises(Invalid, match="add_dataset"):
         client.add_model(image=IMAGE, **inputs)
+
+
+@pytest.mark.parametrize("code", [7, np.int64(7), np.float32(7), [np.int64(7)], np.array([7, 8]), {7, 8}], ids=repr)
+def test_a_prediction_knows_a_missing_code_in_any_form(client, code):
+    with pytest.raises(Invalid, match="'weight' has no value"):
+        client.predict(REF, ROWS[0] | {"weight": 7}, missing=code)
+
+
+def test_none_is_no_parameter_of_a_prediction(client):
+    assert client.predict(REF, ROWS, dates=None).records() == client.predict(REF, ROWS).records()
+
+
+@pytest.mark.parametrize(
+    ("parameters", "typed"),
+    [
+        ({"missing": np.array([7, 8])}, {"missing": "[7, 8]"}),
+        ({"missing": [np.int64(7)], "skip": np.int64(2)}, {"missing": "[7]", "skip": "2"}),
+        ({"missing": {7}}, {"missing": "[7]"}),
+        ({"header": np.True_}, {"header": "true"}),
+        ({"files": Path("rows.csv"), "target": None}, {"files": "rows.csv"}),
+    ],
+)
+def test_evaluations_get_their_parameters_as_on_the_command_line(client, dataset, parameters, typed):
+    grants = client.share_to_evaluate(dataset, "partner", 1, parameters=parameters)
+    assert grants.evaluate_only[0].terms.parameters == typed

@@ -10,7 +10,8 @@ from hypothesis import strategies as st
 import polyshare
 from harness.worlds.served_model import REF, ROWS, call
 from polyshare.client import Client
-from polyshare.serving.model import _as_keyword, as_parameters
+from polyshare.client.plain_values import parameter_texts
+from polyshare.serving.model import _as_keyword
 from polyshare.toolkit.data.report import as_typed, respelled
 
 UNSURE = ROWS[0] | {"shipped": "03/04/2024"}
@@ -50,7 +51,7 @@ def test_python_has_keyword_arguments(late):
 
 def test_python_has_its_own_truth_values():
     assert respelled("pass --param prepared=true", _as_keyword) == "pass prepared=True"
-    assert as_parameters({"prepared": True}) == {"prepared": "true"}
+    assert parameter_texts({"prepared": True}) == {"prepared": "true"}
 
 
 def test_http_has_the_query(late):

@@ -2,22 +2,18 @@
 
 from __future__ import annotations
 
-import json
 import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from polyshare import api
 from polyshare.client.endpoint import segment
+from polyshare.client.plain_values import parameter_texts
 from polyshare.client.topics.reading import Reading
 from polyshare.client.topics.translation import Translation
 from polyshare.domain.assets import Kind, Reference, State, reference_of
 from polyshare.errors import Conflict, Invalid
 from polyshare.waiting import FOREVER, polls
-
-if TYPE_CHECKING:
-    pass
 
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.1, 2.0  # seconds between two requests
 
@@ -57,7 +53,7 @@ class Evaluation(Translation, Reading):
             model=model,
             dataset=dataset,
             by=by,
-            parameters=_as_texts(parameters),
+            parameters=parameter_texts(parameters),
             organisation=organisation or self.profile.organisation,
             allow_revoked=allow_revoked,
             seconds=seconds,
@@ -109,7 +105,7 @@ class Evaluation(Translation, Reading):
             show_columns: Show the partner the names and types of the columns. Needs the extra `tables`.
             expires: The end of the grant, in Unix seconds. Default: never.
         """
-        terms = api.EvaluationTerms(evaluations=count, least_rows=least_rows, parameters=_as_texts(parameters))
+        terms = api.EvaluationTerms(evaluations=count, least_rows=least_rows, parameters=parameter_texts(parameters))
         if show_columns:
             terms.columns = _columns_of(self, ref, terms.parameters)
         body = api.Share(organisation=organisation, expires=expires, evaluate_only=terms)
@@ -143,7 +139,7 @@ class Evaluation(Translation, Reading):
             dataset=dataset,
             where=_as_list(where),
             no_worse=_as_list(no_worse),
-            parameters=_as_texts(parameters),
+            parameters=parameter_texts(parameters),
         )
         return self._govern(name, "require", api.Aliases, body)
 
@@ -169,15 +165,6 @@ class Evaluation(Translation, Reading):
         """
         name, alias = _split_alias(ref)
         return self._govern(name, "retrain", api.Aliases, api.Retrain(alias=alias, dataset=dataset, like=like))
-
-
-def _as_texts(parameters: Mapping[str, object] | None) -> dict[str, str]:
-    """Parameters of the reader, as a user would type them."""
-    texts = {}
-    for name, value in (parameters or {}).items():
-        is_list = isinstance(value, list | tuple)
-        texts[name] = json.dumps(value) if is_list or isinstance(value, bool) else str(value)
-    return texts
 
 
 def _as_list(texts: Sequence[str]) -> list[str]:

@@ -11,10 +11,11 @@ import msgspec
 import numpy as np
 from starlette.responses import Response
 
+from polyshare.client.plain_values import parameter_texts
 from polyshare.domain import decoding
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid, NotFound, PolyshareError
-from polyshare.serving.model import Model, as_parameters
+from polyshare.serving.model import Model
 from polyshare.serving.server import tensors
 from polyshare.serving.server.call import ModelCall, as_json, for_http, read_json, sent_columns, stated_charset
 from polyshare.toolkit.inference import Tensor, decode_text
@@ -103,7 +104,7 @@ def _read(body: bytes, json_length: str, charset: str | None) -> tuple[_Request,
 def _reading_parameters(asked: _Request, query: Mapping[str, str]) -> dict[str, str]:
     """The parameters for reading data, from the body and the query. Clients also send others, such as priority."""
     sent = {**(asked.parameters or {}), **query}
-    return as_parameters({name: value for name, value in sent.items() if name in PARAMETERS and value is not None})
+    return parameter_texts({name: value for name, value in sent.items() if name in PARAMETERS})
 
 
 def _data(model: Model, arrays: dict[str, np.ndarray], charset: str | None) -> Any:
