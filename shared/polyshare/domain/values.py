@@ -8,9 +8,10 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from decimal import Decimal
 
-from polyshare.domain.metadata import MAX_NUMBER, Scalar
+from polyshare.domain.metadata import MAX_NUMBER, Scalar, check_fields
 from polyshare.errors import Invalid
 
+_MAX_PARAMETERS = 200
 _NUMBER = re.compile(r"[-+]?((0|[1-9][0-9]{0,15})(\.[0-9]*)?|\.[0-9]+)([eE][-+]?[0-9]{1,3})?")
 _JSON_WORDS = {"true": True, "false": False, "null": None}
 _PYTHON_WORDS = {"True": True, "False": False, "None": None}
@@ -69,6 +70,16 @@ def flat_parameters(parameters: Mapping[str, object]) -> dict[str, object]:
         else value
         for name, value in parameters.items()
     }
+
+
+def checked_parameters(parameters: Mapping[str, object]) -> dict[str, Scalar]:
+    """A training's parameters, unchanged, if its request can record them. Raises Invalid."""
+    if len(parameters) > _MAX_PARAMETERS:
+        raise Invalid(f"a training has at most {_MAX_PARAMETERS} parameters, not {len(parameters)}")
+    try:
+        return check_fields(parameters)
+    except Invalid as error:
+        raise Invalid(error.message.replace("metadata field", "parameter")) from error
 
 
 def _number(text: str) -> int | float | None:

@@ -96,3 +96,10 @@ def test_none_is_no_parameter_of_a_prediction(client):
 def test_evaluations_get_their_parameters_as_on_the_command_line(client, dataset, parameters, typed):
     grants = client.share_to_evaluate(dataset, "partner", 1, parameters=parameters)
     assert grants.evaluate_only[0].terms.parameters == typed
+
+
+@pytest.mark.parametrize("field", ["metadata", "parameters"])
+def test_a_number_that_cant_be_signed_is_refused_by_name(client, late, tmp_path, field):
+    training = {"dataset": late.dataset.id, "image": "uv:sklearn", "organisation": "acme", field: {"steps": 2**60}}
+    with pytest.raises(Invalid, match=r"'steps' is beyond ±2\^53"):
+        client.add_model(**training, sign=tmp_path / "key")

@@ -19,6 +19,7 @@ from polyshare.client.registration.next_metadata import note_losses
 from polyshare.disk.folder import LocalSource, manifest_of
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Visibility
+from polyshare.domain.metadata import check_fields
 from polyshare.domain.signature import FIELD, statement
 from polyshare.errors import Misconfigured
 
@@ -84,7 +85,8 @@ def signed(
     """The metadata with the registrant's signature over all of it and the content's root, if there is a key."""
     if key is None:
         return dict(metadata)
-    return {**metadata, FIELD: sign(Path(key), statement(kind, signer(organisation), name, metadata, root()))}
+    fields = check_fields(metadata)
+    return {**fields, FIELD: sign(Path(key), statement(kind, signer(organisation), name, fields, root()))}
 
 
 def declared_files(sources: Sequence[LocalSource]) -> list[api.File]:

@@ -33,6 +33,7 @@ from polyshare.domain.program import check_arguments, check_seed
 from polyshare.domain.saved import RESUMED
 from polyshare.domain.selection import Selection
 from polyshare.domain.signature import ARGUMENTS_FIELD, SEED_FIELD, arguments_digest, training_root
+from polyshare.domain.values import checked_parameters
 from polyshare.errors import Conflict, Forbidden, Invalid
 from polyshare.jobs import requested_signature
 from polyshare.jobs.requirements import FILE as REQUIREMENTS_FILE
@@ -204,7 +205,7 @@ def _pin(connection: Connection, request: api.RegisterModel, source: str | None)
         {
             "environment": request.image,
             "inputs": commitments,
-            "parameters": request.parameters,
+            "parameters": checked_parameters(request.parameters),
             "program": request.program if source else None,
             "source": source,
         }

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Any
 
 import sqlalchemy as sa
 
@@ -25,11 +24,11 @@ from polyshare.domain.job_request import (
     training_code,
     translation_choices,
 )
-from polyshare.domain.metadata import Scalar, check_fields
 from polyshare.domain.migrated import is_address
 from polyshare.domain.program import check_arguments, check_program, check_seed
 from polyshare.domain.saved import RESUMED, SAVED_CHECKPOINTS, WORK_PRUNED, spare_checkpoints
-from polyshare.errors import Conflict, Invalid, PolyshareError
+from polyshare.domain.values import checked_parameters
+from polyshare.errors import Conflict, Invalid
 from polyshare.jobs import requested_signature
 from polyshare.operations.access import check_work_reader, organisation_of
 from polyshare.operations.reading.fetch_asset import note_read
@@ -57,8 +56,6 @@ from polyshare.operations.rule import READABLE, caller_values
 from polyshare.operations.uploads.reuse import reusable
 from polyshare.operations.uploads.stored_files import stored_paths
 from polyshare.settings import Settings
-
-_MAX_PARAMETERS = 200
 
 
 def register_model(
@@ -91,7 +88,7 @@ def training_declaration(ports: Ports, caller: Caller, body: RegisterModel) -> D
     """Check a complete request, and resolve its inputs and its environment. Stores nothing."""
     assert body.arguments is not None
     assert body.observe is not None
-    parameters = _parameters(body.parameters)
+    parameters = checked_parameters(body.parameters)
     source = manifest_of(body.source)
     if source.entries:
         check_program(body.program, None if source.is_packed else {entry.path for entry in source.entries})
@@ -250,12 +247,3 @@ def _check_version(connection: sa.Connection, caller: Caller, reference: str, mo
     newest = connection.scalar(query, caller_values(caller, now))
     if newest != model.version:
         raise Invalid(f"name the version to resume, such as {reference}@{newest} or {reference}@{model.version}")
-
-
-def _parameters(parameters: dict[str, Any]) -> dict[str, Scalar]:
-    if len(parameters) > _MAX_PARAMETERS:
-        raise Invalid(f"a training has at most {_MAX_PARAMETERS} parameters, not {len(parameters)}")
-    try:
-        return dict(check_fields(parameters))
-    except PolyshareError as error:
-        raise Invalid(error.message.replace("metadata field", "parameter")) from error
