@@ -15,6 +15,7 @@ import msgspec
 
 from polyshare import errors
 from polyshare.client.auth.device_flow import ProfileToken
+from polyshare.client.plain_values import from_path_or_array
 from polyshare.client.profile import Profile
 from polyshare.domain import decoding
 from polyshare.errors import PolyshareError, TooManyRequests, Unavailable
@@ -96,7 +97,7 @@ class Endpoint:
         headers, data = self._headers(url, key), None
         if method == "POST":
             headers["content-type"] = "application/json"
-            data = msgspec.json.encode({} if body is None else body)
+            data = msgspec.json.encode({} if body is None else body, enc_hook=from_path_or_array)
         started = time.monotonic()
 
         def continues(outage: Outage) -> bool:

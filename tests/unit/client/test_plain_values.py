@@ -4,6 +4,7 @@ import math
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 import pytest
 
 from harness.samples.folders import write
@@ -79,6 +80,22 @@ def test_a_prediction_knows_a_missing_code_in_any_form(client, code):
         client.predict(REF, ROWS[0] | {"weight": 7}, missing=code)
 
 
+@pytest.mark.parametrize("column", ["float32", "float64"])
+@pytest.mark.parametrize("code", [np.float32(55.3), pd.Index([55.3, None], dtype="Float32")], ids=["numpy", "pandas"])
+def test_a_code_in_float32_is_the_number_that_it_shows(client, column, code):
+    rows = pd.DataFrame([ROWS[0] | {"weight": 55.3}]).astype({"weight": column})
+    with pytest.raises(Invalid, match="'weight' has no value"):
+        client.predict(REF, rows, missing=code)
+
+
+@pytest.mark.parametrize(
+    "code", [np.array([[7]]), np.array([b"7"]), pd.Series({"price": 7})], ids=["2-D", "bytes", "labels"]
+)
+def test_a_prediction_refuses_codes_that_are_no_flat_list(client, code):
+    with pytest.raises(Invalid, match="'missing' must be one value or a flat list"):
+        client.predict(REF, ROWS, missing=code)
+
+
 def test_none_is_no_parameter_of_a_prediction(client):
     assert client.predict(REF, ROWS, dates=None).records() == client.predict(REF, ROWS).records()
 
@@ -88,7 +105,8 @@ def test_none_is_no_parameter_of_a_prediction(client):
     [
         ({"missing": np.array([7, 8])}, {"missing": "[7, 8]"}),
         ({"missing": [np.int64(7)], "skip": np.int64(2)}, {"missing": "[7]", "skip": "2"}),
-        ({"missing": {7}}, {"missing": "[7]"}),
+        ({"missing": {"x", "NA", "y", 7}}, {"missing": '[7, "NA", "x", "y"]'}),
+        (pd.Series({"missing": 7}), {"missing": "7"}),
         ({"header": np.True_}, {"header": "true"}),
         ({"files": Path("rows.csv"), "target": None}, {"files": "rows.csv"}),
     ],
@@ -96,6 +114,12 @@ def test_none_is_no_parameter_of_a_prediction(client):
 def test_evaluations_get_their_parameters_as_on_the_command_line(client, dataset, parameters, typed):
     grants = client.share_to_evaluate(dataset, "partner", 1, parameters=parameters)
     assert grants.evaluate_only[0].terms.parameters == typed
+
+
+def test_other_arguments_can_be_numbers_of_numpy(client, dataset):
+    grants = client.share_to_evaluate(dataset, "partner", np.int64(3), expires=np.float64(4e9))
+    (grant,) = grants.evaluate_only
+    assert (grant.terms.evaluations, grant.expires) == (3, 4e9)
 
 
 @pytest.mark.parametrize("field", ["metadata", "parameters"])
