@@ -62,6 +62,11 @@ def check_fields(fields: Mapping[str, object]) -> dict[str, Scalar]:
     return checked
 
 
+def stored_values(document: Mapping[str, Any]) -> dict[str, Scalar]:
+    """The fields of a document in the catalogue, without the slow checks that it passed when it was stored."""
+    return {field["name"]: field["value"] for field in document["fields"]}
+
+
 def _check_name(name: object) -> None:
     is_text = isinstance(name, str) and name.isprintable()
     if not is_text or not 0 < len(str(name).encode()) <= _LONGEST_NAME:

@@ -15,7 +15,7 @@ from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets, parents
 from polyshare.domain.assets import Kind
-from polyshare.domain.metadata import Metadata
+from polyshare.domain.metadata import stored_values
 from polyshare.domain.recall import USE_ANYWAY, why_unusable
 from polyshare.domain.translations import REFUTED
 from polyshare.errors import Conflict
@@ -57,7 +57,7 @@ def why_other_answers(translation: Asset | None) -> str:
         return ""
     if translation.revocation_reason == REFUTED:
         return REFUTED
-    result = Metadata.from_json(translation.result_metadata).values()
+    result = stored_values(translation.result_metadata)
     warnings = [line for line in str(result.get("notes", "")).splitlines() if line.startswith("warning: ")]
     return missing_step(
         warnings, str(result.get("framework")), takes_prepared=result.get("preprocessing") == "prepared"

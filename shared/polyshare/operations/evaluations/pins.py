@@ -21,7 +21,7 @@ from polyshare.catalogue.stages import last_among
 from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Caller, Role, State
-from polyshare.domain.metadata import Metadata
+from polyshare.domain.metadata import stored_values
 from polyshare.domain.translations import OTHER_ANSWERS
 from polyshare.operations import journal
 from polyshare.operations.evaluations.requirements import guarded_aliases
@@ -89,7 +89,7 @@ def _can_stand_for_model(translation: Asset) -> bool:
     if "reduced_to" in (translation.fields or ()) and request.get("max_loss", 1) >= 1:
         return False
     result = translation.result_metadata
-    return not result or OTHER_ANSWERS not in Metadata.from_json(result).values()
+    return not result or OTHER_ANSWERS not in stored_values(result)
 
 
 def served_translation(connection: sa.Connection, model: Asset, now: float) -> Asset | None:
