@@ -41,6 +41,14 @@ def in_list(column: sa.ColumnElement[str], parameter: str) -> sa.ColumnElement[b
     return _InList(column, sa.bindparam(parameter, type_=_Texts()), _IN, type_=sa.Boolean())
 
 
+def opaque(parameter: str) -> sa.ScalarSelect[str]:
+    """A text parameter whose value the planner doesn't see.
+
+    PostgreSQL plans a statement anew for each run if it expects fewer rows for the value than for an average one.
+    """
+    return sa.select(sa.bindparam(parameter, type_=sa.String)).scalar_subquery()
+
+
 class _Texts(sa.TypeDecorator[Collection[str]]):
     """An array on PostgreSQL, and a JSON array on SQLite."""
 

@@ -14,7 +14,7 @@ import sqlalchemy as sa
 from polyshare.catalogue import roles
 from polyshare.catalogue.assets import Asset, find_asset, get_asset, read_asset
 from polyshare.catalogue.jobs import JobRow
-from polyshare.catalogue.statements import in_list, one_of
+from polyshare.catalogue.statements import in_list, opaque, one_of
 from polyshare.catalogue.tables import aliases, assets, field_values, grants, parents
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, Role, State, check_name
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
@@ -61,7 +61,7 @@ _MOVE = (
 _BY_ALIAS = sa.select(assets).join(_MOVE, _MOVE.c.asset == assets.c.id).where(~_MOVE.c.removed)
 _PLAIN = (_NEWEST_USABLE, _NEWEST)  # for a name without a version, in this order
 _READABLE_AMONG = sa.select(assets.c.id).where(in_list(assets.c.id, "ids"), READABLE)
-_READS_INPUTS = sa.select(models.c.id).where(models.c.id == sa.bindparam("model"), reads_inputs(models.c.id))
+_READS_INPUTS = sa.select(models.c.id).where(models.c.id == opaque("model"), reads_inputs(models.c.id))
 _FIRST_PARTNER = sa.select(sa.func.min(grants.c.organisation)).where(
     in_list(grants.c.asset, "shared"), in_list(grants.c.organisation, "partners"), is_valid(grants)
 )

@@ -8,11 +8,12 @@ and test_rule.py list all doors.
 from __future__ import annotations
 
 from collections.abc import Collection
+from typing import Any
 
 import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset
-from polyshare.catalogue.statements import in_list
+from polyshare.catalogue.statements import in_list, opaque
 from polyshare.catalogue.tables import assets, parents
 from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import stored_values
@@ -22,10 +23,19 @@ from polyshare.errors import Conflict
 from polyshare.toolkit.reports import TRANSLATE_AGAIN, missing_step
 
 _sources = assets.alias("sources")
-_ABOVE = sa.select(parents.c.asset, parents.c.parent).where(in_list(parents.c.asset, "made")).cte(recursive=True)
-_ABOVE = _ABOVE.union(sa.select(_ABOVE.c.asset, parents.c.parent).where(parents.c.asset == _ABOVE.c.parent))
-_REVOCATION = sa.select(_sources.c.revoked).where(_sources.c.id == _ABOVE.c.parent).scalar_subquery()
-WITH_REVOKED_SOURCE = sa.select(_ABOVE.c.asset).where(_REVOCATION.is_not(None))
+
+
+def _with_revoked_source(is_candidate: sa.ColumnElement[bool]) -> sa.Select[Any]:
+    """The ids of the assets that have a revoked ancestor. The condition on `parents` chooses the candidates."""
+    above = sa.select(parents.c.asset, parents.c.parent).where(is_candidate).cte(recursive=True)
+    above = above.union(sa.select(above.c.asset, parents.c.parent).where(parents.c.asset == above.c.parent))
+    revocation = sa.select(_sources.c.revoked).where(_sources.c.id == above.c.parent).scalar_subquery()
+    return sa.select(above.c.asset).where(revocation.is_not(None))
+
+
+_WITH_REVOKED_SOURCE = _with_revoked_source(in_list(parents.c.asset, "made"))
+HAS_REVOKED_SOURCE = _with_revoked_source(parents.c.asset == opaque("asset")).exists()
+_HAS_REVOKED_SOURCE = sa.select(HAS_REVOKED_SOURCE)
 _RECALLED = sa.select(_sources.c.id).where(_sources.c.revoked.is_not(None)).cte("recalled", recursive=True)
 _RECALLED = _RECALLED.union(sa.select(parents.c.asset).where(parents.c.parent == _RECALLED.c.id))
 RECALLED = assets.c.id.in_(
@@ -69,9 +79,10 @@ def is_usable(connection: sa.Connection, asset: Asset) -> bool:
 
 
 def has_revoked_source(connection: sa.Connection, asset: Asset) -> bool:
-    return asset.kind != Kind.DATASET and bool(with_revoked_source(connection, [asset.id]))  # a dataset has no sources
+    has_sources = asset.kind != Kind.DATASET
+    return has_sources and bool(connection.scalar(_HAS_REVOKED_SOURCE, {"asset": asset.id}))
 
 
 def with_revoked_source(connection: sa.Connection, ids: Collection[str]) -> set[str]:
     """The ids of those assets that were made from a revoked one, in any number of steps."""
-    return set(connection.scalars(WITH_REVOKED_SOURCE, {"made": ids})) if ids else set()
+    return set(connection.scalars(_WITH_REVOKED_SOURCE, {"made": ids})) if ids else set()

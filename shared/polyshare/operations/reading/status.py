@@ -25,7 +25,7 @@ from polyshare.errors import Forbidden
 from polyshare.operations.access import find, is_report_reader
 from polyshare.operations.evaluations.pins import chosen_translation
 from polyshare.operations.rule import READABLE, caller_values, translates
-from polyshare.operations.usable import WITH_REVOKED_SOURCE
+from polyshare.operations.usable import HAS_REVOKED_SOURCE
 
 _NEWEST = 4000  # characters of a log in which the newest metrics are looked for
 _MOST_JOBS = 1000
@@ -72,7 +72,7 @@ _FACTS = (
         jobs.c.state.label("job_state"),
         jobs.c.attempt,
         jobs.c.log_tail,
-        WITH_REVOKED_SOURCE.exists().label("has_revoked_source"),
+        HAS_REVOKED_SOURCE.label("has_revoked_source"),
         _FAILURE.correlate(None).scalar_subquery().label("translation_failure"),
         sa.exists().where(writes.c.asset == _MINE, writes.c.state == WriteState.REJECTED).label("is_rejected"),
         sa.exists().where(files.c.asset == _MINE, files.c.part == "report").label("has_report"),
@@ -89,9 +89,7 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         asset = find(connection, caller, reference, ports.clock.now())
         rows = stages_of(connection, asset.id)
         chosen = chosen_translation(connection, caller, asset, ports.clock.now())
-        facts = connection.execute(
-            _FACTS, {"asset": asset.id, "made": [asset.id], "translation": chosen.translation}
-        ).one()
+        facts = connection.execute(_FACTS, {"asset": asset.id, "translation": chosen.translation}).one()
         erasure_complete = asset.erased is not None and _is_erasure_complete(connection, asset)
         inbox_failure = _inbox_failure(connection, caller, asset)
         log = facts.log_tail if facts.job is not None and asset.erased is None else ""
