@@ -49,6 +49,7 @@ class Calls:
     names: list[str]
     dtypes: list[torch.dtype]
     devices: list[torch.device]
+    module_device: torch.device
     shapes: list[list[tuple[int, ...]]] = field(default_factory=list)  # of each call's tensors
     batches: list[list[Sample]] = field(default_factory=list)
     targets: dict[int, Sample] = field(default_factory=dict)  # by batch, if its loss was seen
@@ -156,6 +157,10 @@ def note_state(module: torch.nn.Module, /, *_: object, keep_vars: bool = False, 
         _keep(module)
 
 
+def device_of(module: torch.nn.Module) -> torch.device:
+    return next(module.parameters()).device
+
+
 def _calling(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> hooks.After | None:
     if type(module).__module__ == torch.nn.MSELoss.__module__:
         _note_loss(module, *args)
@@ -194,7 +199,8 @@ def _note_call(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> hooks.A
     tensors = list(named.values())
     if not tensors or any(map(is_fake, tensors)):
         return None
-    first = Calls(template, list(named), [one.dtype for one in tensors], [one.device for one in tensors])
+    devices = [one.device for one in tensors]
+    first = Calls(template, list(named), [one.dtype for one in tensors], devices, device_of(module))
     calls = notes.calls.setdefault(trains, first)
     if calls.names == first.names:
         with torch.no_grad():

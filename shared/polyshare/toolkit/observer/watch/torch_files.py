@@ -64,7 +64,7 @@ def _complete(started: float) -> None:
     if not any(notes.has_weights for _, notes in torch_calls.seen.items()):
         return
     torch.set_grad_enabled(False)
-    torch.backends.cudnn.allow_tf32 = torch.backends.cuda.matmul.allow_tf32 = False  # a GPU would round the answers
+    _turn_off_tf32()
     for place, order, module, marks in _onnx_files:
         with failures.noted("describing an ONNX file"):
             called = torch_modules.called(module)
@@ -75,6 +75,12 @@ def _complete(started: float) -> None:
     for path in sorted(files):
         with failures.noted("reading a file of PyTorch"):
             session.notes.models += _models_in(path, described, is_asked=path in files[-MAX_ASKED_MODELS:])
+
+
+def _turn_off_tf32() -> None:
+    """A GPU would round the answers. Since PyTorch 2.9, cuDNN also inherits `fp32_precision`."""
+    torch.backends.cudnn.allow_tf32 = torch.backends.cuda.matmul.allow_tf32 = False
+    torch.backends.cudnn.fp32_precision = "ieee"
 
 
 def _files(started: float) -> list[Path]:
@@ -149,7 +155,10 @@ def _of_program(place: Place, program: Any, rows: int = 2) -> Model:
         example = called.example(rows)
         if isinstance(program, torch.jit.ScriptModule):
             program.eval()
-        if torch_modules.are_close(torch_modules.tensors_in(program(*example)), called.run(example)):
+        device = next(iter(state.values())).device
+        was_moved = device != called.calls.module_device
+        answers = program(*(one.to(device) if was_moved else one for one in example))
+        if torch_modules.are_close(torch_modules.tensors_in(answers), called.run(example)):
             model = _model(place, order, called)
             model.signature["inputs"] = called.inputs()
             model.answered = called.answered()

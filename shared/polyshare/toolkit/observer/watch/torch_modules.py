@@ -69,6 +69,8 @@ class Called:
         return [made_up((rows, *shape[1:]), dtype).to(device) for shape, dtype, device in inputs]
 
     def run(self, inputs: list[torch.Tensor]) -> list[torch.Tensor]:
+        if torch_calls.device_of(self.module) != self.calls.module_device:  # Lightning ends with `cpu()`
+            self.module.to(self.calls.module_device)
         self.module.eval()
         return run(self.module, self.calls.template, inputs)
 
@@ -99,7 +101,8 @@ def are_close(first: list[torch.Tensor], second: list[torch.Tensor]) -> bool:
     """`torch.testing` can't serve here, because its imports fail while Python exits."""
     if [(one.shape, one.dtype) for one in first] != [(one.shape, one.dtype) for one in second]:
         return False
-    return all(torch.allclose(*pair, rtol=1e-4, atol=1e-5, equal_nan=True) for pair in zip(first, second, strict=True))
+    pairs = zip(first, second, strict=True)
+    return all(torch.allclose(one.cpu(), other.cpu(), rtol=1e-4, atol=1e-5, equal_nan=True) for one, other in pairs)
 
 
 def owner(state: State) -> tuple[torch.nn.Module, int]:
