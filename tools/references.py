@@ -256,7 +256,9 @@ def _commands() -> Iterator[str]:
         if arguments := command.collect_usage_pieces(click.Context(command))[1:]:  # the first is [OPTIONS]
             yield f"`polyshare {title} {' '.join(arguments)}`"
         yield text
-        yield _code("\n".join(examples_of(title)))
+        # An example without options would only repeat the usage.
+        if examples := [example for example in examples_of(title) if " -" in example]:
+            yield _code("\n".join(examples))
         yield _option_table([option for option in _options(command) if option not in common])
         if shared := [f"`{option[0].split()[0]}`" for option in _options(command) if option in common]:
             yield f"[Common options](#common-options): {', '.join(shared)}"
