@@ -14,7 +14,7 @@ import sqlalchemy as sa
 from polyshare.catalogue import roles
 from polyshare.catalogue.assets import Asset, find_asset, get_asset, read_asset
 from polyshare.catalogue.jobs import JobRow
-from polyshare.catalogue.statements import in_list, opaque, one_of
+from polyshare.catalogue.statements import in_list, one_of, opaque
 from polyshare.catalogue.tables import aliases, assets, field_values, grants, parents
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, Role, State, check_name
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
