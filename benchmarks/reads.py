@@ -5,8 +5,8 @@ catalogue has copies of a real dataset, its trained model and the model's transl
 time, which includes that of PostgreSQL. The functions write their log to a file.
 
 polyshare is far below the limit: the framework, the thread and the log take half of a request, and SQLAlchemy takes
-most of the rest. Each request also reads the caller's present role, and a status or a document checks who may read the
-training's log.
+most of the rest. Each request also queries the caller's current role. A request for a status or a document checks the
+caller's access to the training's log too.
 """
 
 import os
