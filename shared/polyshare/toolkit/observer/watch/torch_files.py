@@ -157,8 +157,8 @@ def _of_program(place: Place, program: Any, rows: int = 2) -> Model:
             program.eval()
         device = next(iter(state.values())).device
         was_moved = device != called.calls.module_device
-        answers = program(*(one.to(device) if was_moved else one for one in example))
-        if torch_modules.are_close(torch_modules.tensors_in(answers), called.run(example)):
+        program_inputs = [tensor.to(device) for tensor in example] if was_moved else example
+        if torch_modules.are_close(torch_modules.tensors_in(program(*program_inputs)), called.run(example)):
             model = _model(place, order, called)
             model.signature["inputs"] = called.inputs()
             model.answered = called.answered()
