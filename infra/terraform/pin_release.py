@@ -1,10 +1,11 @@
 """Adds a release of Knative, Argo Workflows or Traefik to a file of Terraform variables, with the hashes of its files.
 
-    pin_release.py releases.tfvars.json knative 1.24.0 --kubernetes 1.35
-    pin_release.py releases.tfvars.json argo 4.1.2
+    pin_release.py releases.tfvars.json knative 1.24.2 --eventing 1.24.1 --kubernetes 1.35
+    pin_release.py releases.tfvars.json argo 4.1.8
     pin_release.py releases.tfvars.json traefik 3.8.4
 
-It hashes the same files as modules/controllers/releases.json lists for the newest release that polyshare knows.
+It hashes the same files as modules/controllers/releases.json lists for the newest release that polyshare knows. Argo's
+CRDs are those that its release lists.
 """
 
 from __future__ import annotations
@@ -19,9 +20,11 @@ from pathlib import Path
 from typing import Any
 
 import httpx
+import yaml
 
 _OWN = Path(__file__).with_name("modules") / "controllers/releases.json"
 _VARIABLE = "controller_releases"
+_ARGO_CRDS = "base/crds/minimal"
 _TIMEOUT = 60  # seconds
 
 
@@ -48,7 +51,10 @@ def add_knative(releases: dict[str, Any], own: dict[str, Any], options: argparse
 
 def add_argo(releases: dict[str, Any], own: dict[str, Any], options: argparse.Namespace) -> None:
     folder = f"argoproj/argo-workflows/v{options.version}/manifests"
-    releases["argo"] = _release(options.manifests, folder, options.version, own["argo"]["files"])
+    listed = _download(f"{options.manifests}/{folder}/{_ARGO_CRDS}/kustomization.yaml")
+    crds = [f"{_ARGO_CRDS}/{name}" for name in sorted(yaml.safe_load(listed)["resources"])]
+    others = [path for path in own["argo"]["files"] if not path.startswith(_ARGO_CRDS)]
+    releases["argo"] = _release(options.manifests, folder, options.version, [*crds, *others])
 
 
 def add_traefik(releases: dict[str, Any], _own: dict[str, Any], options: argparse.Namespace) -> None:
@@ -57,11 +63,11 @@ def add_traefik(releases: dict[str, Any], _own: dict[str, Any], options: argpars
 
 
 def _release(manifests: str, folder: str, version: str, paths: Iterable[str]) -> dict[str, Any]:
-    files = {path: _hash(f"{manifests}/{folder}/{path}") for path in paths}
+    files = {path: hashlib.sha256(_download(f"{manifests}/{folder}/{path}")).hexdigest() for path in paths}
     return {"version": f"v{version}", "folder": folder, "files": files}
 
 
-def _hash(url: str) -> str:
+def _download(url: str) -> bytes:
     try:
         answer = httpx.get(url, timeout=_TIMEOUT, follow_redirects=True)
     except httpx.TransportError as error:
@@ -70,7 +76,7 @@ def _hash(url: str) -> str:
         sys.exit(f"{url} answers {answer.status_code}: check that this version exists, and has that file")
     if not re.search(r"^kind:", answer.text, re.MULTILINE):
         sys.exit(f"{url} is not a manifest of Kubernetes")
-    return hashlib.sha256(answer.content).hexdigest()
+    return answer.content
 
 
 def _version(text: str) -> str:

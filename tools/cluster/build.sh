@@ -55,7 +55,7 @@ fi
 make setup-dev .make/terraform/ready .make/geth-quorum
 LOCK_NAME=cluster .venv/bin/python requirements/programs.py "$CLUSTER/conda" kubernetes coredns etcd traefik
 
-argo=(github.com/argoproj/argo-workflows/v4@v4.0.7 h1:O76Plk/nYI+gFax3vvE7elvA3BNAp0r0aJ24VmjsjLE=)
+argo=(github.com/argoproj/argo-workflows/v4@v4.1.2 h1:57Mb6ZkLWPKwjeyLCQZMfV2HwiW0qntiKg+r3WICoL0=)
 build knative.dev/serving@v0.50.0 h1:9XUQq2yqUPN1YZUuGH6nF8IMvuumNvGXzCrSTYu44bA= activator autoscaler controller queue webhook
 build knative.dev/eventing@v0.50.0 h1:4GSn7yyMLgpGUqU0vZjcyFKK0vSi3TtZXPVzb7HW7Ds= \
   broker/filter broker/ingress controller in_memory/channel_controller in_memory/channel_dispatcher mtchannel_broker mtping webhook

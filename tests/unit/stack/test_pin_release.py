@@ -22,6 +22,8 @@ def manifest(path):
 class Mirror(QuietHandler):
     def do_GET(self):
         body = b"<html>Sign in</html>" if "v4.0.98" in self.path else manifest(self.path)
+        if self.path.endswith("kustomization.yaml") and "v4.0.98" not in self.path:
+            body = b"kind: Kustomization\nresources: [argoproj.io_workflows.yaml, argoproj.io_new.yaml]\n"
         self.send_response(404 if "v4.0.99" in self.path else 200)
         self.send_header("content-length", str(len(body)))
         self.end_headers()
@@ -43,13 +45,14 @@ def pin(file):
 
 def test_releases_are_added_with_the_hashes_of_their_files(pin, file):
     assert pin(f"knative {NEXT}.0 --eventing {NEXT}.1 --kubernetes 1.35").returncode == 0
-    assert pin("argo v4.1.2").returncode == 0
+    assert pin("argo v4.2.0").returncode == 0
     variables = json.loads(file.read_text())
     assert variables["kubeconfig"] == "mine"
     knative, argo = variables["controller_releases"]["knative"][NEXT], variables["controller_releases"]["argo"]
     assert knative["kubernetes"] == "1.35"
     assert knative["releases"][1]["folder"].endswith(f"knative-v{NEXT}.0/cmd/operator/kodata/knative-eventing/{NEXT}.1")
-    assert argo["files"].keys() == OWN["argo"]["files"].keys()
+    crds = {f"base/crds/minimal/argoproj.io_{name}.yaml" for name in ("new", "workflows")}
+    assert argo["files"].keys() == crds | {path for path in OWN["argo"]["files"] if "/crds/" not in path}
     for release in (*knative["releases"], argo):
         for path, digest in release["files"].items():
             assert digest == hashlib.sha256(manifest(f"/{release['folder']}/{path}")).hexdigest()

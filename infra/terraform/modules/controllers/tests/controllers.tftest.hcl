@@ -109,7 +109,7 @@ run "an_added_release_is_the_next_step" {
   variables {
     releases = {
       knative = { "1.24" = { kubernetes = "1.35", releases = [{ version = "v1.24.0", folder = "knative", files = { "core.yaml" = sha256("kind: Namespace\nmetadata: {name: other}") } }] } }
-      argo    = { version = "v4.1.2", folder = "argo", files = { "all.yaml" = sha256("kind: Namespace\nmetadata: {name: other}") } }
+      argo    = { version = "v4.2.0", folder = "argo", files = { "all.yaml" = sha256("kind: Namespace\nmetadata: {name: other}") } }
       traefik = { version = "v3.10.0" }
     }
   }
@@ -125,7 +125,7 @@ run "an_added_release_is_the_next_step" {
   }
 
   assert {
-    condition     = strcontains(jsonencode(output.manifests), "traefik:v3.10.0") && strcontains(jsonencode(output.manifests), "argoexec:v4.1.2")
+    condition     = strcontains(jsonencode(output.manifests), "traefik:v3.10.0") && strcontains(jsonencode(output.manifests), "argoexec:v4.2.0")
     error_message = "The images have other versions."
   }
 }
@@ -151,7 +151,7 @@ run "a_controller_without_requests_gets_some" {
   variables {
     releases = {
       knative = { "1.24" = { kubernetes = "1.35", releases = [] } }
-      argo    = { version = "v4.1.2", folder = "argo", files = { "all.yaml" = sha256("kind: Deployment\nmetadata: {name: workflow-controller}\nspec: {template: {spec: {containers: [{name: main, env: [{name: OWN, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]}]}}}") } }
+      argo    = { version = "v4.2.0", folder = "argo", files = { "all.yaml" = sha256("kind: Deployment\nmetadata: {name: workflow-controller}\nspec: {template: {spec: {containers: [{name: main, env: [{name: OWN, valueFrom: {fieldRef: {fieldPath: metadata.name}}}]}]}}}") } }
     }
   }
 
