@@ -7,15 +7,16 @@ from __future__ import annotations
 
 import json
 import os
-import subprocess
+import re
 import sys
 import tempfile
+from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from polyshare.sandbox.isolation import bubblewrap, host
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Mount, Prepared, Run
+from polyshare.sandbox.run import Finished, Mount, Prepared, Run
 
 MIB = 1024**2
 LIMITS = Limits(
@@ -224,6 +225,16 @@ ATTACKS = {
 }
 
 
+def check(wanted: Attack, ended: Ended) -> None:
+    assert re.fullmatch(wanted.status, ended.status), f"{ended.reason}\n{ended.log}"
+    assert wanted.message in ended.reason
+    assert ended.seconds < wanted.limits.wall_seconds + 5
+    assert ended.written < 3 * wanted.limits.disk_bytes
+    if ended.status == "memory":
+        assert ended.peak_memory < 4 * wanted.limits.memory_bytes  # what a tenth of a second can add
+    assert len(ended.log) < 2 * wanted.limits.log_bytes
+
+
 def bare() -> Prepared:
     """This interpreter without packages."""
     return Prepared("uv:bare", host.python_mounts(), sys.executable)
@@ -232,9 +243,7 @@ def bare() -> Prepared:
 def attack(name: str, replace: dict[str, str], folder: Path) -> Ended:
     """Run one attack in the sandbox available to this machine and user."""
     chosen = ATTACKS[name]
-    program = chosen.program
-    for key, value in replace.items():
-        program = program.replace(f"{{{key}!r}}", repr(value)).replace(f"{{{key}}}", value)
+    program = filled(chosen.program, replace)
     model, given = folder / "model", folder / "input"
     model.mkdir()
     given.mkdir()
@@ -243,9 +252,23 @@ def attack(name: str, replace: dict[str, str], folder: Path) -> Ended:
     mounts = (Mount(model, "/opt/ml/model", True), Mount(given, "/opt/ml/input"))
     log = folder / "run.log"
     run = Run(bare(), command, mounts, {"HOME": "/home/job"}, chosen.limits, log)
-    finished = bubblewrap.probe().run(run)
-    subprocess.run(["chmod", "-R", "u+rwX", model], check=True)
-    written = sum(file.stat().st_blocks * 512 for file in model.rglob("*") if file.is_file())
+    return ended_as(bubblewrap.probe().run(run), model, log)
+
+
+def filled(program: str, replacements: dict[str, str]) -> str:
+    for key, value in replacements.items():
+        program = program.replace(f"{{{key}!r}}", repr(value)).replace(f"{{{key}}}", value)
+    return program
+
+
+def ended_as(finished: Finished, model: Path, log: Path) -> Ended:
+    with suppress(PermissionError):  # a cell's folder belongs to root
+        model.chmod(0o700)
+    written = 0
+    for folder, folders, files in os.walk(model):
+        for name in folders:
+            os.chmod(Path(folder, name), 0o700)
+        written += sum(os.stat(Path(folder, name)).st_blocks * 512 for name in files)
     text = log.read_text(errors="replace")
     return Ended(finished.status, finished.reason, text, finished.seconds, written, finished.peak_memory)
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import copy
 import importlib.metadata
 import json
 import os
@@ -22,7 +23,7 @@ import yaml
 
 from harness.cluster.images import Content, ImageRegistry
 from harness.machines.machine import Machine
-from harness.paths import ROOT
+from harness.paths import HARNESS, ROOT
 from polyshare.stack.layout import write_json
 
 FOLDER = ROOT / "infra" / "workflows"
@@ -42,25 +43,31 @@ def get(*arguments: str) -> Any:
     return json.loads(kubectl("get", "-o", "json", *arguments))
 
 
+def manifests() -> Iterator[dict[str, Any]]:
+    """The objects of infra/workflows."""
+    for path in sorted(FOLDER.glob("*.yaml")):
+        for document in yaml.safe_load_all(path.read_text()):
+            yield from map(copy.deepcopy, document.get("items", [document]))
+
+
 def documents(**parameters: str) -> Iterator[dict[str, Any]]:
     """The manifests of infra/workflows, with other parameter defaults.
 
     hostPath volumes belong to root and ignore fsGroup, so an init container changes their owner.
     """
     provisioners = {item["provisioner"] for item in get("storageclass")["items"]}
-    for path in sorted(FOLDER.glob("*.yaml")):
-        for document in yaml.safe_load_all(path.read_text()):
-            if document["kind"] == "WorkflowTemplate":
-                for item in document["spec"]["arguments"]["parameters"]:
-                    item["value"] = parameters.get(item["name"].replace("-", "_"), item["value"])
-                if "kubernetes.io/host-path" in provisioners:
-                    _change_owner(document["spec"])
-            yield document
+    for document in manifests():
+        if document["kind"] == "WorkflowTemplate":
+            for item in document["spec"]["arguments"]["parameters"]:
+                item["value"] = parameters.get(item["name"].replace("-", "_"), item["value"])
+            if "kubernetes.io/host-path" in provisioners:
+                _change_owner(document["spec"])
+        yield document
 
 
 def _change_owner(spec: dict[str, Any]) -> None:
     for template in spec["templates"]:
-        if template["name"] in ("fetch", "perform", "main") and "container" in template:
+        if template["name"] in ("perform", "main") and "container" in template:
             template["initContainers"] = [
                 {
                     "name": "chown",
@@ -235,6 +242,7 @@ def _functions() -> dict[str, Content]:
                 names += [re.split(r"[^\w.-]", text)[0] for text in requirements if "extra ==" not in text]
     files: dict[str, Content] = {
         f"{SITE}/polyshare": ROOT / "shared" / "polyshare",
+        f"{SITE}/harness/attackers": HARNESS / "attackers",
         "/usr/local/bin/python": "/usr/bin/python3",
     }
     for module, owners in importlib.metadata.packages_distributions().items():

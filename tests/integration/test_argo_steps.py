@@ -1,9 +1,10 @@
-"""The steps of a job's workflow, with a test platform and a fake API server. The tests simulate the run itself."""
+"""The steps of a job with closed pods, with a test platform and a fake API server. The tests simulate the run."""
 
 from __future__ import annotations
 
 import itertools
 import json
+import signal
 import threading
 import time
 from collections.abc import Iterator, Mapping
@@ -12,17 +13,18 @@ from contextlib import nullcontext
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import httpx
 import pytest
-import yaml
 
 import polyshare.jobs.argo.follow as following
 from harness.cluster import kubelet
 from harness.cluster.kube_stub import Kube
 from harness.cluster.kube_stub import serving as serving_kube
+from harness.cluster.world import manifests
 from harness.machines.machine import wait_until
-from harness.paths import CACHE, ROOT
+from harness.paths import CACHE
 from harness.samples import wheels
 from harness.servers.job_platform import Platform
 from polyshare.domain.job import NO_ROOM as GIVES_UP_TURN
@@ -30,12 +32,13 @@ from polyshare.domain.job import Job
 from polyshare.domain.saved import LOST_ATTEMPT, RESUMED
 from polyshare.errors import Unavailable
 from polyshare.jobs import steps
+from polyshare.jobs.argo import closed_training
+from polyshare.jobs.argo.closed_training import ClosedTraining
 from polyshare.jobs.argo.entrypoint import Step
 from polyshare.jobs.argo.follow import Disrupted, PodOutcome, follow
 from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.sandbox import environment
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Finished
 
 IMAGE = "oci:registry.example.org/trainer@sha256:" + "ab" * 32
 MACHINE = {"architecture": "x86_64", "cpu": "x86-64-v3", "threads": "1"}
@@ -71,6 +74,14 @@ class Workflow:
         return Step(
             self.environ, client, api=lambda: self.kube.api(self.folder), root=self.folder / "claim", out=self.folder
         )
+
+    def start(self) -> None:
+        """Perform a training until its run exists. The step's pod is then lost, so the next `perform` repeats it."""
+        with (
+            mock.patch.object(ClosedTraining, "_follow", side_effect=KeyboardInterrupt),
+            pytest.raises(KeyboardInterrupt),
+        ):
+            self.step().perform()
 
     def manifest(self) -> dict[str, Any]:
         return dict(self.kube.objects["jobs", "w-1-run"])
@@ -138,8 +149,7 @@ def test_place_sizes_the_claim_and_asks_for_the_room_of_the_run(kube: Kube, plat
     job = job_of(platform, limits={"gpus": 2, "memory_bytes": 2**33, "cpus": 4})
     job = replace(job, requires={"volume": str(20 * 2**30), "volume_class": "fast"})
     workflow = Workflow(kube, job, tmp_path, queue="{organisation}", node_selector={"pool": "gpu"})
-    (unsized,) = yaml.safe_load((ROOT / "infra/workflows/train.yaml").read_text())["spec"]["volumeClaimTemplates"]
-    kube.create("persistentvolumeclaims", {**unsized, "metadata": {"name": "w-1-work"}})
+    workflow.environ["POLYSHARE_NODE"] = "of-the-step"
     asked = []
 
     def schedule() -> None:
@@ -150,28 +160,45 @@ def test_place_sizes_the_claim_and_asks_for_the_room_of_the_run(kube: Kube, plat
 
     with ThreadPoolExecutor() as pool:
         pool.submit(schedule)
-        assert workflow.step().place()
+        workflow.step().place()
     assert (tmp_path / "node").read_text() == "large"
     assert kube.of("jobs") == []
     (claim,) = kube.of("persistentvolumeclaims")
     assert (claim["spec"]["storageClassName"], claim["spec"]["resources"]["requests"]["storage"]) == ("fast", "27Gi")
-    assert workflow.step().fetch()
+    workflow.start()
     room, real = (described["spec"]["template"]["spec"] for described in (asked[0], workflow.manifest()))
     assert room["containers"][0]["resources"] == real["containers"][0]["resources"]
     assert (room["nodeSelector"], room["volumes"]) == (real["nodeSelector"], real["volumes"])
+    assert "affinity" not in room
+
+
+@pytest.mark.parametrize(("limits", "is_held"), [({"gpus": 1}, True), ({"cpus": 4}, True), ({}, False)])
+def test_the_room_of_a_large_run_is_held_until_that_run_exists(kube, platform, tmp_path, limits, is_held):
+    workflow = Workflow(kube, job_of(platform, limits=limits), tmp_path, placed_priority="first")
+    run(kube, running(), name="w-1-run-room")
+    kube.objects["pods", "w-1-run-room-x"]["spec"] = {"nodeName": "large"}
+    workflow.step().place()
+    assert len(kube.of("jobs")) == is_held
+    kube.objects["pods", "p"] = {"metadata": {"labels": {"batch.kubernetes.io/job-name": "w-1-run"}}}
+    workflow.start()
+    assert kube.of("jobs") == [workflow.manifest()]
+    assert workflow.manifest()["spec"]["template"]["spec"].get("priorityClassName") == ("first" if is_held else None)
 
 
 def test_a_job_without_room_fails_before_it_fetches(kube: Kube, platform: Platform, tmp_path: Path) -> None:
     job = job_of(platform)
     run(kube, {"phase": "Pending", **condition("PodScheduled", "False", NO_ROOM)}, name="w-1-run-room")
-    assert not Workflow(kube, job, tmp_path, patience=0).step().place()
+    Workflow(kube, job, tmp_path, patience=0).step().place()
+    assert (tmp_path / "node").read_text() == ""
     assert platform.completions[job.id]["reason"].endswith(f"no node can take it: {NO_ROOM}")
 
 
 def test_a_run_that_lost_its_room_gets_another_attempt(kube: Kube, platform: Platform, tmp_path: Path) -> None:
+    workflow = Workflow(kube, job_of(platform), tmp_path, patience=0)
+    workflow.start()
     run(kube, {"phase": "Pending", **condition("PodScheduled", "False", NO_ROOM)})
     with pytest.raises(Disrupted, match="no more room where its volume is"):
-        Workflow(kube, job_of(platform), tmp_path, patience=0).step().follow(LIMITS)
+        workflow.step().perform()
 
 
 def test_a_job_behind_other_work_gives_up_its_turn_but_never_fails(kube, platform, tmp_path):
@@ -184,7 +211,7 @@ def test_a_job_behind_other_work_gives_up_its_turn_but_never_fails(kube, platfor
 
 def test_a_run_behind_our_own_runs_keeps_its_turn(kube, tmp_path):
     run(kube, running(), name="other")
-    kube.objects["pods", "other-x"]["metadata"]["labels"]["polyshare.network"] = "none"
+    kube.objects["pods", "other-x"]["metadata"]["labels"]["polyshare.runs"] = "cells"
     run(kube, {"phase": "Pending", **condition("PodScheduled", "False", BUSY)})
     options = {"cancelled": lambda: False, "on_wait": lambda _: run(kube, ended(0))}
     assert follow(kube.api(tmp_path), "w-1-run", LIMITS, 0, **options).finished.status == "done"
@@ -205,14 +232,14 @@ def test_a_quota_fails_only_a_run_that_exceeds_it_alone(kube, tmp_path, used, is
 def test_a_run_that_the_kubelet_evicts_keeps_its_checkpoints(kube, platform, tmp_path, cause, first_code):
     job = job_of(platform)
     workflow = Workflow(kube, job, tmp_path)
-    assert workflow.step().fetch()
+    workflow.start()
     (tmp_path / "claim/work/checkpoints/step").write_bytes(b"7")
     (tmp_path / "claim/temporary/tmp/unpacked").write_bytes(b"1")
     first = {"name": "offline", "image": "f", "state": {"terminated": {"exitCode": first_code}}}
     run(kube, {**ended(137), "reason": "Evicted", "message": cause, "initContainerStatuses": [first]})
     kube.gone_logs = GONE
     with nullcontext() if cause == FULL else pytest.raises(Disrupted, match="low on resource"):
-        follow_and_publish(workflow)
+        workflow.step().perform()
         assert platform.completions[job.id]["reason"].endswith(FULL)
         assert GONE not in platform.contents(job, platform.completions[job.id]["report"])["run.log"]
     kept = platform.saved(job) if cause == FULL else platform.contents(job, platform.checkpoints[job.id])
@@ -230,16 +257,15 @@ def test_a_log_is_requested_again_after_a_server_error(kube, tmp_path):
 def test_training_runs_all_steps(kube: Kube, platform: Platform, tmp_path: Path) -> None:
     job = job_of(platform)
     workflow = Workflow(kube, job, tmp_path)
-    assert workflow.step().fetch()
+    workflow.start()
     seen = {m["mountPath"]: (m.get("subPath"), m.get("readOnly")) for m in workflow.container()["volumeMounts"]}
     assert seen["/opt/ml/input/data/train"] == ("work/input/data/train", True)
     assert seen["/opt/ml/model"] == ("work/model", False)
     claim = tmp_path / "claim"
     assert (claim / seen["/opt/ml/input/data/train"][0] / "d.csv").read_bytes() == b"1"
     run(kube, ended(0), b"on\nand on\n")
-    assert workflow.step().follow(Limits.from_json(json.loads((tmp_path / "limits.json").read_text())))
     (claim / "work" / "model" / "m.bin").write_bytes(b"model")
-    assert workflow.step().publish(PodOutcome.from_json(json.loads((tmp_path / "outcome.json").read_text())))
+    workflow.step().perform()
     completion = platform.completions[job.id]
     assert completion["outcome"] == "trained", completion["reason"]
     assert platform.result(job) == {"m.bin": b"model"}
@@ -254,26 +280,47 @@ def test_training_runs_all_steps(kube: Kube, platform: Platform, tmp_path: Path)
     assert stages == ["preparing", "fetching", "running", "publishing"]
 
 
-def test_each_step_can_be_repeated(kube: Kube, platform: Platform, tmp_path: Path) -> None:
+def test_a_run_outlives_a_step_that_is_evicted_alone(kube, platform, tmp_path, monkeypatch):
+    monkeypatch.setattr(closed_training, "_DRAIN_SECONDS", 0)
     job = job_of(platform)
     workflow = Workflow(kube, job, tmp_path)
-    assert workflow.step().fetch()
-    (tmp_path / "claim" / "work" / "model" / "m.bin").write_bytes(b"model")
-    (tmp_path / "limits.json").unlink()
-    assert workflow.step().fetch()  # the run has started, and keeps its files
-    assert (tmp_path / "limits.json").exists()
+    workflow.start()
+    (tmp_path / "claim/work/model/m.bin").write_bytes(b"model")
+    run(kube, running())
+    threading.Thread(target=evict_the_step, args=(platform, job)).start()
+    with pytest.raises(Unavailable, match="the run goes on"):
+        workflow.step().perform()
+    assert len(kube.of("jobs")) == 1
     run(kube, ended(0))
-    for _ in range(2):
-        assert workflow.step().follow(LIMITS)
-    result = PodOutcome(Finished("done", "", 0, 1, 0, 0), "w-1-run-x", MACHINE)
-    for _ in range(2):
-        workflow.step().publish(result)
+    workflow.step().perform()
     assert platform.result(job) == {"m.bin": b"model"}
+
+
+def test_a_drained_step_uploads_the_checkpoints_before_it_ends(kube, platform, tmp_path):
+    job = job_of(platform)
+    workflow = Workflow(kube, job, tmp_path)
+    workflow.start()
+    run(kube, running())
+
+    def drain():
+        evict_the_step(platform, job)
+        (tmp_path / "claim/work/checkpoints/step").write_bytes(b"7")
+        run(kube, {**ended(143), **condition("DisruptionTarget", "True", "drained")})
+
+    threading.Thread(target=drain).start()
+    with pytest.raises(Disrupted, match="drained"):
+        workflow.step().perform()
+    assert platform.contents(job, platform.checkpoints[job.id]) == {"saved/checkpoints/step": b"7"}
+
+
+def evict_the_step(platform, job):
+    wait_until(lambda: "running" in [stage for stage, _ in platform.reports[job.id]])
+    signal.raise_signal(signal.SIGTERM)
 
 
 def test_run_has_no_network_no_privileges_and_only_its_folders(kube: Kube, platform: Platform, tmp_path: Path) -> None:
     workflow = Workflow(kube, job_of(platform), tmp_path)
-    workflow.step().fetch()
+    workflow.start()
     manifest = workflow.manifest()
     pod = manifest["spec"]["template"]["spec"]
     assert manifest["spec"]["template"]["metadata"]["labels"]["polyshare.network"] == "none"
@@ -301,7 +348,7 @@ def test_run_has_no_network_no_privileges_and_only_its_folders(kube: Kube, platf
 def test_argo_and_kubernetes_substitute_nothing_in_parameters(kube: Kube, platform: Platform, tmp_path: Path) -> None:
     hostile = "{{workflow.uid}} {{=1+1}} $(HOME) $$(HOME)"
     workflow = Workflow(kube, job_of(platform, parameters={"x": hostile}), tmp_path)
-    workflow.step().fetch()
+    workflow.start()
     assert workflow.environ_of_run()["SM_HP_X"] == hostile.replace("$", "$$")
 
 
@@ -309,7 +356,7 @@ def test_a_gpu_is_requested_on_nodes_that_have_one(kube: Kube, platform: Platfor
     toleration = {"key": "gpu", "operator": "Exists"}
     place = {"node_selector": {"pool": "gpu"}, "tolerations": [toleration]}
     workflow = Workflow(kube, job_of(platform, limits={"gpus": 2}), tmp_path, **place)
-    workflow.step().fetch()
+    workflow.start()
     pod = workflow.manifest()["spec"]["template"]["spec"]
     assert workflow.container()["resources"]["limits"]["nvidia.com/gpu"] == "2"
     assert (pod["nodeSelector"], pod["tolerations"]) == ({"pool": "gpu"}, [toleration])
@@ -319,7 +366,7 @@ def test_a_gpu_is_requested_on_nodes_that_have_one(kube: Kube, platform: Platfor
 def test_a_uv_environment_runs_in_the_image_built_from_its_lock(kube: Kube, platform: Platform, tmp_path: Path) -> None:
     job = job_of(platform, environment="uv:sklearn@sha256:" + "cd" * 32)
     workflow = Workflow(kube, job, tmp_path, images="registry.example.org/polyshare/")
-    workflow.step().fetch()
+    workflow.start()
     assert workflow.container()["image"] == "registry.example.org/polyshare/sklearn:" + "cd" * 16
     assert workflow.container()["command"] == ["python", "/opt/polyshare/programs/train.py", "train"]
 
@@ -328,19 +375,18 @@ def test_a_uv_environment_without_a_registry_fails_and_names_the_parameter(
     kube: Kube, platform: Platform, tmp_path: Path
 ) -> None:
     job = job_of(platform, environment="uv:sklearn@sha256:" + "cd" * 32)
-    assert not Workflow(kube, job, tmp_path).step().fetch()
+    Workflow(kube, job, tmp_path).step().perform()
     assert "set the parameter `images`" in platform.completions[job.id]["reason"]
 
 
 def test_a_fenced_attempt_stops(kube: Kube, platform: Platform, tmp_path: Path) -> None:
     job = job_of(platform)
     workflow = Workflow(kube, job, tmp_path)
-    assert workflow.step().fetch()
+    workflow.start()
     platform.cancelled.add(job.id)
     kube.objects["jobs", "w-1-run"] = {"metadata": {"name": "w-1-run"}, "status": {}}
-    assert not workflow.step().follow(LIMITS)
+    workflow.step().perform()
     assert kube.of("jobs") == [], "the run was deleted"
-    assert not workflow.step().publish(PodOutcome(Finished("done", "", 0, 1, 0, 0)))
     assert job.id not in platform.completions
 
 
@@ -465,28 +511,28 @@ def test_a_later_attempt_waits_for_the_node_that_it_fitted(kube, platform, tmp_p
         placed = pool.submit(Workflow(kube, job, tmp_path, patience=60).step().place)
         wait_until(lambda: "waiting" in [stage for stage, _ in platform.reports.get(job.id, [])])
         kube.objects["pods", "w-1-run-room-x"].update(spec={"nodeName": "back"})
-        assert placed.result()
+        placed.result()
+    assert (tmp_path / "node").read_text() == "back"
 
 
 def test_autoscalers_leave_the_nodes_of_runs_and_steps_alone(kube, platform, tmp_path) -> None:
     workflow = Workflow(kube, job_of(platform), tmp_path)
-    workflow.step().fetch()
+    workflow.start()
     annotations = workflow.manifest()["spec"]["template"]["metadata"]["annotations"]
     assert annotations["karpenter.sh/do-not-disrupt"] == "true"
-    for action in ("train", "translate", "ingest"):
-        template = yaml.safe_load((ROOT / f"infra/workflows/{action}.yaml").read_text())
-        assert template["spec"]["podMetadata"]["annotations"] == annotations
+    templates = [one for one in manifests() if one["kind"] == "WorkflowTemplate"]
+    assert [template["spec"]["podMetadata"]["annotations"] for template in templates] == [annotations] * 3
 
 
 def test_pytorch_needs_no_compiler_in_a_run(kube, platform, tmp_path) -> None:
     workflow = Workflow(kube, job_of(platform, limits={"gpus": 1}), tmp_path)
-    workflow.step().fetch()
+    workflow.start()
     assert workflow.environ_of_run()["TORCH_DISABLE_NATIVE_JIT"] == "1"
 
 
 def test_a_training_waits_for_its_turn_in_the_clusters_queue(kube: Kube, platform: Platform, tmp_path: Path) -> None:
     workflow = Workflow(kube, job_of(platform), tmp_path, queue="{organisation}-gpus")
-    workflow.step().fetch()
+    workflow.start()
     described = workflow.manifest()
     assert described["metadata"]["labels"]["kueue.x-k8s.io/queue-name"] == "acme-gpus"
     assert described["spec"]["suspend"] is True
@@ -518,7 +564,7 @@ def test_a_run_fails_without_its_users_image(kube: Kube, tmp_path: Path) -> None
 @pytest.mark.parametrize(("gpus", "runtime_class"), [(0, None), (1, "nvidia")])
 def test_only_runs_with_gpus_get_their_runtime_class(kube, platform, tmp_path, gpus, runtime_class):
     workflow = Workflow(kube, job_of(platform, limits={"gpus": gpus}), tmp_path, runtime_class="nvidia")
-    assert workflow.step().fetch()
+    workflow.start()
     assert workflow.manifest()["spec"]["template"]["spec"].get("runtimeClassName") == runtime_class
     (container,) = workflow.manifest()["spec"]["template"]["spec"]["containers"]
     assert ({"name": "NVIDIA_VISIBLE_DEVICES", "value": "void"} in container["env"]) == (not gpus)
@@ -548,15 +594,10 @@ def running() -> dict[str, Any]:
     return {"phase": "Running", "containerStatuses": [{"name": "run", "image": "i", "state": state}]}
 
 
-def follow_and_publish(workflow):
-    assert workflow.step().follow(LIMITS)
-    workflow.step().publish(PodOutcome.from_json(json.loads((workflow.folder / "outcome.json").read_text())))
-
-
 def test_a_cancelled_run_gets_its_grace_and_keeps_its_work(kube, platform, tmp_path):
     job = job_of(platform)
     workflow = Workflow(kube, job, tmp_path)
-    assert workflow.step().fetch()
+    workflow.start()
     assert workflow.manifest()["spec"]["template"]["spec"]["terminationGracePeriodSeconds"] == 30
     run(kube, running())
     (pod,) = kube.of("pods")
@@ -571,7 +612,7 @@ def test_a_cancelled_run_gets_its_grace_and_keeps_its_work(kube, platform, tmp_p
 
     with ThreadPoolExecutor() as pool:
         pool.submit(end_in_order)
-        follow_and_publish(workflow)
+        workflow.step().perform()
     assert platform.completions[job.id]["reason"] == "the training failed: it was cancelled"
     assert (platform.result(job), platform.saved(job)) == ({}, {"saved/model/last.ckpt": b"9"})
 
@@ -579,7 +620,7 @@ def test_a_cancelled_run_gets_its_grace_and_keeps_its_work(kube, platform, tmp_p
 def test_the_next_attempt_resumes_from_the_checkpoints_of_an_evicted_run(kube, platform, tmp_path):
     job = job_of(platform)
     workflow = Workflow(kube, job, tmp_path)
-    assert workflow.step().fetch()
+    workflow.start()
     run(kube, {**running(), **condition("DisruptionTarget", "True", "drained")})
 
     def save_on_sigterm():
@@ -588,7 +629,7 @@ def test_the_next_attempt_resumes_from_the_checkpoints_of_an_evicted_run(kube, p
 
     threading.Timer(0.5, save_on_sigterm).start()
     with pytest.raises(Disrupted, match="drained"):
-        follow_and_publish(workflow)
+        workflow.step().perform()
     assert job.id not in platform.completions
     kept = platform.contents(job, platform.checkpoints[job.id])
     assert kept == {"saved/checkpoints/step": b"7"}
@@ -599,13 +640,13 @@ def test_the_next_attempt_resumes_from_the_checkpoints_of_an_evicted_run(kube, p
     )
     folder.mkdir()
     workflow = Workflow(kube, second, folder)
-    assert workflow.step().fetch()
+    workflow.start()
     (mount,) = (one for one in workflow.container()["volumeMounts"] if one["mountPath"] == "/opt/ml/checkpoints")
     assert (folder / "claim" / mount["subPath"] / "step").read_bytes() == b"7"
     assert not mount["readOnly"]
     (folder / "claim/work/model/m").write_bytes(b"model")
     run(kube, ended(0))
-    follow_and_publish(workflow)
+    workflow.step().perform()
     completion = platform.completions[second.id]
     assert completion["metadata"]["resumed_from"] == LOST_ATTEMPT
     assert completion["run"]["predicate"]["buildDefinition"]["internalParameters"]["resumedFrom"] == LOST_ATTEMPT
@@ -623,9 +664,9 @@ def test_the_reason_of_a_failure_leads_to_the_log_and_has_a_hint_about_root(
 ) -> None:
     job = job_of(platform)
     workflow = Workflow(kube, job, tmp_path)
-    workflow.step().fetch()
+    workflow.start()
     run(kube, ended(1), b"...\nPermissionError: Permission denied: '/etc/x'\n")
-    workflow.step().publish(watch(kube, tmp_path))
+    workflow.step().perform()
     reason = platform.completions[job.id]["reason"]
     log = platform.contents(job, platform.completions[job.id]["report"])["run.log"]
     assert log.endswith(b"... / PermissionError: Permission denied: '/etc/x'\n")
@@ -641,7 +682,7 @@ def test_a_step_is_repeated_when_the_api_server_is_down_for_long(kube: Kube, tmp
 
 def test_an_ingest_is_one_step(kube: Kube, platform: Platform, tmp_path: Path) -> None:
     job = platform.add("ingest", {"inbox": {"a.csv": b"1", "b/c": b""}})
-    assert Workflow(kube, job, tmp_path).step().perform()
+    Workflow(kube, job, tmp_path).step().perform()
     assert platform.result(job) == {"a.csv": b"1", "b/c": b""}
 
 
@@ -665,7 +706,7 @@ def test_each_run_of_a_translation_is_a_job_with_only_its_own_folders(
     )
     workflow = Workflow(kube, job, tmp_path, images="r/", patience=300)
     with kubelet.serving(kube, tmp_path / "claim", CACHE, images) as ran:
-        assert workflow.step().perform()
+        workflow.step().perform()
     completion = platform.completions[job.id]
     assert completion["outcome"] == "translated", completion["reason"]
     assert platform.result(job).keys() == {"model.onnx", "certificate.json", "standalone.onnx", "standalone.json"}
@@ -686,11 +727,8 @@ def test_training_installs_its_packages_in_its_own_pod(kube: Kube, platform: Pla
     job = platform.add(
         "train", {"code": code, "python-packages": wheels.channel(tmp_path)}, environment=pinned, contract=2
     )
-    workflow = Workflow(kube, job, tmp_path, images="r/")
-    assert workflow.step().fetch()
-    kube.objects["jobs", "w-1-run"] = workflow.manifest()
-    with kubelet.serving(kube, tmp_path / "claim", CACHE, {workflow.container()["image"]: pinned}):
-        assert workflow.step().publish(watch(kube, tmp_path, patience=120))
+    with kubelet.serving(kube, tmp_path / "claim", CACHE, {str(EnvironmentImage.of(pinned, "r/")): pinned}):
+        Workflow(kube, job, tmp_path, images="r/", patience=120).step().perform()
     assert platform.result(job) == {"m": b"1.0"}
     assert '"name": "greeting"' in json.dumps(platform.completions[job.id]["run"])
 
@@ -698,12 +736,13 @@ def test_training_installs_its_packages_in_its_own_pod(kube: Kube, platform: Pla
 def test_the_log_survives_its_rotation_and_a_lost_step(kube, platform, tmp_path):
     job = job_of(platform)
     workflow = Workflow(kube, job, tmp_path)
-    workflow.step().fetch()
+    workflow.start()
     for output in (b"a\na\n", b"a\na\na\nb\nlast"):
         run(kube, ended(1), output)
-        workflow.step().follow(LIMITS)
+        with mock.patch.object(ClosedTraining, "_publish"):  # the step is lost before that
+            workflow.step().perform()
         kube.rotated["w-1-run-x", "run"] = 1
-    workflow.step().publish(PodOutcome.from_json(json.loads((tmp_path / "outcome.json").read_text())))
+    workflow.step().perform()
     log = platform.contents(job, platform.completions[job.id]["report"])["run.log"]
     *lines, cause = log.splitlines()[1:]
     assert (lines, cause) == (output.splitlines(), b"b / last")
@@ -713,8 +752,9 @@ def test_a_lost_run_passes_on_its_working_folder(kube, platform, tmp_path):
     channels = {"train": {"d": b"1"}, "code": {"train.py": b""}}
     job = platform.add("train", channels, environment=environment.resolve("uv:sklearn"), contract=4)
     workflow = Workflow(kube, job, tmp_path, images="here/")
-    workflow.step().fetch()
+    workflow.start()
     (tmp_path / "claim/work/code/last.pt").write_bytes(b"7")
+    kube.delete("jobs", "w-1-run")
     with pytest.raises(Disrupted):
-        workflow.step().publish(PodOutcome(Finished("failed", "evicted", None, 0, 0, 0), is_lost=True))
+        workflow.step().perform()
     assert platform.contents(job, platform.lost_work[job.id]) == {"last.pt": b"7"}

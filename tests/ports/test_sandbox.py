@@ -17,7 +17,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from harness.attackers.sandbox_attacks import ATTACKS, Ended, attack, bare
+from harness.attackers.sandbox_attacks import ATTACKS, Ended, attack, bare, check
 from harness.machines.machine import wait_until
 from harness.paths import ROOT
 from polyshare.sandbox.isolation import bubblewrap, host
@@ -83,20 +83,9 @@ def program(*arguments: str, namespaces: bool = True) -> subprocess.CompletedPro
     )
 
 
-def check(name: str, ended: Ended) -> None:
-    wanted = ATTACKS[name]
-    assert re.fullmatch(wanted.status, ended.status), f"{ended.reason}\n{ended.log}"
-    assert wanted.message in ended.reason
-    assert ended.seconds < wanted.limits.wall_seconds + 5
-    assert ended.written < 3 * wanted.limits.disk_bytes
-    if ended.status == "memory":
-        assert ended.peak_memory < 4 * wanted.limits.memory_bytes  # what a tenth of a second can add
-    assert len(ended.log) < 2 * wanted.limits.log_bytes
-
-
 @pytest.mark.parametrize("name", ATTACKS)
 def test_an_attack_is_contained(name: str, attack_targets: dict[str, str], tmp_path: Path) -> None:
-    check(name, attack(name, attack_targets, tmp_path))
+    check(ATTACKS[name], attack(name, attack_targets, tmp_path))
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="we are an ordinary user: the test above is this one")
@@ -104,7 +93,7 @@ def test_an_attack_is_contained(name: str, attack_targets: dict[str, str], tmp_p
 def test_an_attack_is_contained_as_an_ordinary_user(name: str, attack_targets: dict[str, str]) -> None:
     done = program(name, json.dumps(attack_targets))
     assert done.returncode == 0, done.stderr
-    check(name, Ended(**json.loads(done.stdout)))
+    check(ATTACKS[name], Ended(**json.loads(done.stdout)))
 
 
 def test_error_without_user_namespaces_has_the_commands_that_fix_it(attack_targets: dict[str, str]) -> None:

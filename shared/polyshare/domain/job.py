@@ -27,8 +27,8 @@ class Job:
     requires: Mapping[str, str] = field(default_factory=dict)
     """Of the runner: organisation (they take turns), backlog (its earlier unfinished jobs of this action), most_jobs
     and most_gpus (that it may use at a time), gpus, gpu_type, cuda ("13" if its GPUs must support that version), cpus
-    (if requested) or useful_cpus (for its inputs), volume (bytes for inputs and outputs), translated_trainer, and on a
-    personal registry trusted and imported."""
+    (if requested) or useful_cpus (for its inputs), volume (bytes for inputs and outputs), limits (JSON, as on a
+    cluster), own_environments, translated_trainer, and on a personal registry trusted and imported."""
 
     @property
     def is_trusted(self) -> bool:
@@ -39,6 +39,11 @@ class Job:
     def imported_roles(self) -> list[str]:
         """The inputs of a trusted job that are imported models. Their files may contain other people's code."""
         return self.requires.get("imported", "").split()
+
+    @property
+    def own_environments(self) -> list[str]:
+        """The pinned environments of a job that starts only polyshare's programs; a translation's gate is last."""
+        return self.requires.get("own_environments", "").split()
 
     @property
     def translated_trainer(self) -> str:
@@ -57,7 +62,7 @@ class RunnerState:
     """The state of a job."""
 
     state: RunState
-    detail: str = ""  # the runner's message about a finished job, or why a queued one waits
+    detail: str = ""  # the runner's message about a finished job, or why an unfinished one waits
     lacked_room: bool = False  # the attempt has ended only because other work fills the machines
 
 
@@ -77,5 +82,5 @@ class Runner(Protocol):
         ...
 
     def rescue(self, job_id: str) -> str:
-        """Free a silent job from a lost machine. Returns why no other machine can reach its files, or else ""."""
+        """Free a silent job that is stuck. Returns why no other machine can reach its files, or else ""."""
         ...

@@ -2,8 +2,14 @@
 
 from __future__ import annotations
 
+END_BYTES = 512 * 1024  # that are kept of the end of a log that is too long
 _WAITING = "waiting: "
 SEE_LOG = " (its log says why)"  # stands for the program's words in a stored reason, which is never erased
+
+
+def omission(size: int) -> str:
+    """The line that stands for the middle of a log that is too long."""
+    return f"\n… {size} bytes omitted …\n"
 
 
 def waiting_line(reason: str) -> str:

@@ -12,12 +12,12 @@ import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
+from polyshare.domain.log_tail import END_BYTES
 from polyshare.domain.metrics import NUMBER, flatten
 from polyshare.domain.progress_bars import OBJECT_START, split_bar
 
 LOG_FILE = "run.log"  # in a training's report
 LOG_BYTES = 128 * 1024**2  # of a training, in all its attempts
-END_BYTES = 512 * 1024  # of these are kept for the end of a longer log
 PIECE_BYTES = 2 * 1024**2  # in one request
 LOG_END = 2**52  # a position after the end of any log
 _OMISSION = re.compile(r"… \d+ bytes omitted …\n")
@@ -39,11 +39,6 @@ _SCORE = re.compile(
     re.IGNORECASE,
 )
 _IGNORED = ("v_num", "total", "remaining", "best")
-
-
-def omission(size: int) -> str:
-    """The line that stands for the middle of a log that is too long."""
-    return f"\n… {size} bytes omitted …\n"
 
 
 def lacks_lines(text: str, size: int) -> bool:

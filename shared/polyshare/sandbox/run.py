@@ -23,6 +23,7 @@ HOME = "/home/job"
 NO_GPUS = {"NVIDIA_VISIBLE_DEVICES": "void"}  # images such as PyTorch's set it to all, which NVIDIA's runtime obeys
 NO_TELEMETRY = {"ORT_DISABLE_TELEMETRY": "1"}  # of ONNX Runtime, which converters and users' code import too
 
+Role = Literal["main", "converter", "native", "gate", "answers"]  # a translation has the last four
 Status = Literal["done", "failed", "time", "memory", "disk", "files", "processes", "cancelled"]
 
 
@@ -41,6 +42,7 @@ class Mount:
     host: Path
     inside: str
     writable: bool = False
+    grows: bool = False  # whether the host adds files to this folder during the run
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,6 +107,7 @@ class Run:
     devices: tuple[Path, ...] = ()  # device files or folders, in addition to the harmless ones in /dev
     grace_seconds: float = 0  # between SIGTERM and the kill, when it is cancelled or its time is up
     appends: bool = False  # whether the log keeps what it already has
+    role: Role = "main"  # runs with the same role may see the same secrets, and follow one another
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,7 @@
 """Sends several requests to a program in a sandbox, as files in a folder that it can only read.
 
-If runs can be concurrent, the program starts once, and loads its packages while other runs work. If not (on a cluster
-each run is a pod, and there may be no room for a second one), it starts again for each request.
+If runs can be concurrent, the program starts once, and loads its packages while other runs work. If not (where each
+run is a closed pod, and there may be no room for a second one), it starts again for each request.
 """
 
 from __future__ import annotations

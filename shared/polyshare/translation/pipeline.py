@@ -272,6 +272,7 @@ def _gated(runs: Runs, options: ConversionOptions, stack: ExitStack) -> _Gated:
         if options.dtype or converted.dtype != "float64":
             raise
         first = error
+    gate.end()
     gate = stack.enter_context(runs.gate("gate-again"))
     try:
         candidate, converted = _convert(runs, options, "float32", "2")

@@ -12,7 +12,7 @@ import msgspec
 
 from polyshare.errors import Invalid, PolyshareError, printable
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import NO_TELEMETRY, PROGRAMS, Finished, Mount, Prepared, Run, never
+from polyshare.sandbox.run import NO_TELEMETRY, PROGRAMS, Finished, Mount, Prepared, Role, Run, never
 from polyshare.toolkit.reports import MESSAGES, Line, Topic
 from polyshare.translation import certify, model_search, untrusted_files
 from polyshare.translation.dialogue import Dialogue
@@ -26,6 +26,12 @@ Arguments = Mapping[str, str | tuple[Path, str]]  # of a program: text, or a pat
 BASES = "/opt/ml/input/data"  # as in the training, where an adapter's configuration looks for its base
 CODE = "/opt/ml/code"
 _IN, _OUT = "/opt/ml/input", "/opt/ml/output"
+_PROGRAMS = {  # for each role, its name in messages and its program
+    "converter": ("the converter", "translate.py"),
+    "native": ("the native run", "predict.py"),
+    "gate": ("the gate", "main.py"),
+    "answers": ("the check of the answers", "check_answers.py"),
+}
 # Pinned as in training: hash seeds and thread counts change the results.
 REPEATABLE = {
     "PYTHONHASHSEED": "0",
@@ -87,7 +93,7 @@ class Runs:
             "file": self.native.file,
             "options": (options, "options.json"),
         }
-        self._run("the converter", self.framework, "translate.py", arguments, out, never)
+        self._run("converter", arguments, out, never)
         try:
             candidate = untrusted_files.copy(out / "candidate.onnx", self._folder(name) / "candidate.onnx", MAX_ONNX)
             if os.path.lexists(out / DATA):
@@ -106,7 +112,7 @@ class Runs:
             arguments: Arguments = {"requests": (requests, "requests")}
             if self.data is not None:
                 arguments = {**arguments, "test": (self.data, "test")}
-            self._run("the gate", self.gate_environment, "main.py", arguments, out, ended)
+            self._run("gate", arguments, out, ended, requests)
 
         limits = {"model.onnx": MAX_ONNX, DATA: self.limits.disk_bytes, "inputs.npz": MAX_ARRAYS, "json": MAX_JSON}
         limits |= {"standalone.onnx": MAX_ONNX, "standalone.json": MAX_JSON}
@@ -122,7 +128,7 @@ class Runs:
                 "inputs": (requests, "inputs"),
             }
             flags = ("--stages",) if stages else ()
-            self._run("the native run", self.framework, "predict.py", arguments, out, ended, flags)
+            self._run("native", arguments, out, ended, requests, flags)
 
         limits = {"npz": MAX_ARRAYS, "json": MAX_JSON}
         return Dialogue(start, self.work / name, limits, concurrent=self.concurrent and not stages)
@@ -134,7 +140,7 @@ class Runs:
             **{name: (path, name) for name, path in paths.items() if path},
             **{name: text for name, text in texts.items() if text},
         }
-        self._run("the check of the answers", self.gate_environment, "check_answers.py", arguments, out, never)
+        self._run("answers", arguments, out, never)
         return untrusted_files.decode(out / "checked.json", MAX_JSON, result)
 
     def write(self, name: str, document: object) -> Path:
@@ -151,15 +157,16 @@ class Runs:
 
     def _run(
         self,
-        who: str,
-        environment: Prepared,
-        program: str,
+        role: Role,
         arguments: Arguments,
         out: Path,
         ended: Callable[[], bool],
+        requests: Path | None = None,
         flags: tuple[str, ...] = (),
     ) -> None:
-        """Run a program of an environment. Paths among its arguments are mounted read-only."""
+        """Run the program of a role. Paths among its arguments are mounted read-only, and `requests` grows."""
+        who, program = _PROGRAMS[role]
+        environment = self.framework if role in ("converter", "native") else self.gate_environment
         command = ["python", f"{PROGRAMS}/{program}"]
         mounts = [Mount(out, _OUT, writable=True)]
         # No argument names it: a job that was queued before an upgrade has the gate of its own release.
@@ -170,13 +177,14 @@ class Runs:
             mounts += [Mount(self.code, CODE)] if self.code else []
         for name, value in arguments.items():
             if isinstance(value, tuple):
-                mounts.append(Mount(value[0], f"{_IN}/{value[1]}"))
+                mounts.append(Mount(value[0], f"{_IN}/{value[1]}", grows=value[0] == requests))
                 command += [f"--{name}", f"{_IN}/{value[1]}"]
             else:
                 command += [f"--{name}={value}"]
         command += [*flags, "--out", _OUT]
         log = out.with_suffix(".log")
-        finished = self.execute(Run(environment, tuple(command), tuple(mounts), REPEATABLE, self.limits, log), ended)
+        run = Run(environment, tuple(command), tuple(mounts), REPEATABLE, self.limits, log, role=role)
+        finished = self.execute(run, ended)
         if finished.status == "done" or ended():
             return
         message = untrusted_files.text(out / "failure", 4096) or untrusted_files.tail(log, 600) or finished.reason

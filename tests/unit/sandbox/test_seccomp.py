@@ -16,17 +16,19 @@ NUMBERS = {
 }
 
 
-def run(machine: str, number: int, argument: int = 0, audit: int | None = None) -> int:
-    program = seccomp.filter_for(machine)
+def run(machine: str, number: int, argument: int = 0, audit: int | None = None, *, second=0, cell=False) -> int:
+    program = seccomp.filter_for_cells(machine) if cell else seccomp.filter_for(machine)
     assert program is not None
     code = [struct.unpack_from("<HBBI", program, i) for i in range(0, len(program), 8)]
-    data = struct.pack("<IIQ6Q", number, audit or AUDIT[machine], 0, argument, 0, 0, 0, 0, 0)
+    data = struct.pack("<IIQ6Q", number, audit or AUDIT[machine], 0, argument, second, 0, 0, 0, 0)
     at, a = 0, 0
     while True:
         op, yes, no, k = code[at]
         at += 1
         if op == 0x20:
             a = struct.unpack_from("<I", data, k)[0]
+        elif op == 0x54:
+            a &= k
         elif op == 0x06:
             return k
         else:
@@ -50,6 +52,16 @@ def test_ordinary_system_calls_are_allowed_and_dangerous_ones_blocked(machine: s
         assert run(machine, number["socket"], family) == ALLOW
     for family in (0, 3, 17, 38, 40):
         assert run(machine, number["socket"], family) == 0x50061
+
+
+@pytest.mark.parametrize(("machine", "pair", "prlimit", "bind"), [("x86_64", 53, 302, 49), ("aarch64", 199, 261, 200)])
+def test_a_cell_has_only_pairs_of_streams_and_its_own_limits(machine, pair, prlimit, bind):
+    for number in (NUMBERS[machine]["socket"], NUMBERS[machine]["unshare"], bind):
+        assert run(machine, number, 1, cell=True) == 0x50001
+    types = [kind for kind in range(16) if run(machine, pair, 1, second=kind | 0x80000, cell=True) == ALLOW]
+    assert types == [1]
+    assert [run(machine, prlimit, pid, cell=True) for pid in (0, 1)] == [ALLOW, 0x50001]
+    assert run(machine, NUMBERS[machine]["read"], cell=True) == ALLOW
 
 
 def test_system_calls_of_other_architectures_are_blocked() -> None:

@@ -51,7 +51,6 @@ variable "functions" {
     register_model   = { reaches = ["broker", "database", "store", "issuer", "registry"], seconds = 600 }
     query_status     = { reaches = ["database", "issuer"], secrets = ["database"], concurrency = 1000 }
     fetch_asset      = { reaches = ["broker", "database", "store", "issuer", "ledger"], seconds = 600 }
-    translate        = { reaches = ["broker", "database", "store", "issuer", "registry"] }
     evaluate         = { reaches = ["broker", "database", "store", "issuer", "registry"] }
     govern           = { reaches = ["broker", "database", "store", "issuer"] }
     catalogue        = { reaches = ["database", "issuer"], secrets = ["database"] }
@@ -60,9 +59,11 @@ variable "functions" {
     mlaas            = { reaches = ["broker", "database", "store", "issuer", "ledger", "registry"], seconds = 600 }
     prove            = { reaches = ["database", "issuer", "ledger"], secrets = ["database"], image = "ledger", concurrency = 1000 }
     webhooks         = { reaches = ["broker", "database", "issuer", "receivers"], secrets = ["events", "database"] }
-    complete_job     = { reaches = ["broker", "database", "store", "inbox"], public = false }
+    # Each job waits for these three and for anchor, so they keep an instance.
+    translate    = { reaches = ["broker", "database", "store", "issuer", "registry"], min_scale = 1 }
+    complete_job = { reaches = ["broker", "database", "store", "inbox"], public = false, min_scale = 1 }
     run_job = {
-      reaches = ["broker", "database", "store", "kubernetes"], public = false, jobs = "runner", max_scale = 4
+      reaches = ["broker", "database", "store", "kubernetes"], public = false, jobs = "runner", min_scale = 1, max_scale = 4
     }
     # A single instance, because the writer holds a lease. High concurrency, because all events go to this instance.
     anchor = {

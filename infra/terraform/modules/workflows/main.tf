@@ -4,23 +4,24 @@ locals {
 
   documents = flatten([
     for path in sort(fileset(local.folder, "*.yaml")) : [
-      for text in split("\n---", "\n${file("${local.folder}/${path}")}") : yamldecode(text)
+      for text in split("\n---", "\n${file("${local.folder}/${path}")}") : try(yamldecode(text).items, yamldecode(text))
       if length(regexall("(?m)^\\s*[^#\\s]", text)) > 0 # more than comments
     ]
   ])
 
   # A PriorityClass belongs to the whole cluster, so each deployment has its own.
-  waiting_priority = "${var.namespace}-waiting"
-  parameters       = merge({ waiting-priority = local.waiting_priority }, var.parameters)
+  priorities = {
+    waiting = { value = -1, description = "The steps of polyshare's jobs that only wait. Any other pod may evict them." }
+    placed  = { value = 1, description = "The runs of polyshare's jobs for which room was held. They evict no other pod." }
+  }
+  parameters = merge({ for name in keys(local.priorities) : "${name}-priority" => "${var.namespace}-${name}" }, var.parameters)
   priority = {
-    for name in [local.waiting_priority] : "priority" => {
+    for name, priority in local.priorities : (name == "waiting" ? "priority" : "priority/${name}") => merge(priority, {
       apiVersion       = "scheduling.k8s.io/v1"
       kind             = "PriorityClass"
-      metadata         = { name = name, labels = local.labels }
-      value            = -1
+      metadata         = { name = "${var.namespace}-${name}", labels = local.labels }
       preemptionPolicy = "Never"
-      description      = "The steps of polyshare's jobs that only wait. Any other pod may evict them."
-    } if !contains(keys(var.parameters), "waiting-priority")
+    }) if !contains(keys(var.parameters), "${name}-priority")
   }
 
   # The keys are those of polyshare/jobs/argo/queues.py.
@@ -39,7 +40,7 @@ locals {
           templates = [
             for template in try(document.spec.templates, []) : merge(
               template,
-              { for key, value in { initContainers = [local.chown] } : key => value if var.chown_volume && contains(["fetch", "perform", "main"], template.name) && can(template.container) },
+              { for key, value in { initContainers = [local.chown] } : key => value if var.chown_volume && contains(["perform", "main"], template.name) && can(template.container) },
             )
           ]
           arguments = {

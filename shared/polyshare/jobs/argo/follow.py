@@ -6,16 +6,15 @@ import json
 import re
 import time
 from collections.abc import Callable, Mapping
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
 
 from polyshare.domain.job import NO_ROOM
 from polyshare.domain.progress_bars import collapse
 from polyshare.errors import Unavailable
 from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.jobs.argo.kubernetes import EVENTS, JOBS, PODS, KubernetesApi, Object, condition_of, unix_time
-from polyshare.jobs.argo.pod import OFFLINE, RUN
+from polyshare.jobs.argo.pod import OFFLINE, RUN, RUNS, Disrupted
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import NO_PROGRAM, Finished, Status, ignore_log, never
 from polyshare.sandbox.supervision.log import JobLog
@@ -31,13 +30,8 @@ _PERMANENT = ("InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigErr
 _TOO_LARGE = re.compile(r"preemption: 0/(\d+) nodes are available: \1 Preemption is not helpful")
 _PREEMPTION = "preemption: "  # starts its verdict on the other pods of the nodes
 _CORDONED = "were unschedulable"  # its words for nodes that may be back soon
-_RUNS = "polyshare.network=none"  # the label of all jobs' runs
 _GROWTH = 60.0  # seconds within which an autoscaler says that it adds a node
 _GROWS = ("TriggeredScaleUp", "Nominated")  # its events: of the Cluster Autoscaler, and of Karpenter
-
-
-class Disrupted(Unavailable):
-    """The cluster ended the run (eviction, drain, deletion): another attempt may succeed."""
 
 
 class NeverStarted(Disrupted):
@@ -51,18 +45,10 @@ class PodOutcome:
     finished: Finished
     pod: str = ""
     machine: Mapping[str, str] = field(default_factory=dict)
-    is_lost: bool = False  # the cluster ended the run: another attempt continues from its checkpoints
-
-    def to_json(self) -> dict[str, Any]:
-        return {"finished": asdict(self.finished), "pod": self.pod, "machine": dict(self.machine), "lost": self.is_lost}
-
-    @classmethod
-    def from_json(cls, document: Mapping[str, Any]) -> PodOutcome:
-        return cls(Finished(**document["finished"]), document["pod"], document["machine"], document.get("lost", False))
 
 
 @dataclass(frozen=True, slots=True)
-class _Problem:
+class StartProblem:
     """The reason that keeps a run from starting."""
 
     text: str
@@ -88,7 +74,8 @@ def follow(
 ) -> PodOutcome:
     """Wait until Job `name` has ended. Raises Disrupted if it must run again.
 
-    When its time is up or it is `stopping`, it gets SIGTERM and its grace. When it is `cancelled`, it is deleted.
+    When its time is up or it is `stopping`, it gets SIGTERM and its grace. When it is `cancelled`, the caller
+    deletes it.
 
     While it can't start, `on_wait` gets the reason. After `patience` seconds it fails with that reason, or after a
     minute if no node could ever take it and the cluster has not grown. If only other work is in its way, it never
@@ -112,7 +99,6 @@ def follow(
             if time.monotonic() - answered > patience:
                 raise
         time.sleep(min(_SLOWEST_POLL, _POLL + watch.seconds() / 60))
-    api.delete(JOBS, name)
     return PodOutcome(Finished("cancelled", "it was cancelled", None, 0, 0, 0))
 
 
@@ -167,7 +153,7 @@ class _Watch:
             _supervise(self.api, pod, self.limits, self.on_log, is_stopping=self.stopping())
         return None
 
-    def _await_start(self, pod: Object | None, problem: _Problem) -> PodOutcome | None:
+    def _await_start(self, pod: Object | None, problem: StartProblem) -> PodOutcome | None:
         """Report why the run can't start. Returns a failure if waiting longer is useless."""
         self.on_wait(problem.text)
         if not self._is_hopeless(pod, problem):
@@ -179,7 +165,7 @@ class _Watch:
             raise NeverStarted(f"there is no more room where its volume is; {outcome.finished.reason}")
         return outcome
 
-    def _is_hopeless(self, pod: Object | None, problem: _Problem) -> bool:
+    def _is_hopeless(self, pod: Object | None, problem: StartProblem) -> bool:
         if problem.is_awaited:
             return False
         if any(reason in problem.text for reason in _PERMANENT):
@@ -189,14 +175,14 @@ class _Watch:
         if pod is not None and is_too_large and self.seconds() > _GROWTH:
             # A node that was added for another pod, such as the step `place`, may still be installing its GPU's
             # driver. The autoscaler counts on that node, so it reports nothing for this pod.
-            with_new_node = _pods_with_new_node(self.api)
+            with_new_node = pods_with_new_node(self.api)
             if not with_new_node:
                 return True
             if pod["metadata"]["name"] in with_new_node:
                 return False
         if self.seconds() <= self.patience:
             return False
-        if problem.is_busy and self.api.list(PODS, _RUNS, "status.phase=Running", metadata=True):
+        if problem.is_busy and self.api.list(PODS, RUNS, "status.phase=Running", metadata=True):
             self.since = time.monotonic()  # that run will make room
             return False
         return True
@@ -330,16 +316,25 @@ def _is_disruption_target(pod: Object) -> bool:
     return condition_of(pod, "DisruptionTarget").get("status") == "True"
 
 
-def _start_problem(api: KubernetesApi, job: str, pod: Object | None, images: str) -> _Problem | None:
+def _start_problem(api: KubernetesApi, job: str, pod: Object | None, images: str) -> StartProblem | None:
     """None if a run has started or is about to."""
-    if pod is None:
-        refusal = _event(api, "Job", job, "FailedCreate")
-        return _Problem(f"the cluster refuses its pod: {refusal}", is_busy=_is_quota_used(refusal)) if refusal else None
+    if pod is not None:
+        return start_problem(api, pod, images)
+    refusal = _event(api, "Job", job, "FailedCreate")
+    return refusal_of_pod(refusal) if refusal else None
+
+
+def refusal_of_pod(refusal: str) -> StartProblem:
+    return StartProblem(f"the cluster refuses its pod: {refusal}", is_busy=_is_quota_used(refusal))
+
+
+def start_problem(api: KubernetesApi, pod: Object, images: str = "") -> StartProblem | None:
+    """None if a pod has started or is about to."""
     scheduled = condition_of(pod, "PodScheduled")
     if scheduled.get("status") == "False":
         cause = scheduled.get("message", "")
         is_busy = _CORDONED in cause or (_PREEMPTION in cause and not _TOO_LARGE.search(cause))
-        return _Problem(f"no node can take it: {cause}", lacks_node=True, is_busy=is_busy)
+        return StartProblem(f"no node can take it: {cause}", lacks_node=True, is_busy=is_busy)
     for status in (*pod["status"].get("initContainerStatuses", ()), *pod["status"].get("containerStatuses", ())):
         waiting = status["state"].get("waiting") or {}
         reason = waiting.get("reason")
@@ -347,7 +342,7 @@ def _start_problem(api: KubernetesApi, job: str, pod: Object | None, images: str
             message = waiting.get("message") or _event(api, "Pod", pod["metadata"]["name"], "Failed")
             return _image_problem(status["image"], f"({reason}): {message}", images)
         if reason not in (None, "PodInitializing", "ContainerCreating"):
-            return _Problem(f"{reason}: {waiting.get('message', '')}"[:1000])
+            return StartProblem(f"{reason}: {waiting.get('message', '')}"[:1000])
     return None
 
 
@@ -357,13 +352,13 @@ def _is_quota_used(refusal: str) -> bool:
     return bool(used and re.search(r"=[1-9]", used[1]))
 
 
-def _image_problem(image: str, cause: str, images: str) -> _Problem:
+def _image_problem(image: str, cause: str, images: str) -> StartProblem:
     text = f"image {image} can't be pulled {cause}"[:1000]
     ours = EnvironmentImage.parse(image, images)
     if ours is None:
-        return _Problem(text)
+        return StartProblem(text)
     advice = f"if this cluster lacks uv:{ours.name}, {ours.how_to_add()}"
-    return _Problem(f"{text}; {advice}", is_awaited=not ours.is_current)
+    return StartProblem(f"{text}; {advice}", is_awaited=not ours.is_current)
 
 
 def pod_of(api: KubernetesApi, job: str) -> Object | None:
@@ -389,7 +384,7 @@ def _tail(api: KubernetesApi, pod: str, most_bytes: int = 262_144) -> str:
     return collapse(output)[-_TAIL_BYTES:].decode(errors="replace")
 
 
-def _pods_with_new_node(api: KubernetesApi) -> set[str]:
+def pods_with_new_node(api: KubernetesApi) -> set[str]:
     """The pods of the namespace for which an autoscaler has added a node. Kubernetes keeps events for an hour."""
     events = (event for reason in _GROWS for event in api.list(EVENTS, fields=f"reason={reason}"))
     return {event["involvedObject"]["name"] for event in events}

@@ -1,23 +1,23 @@
-"""A run as a plain Kubernetes Job: no network, no token, no privileges, and limits on what it uses."""
+"""A run in a closed pod, which is a plain Kubernetes Job: no network, no token, no privileges."""
 
 from __future__ import annotations
 
-import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 from polyshare.domain.job import Job
-from polyshare.errors import Invalid
+from polyshare.errors import Invalid, Unavailable
 from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.sandbox.environment import digest_of
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import HOME, NO_GPUS, Mount, Prepared, Run
+from polyshare.sandbox.run import HOME, NO_GPUS, Mount, Prepared, Run, ignore_log
 from polyshare.sandbox.supervision import scratch
 
 RUN = "run"  # the container of the run itself
 OFFLINE = "offline"  # the container before it, which waits until the network is closed
+RUNS = "polyshare.runs"  # the label of all pods that take the room of a run, with cells too
 UID = 65532  # of runs and of our own steps: they share a claim, of which a run mounts only its own folders
 GAPS = (
     "the kernel is shared with the node",
@@ -31,8 +31,13 @@ _KEEP_NODE = {"karpenter.sh/do-not-disrupt": "true", "cluster-autoscaler.kuberne
 _SHM = "/dev/shm"  # noqa: S108
 _TMP = "/tmp"  # noqa: S108
 _LOG_STORAGE = "1Gi"  # as request and as limit, because GKE Autopilot lowers a limit to its request
+_GIB = 1024**3
 _LEAST_GRACE = 5  # seconds between SIGTERM and SIGKILL
-_LONGEST = 14 * 86_400  # seconds, as in the workflow templates; the step `follow` enforces the run's own limit
+_LONGEST = 14 * 86_400  # seconds, as in the workflow templates; the step `perform` enforces the run's own limit
+
+
+class Disrupted(Unavailable):
+    """The cluster ended the run (eviction, drain, deletion): another attempt may succeed."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,8 +52,9 @@ class Cluster:
     patience: float = 1800  # seconds that a run may wait for its image, or for room before others get their turn
     queue: str = ""  # Kueue's LocalQueue for trainings; {organisation} stands for the organisation's name
     runtime_class: str = ""  # of runs with GPUs, where the default runtime gives no access to them
+    placed_priority: str = ""  # the PriorityClass with which a run gets the room that was held for it
 
-    def prepare(self, reference: str) -> Prepared:
+    def prepare(self, reference: str, _cache: Path = Path(), _say: Callable[[str], None] = ignore_log) -> Prepared:
         """The image of an environment: an `oci:` image itself, or the image built from a `uv:` environment."""
         digest_of(reference)  # checks that it is pinned
         if reference.startswith("oci:"):
@@ -91,7 +97,7 @@ class Volume:
 def manifest(run: Run, name: str, cluster: Cluster, volume: Volume) -> dict[str, Any]:
     """The Job. It sees only `run.mounts`."""
     limits = run.limits
-    labels = {**volume.labels, "polyshare.network": "none"}  # selected by infra/workflows/network.yaml
+    labels = {**volume.labels, RUNS: "closed", "polyshare.network": "none"}  # see infra/workflows/network.yaml
     spec: dict[str, Any] = {
         "restartPolicy": "Never",
         "terminationGracePeriodSeconds": max(_LEAST_GRACE, int(run.grace_seconds)),
@@ -144,9 +150,17 @@ def in_queue(described: dict[str, Any], cluster: Cluster, job: Job) -> None:
         described["spec"]["suspend"] = True
 
 
-def dumps(document: Mapping[str, Any]) -> str:
-    """JSON that is safe in a parameter of Argo, which would replace any text in double braces."""
-    return json.dumps(document).replace("{{", "{\\u007b")
+def claim_spec(size: int, limits: Limits, volume_class: str) -> dict[str, Any]:
+    """A volume for a job whose inputs and outputs have this size."""
+    needed = size + limits.disk_bytes  # the latter for temporary files
+    gibibytes = needed * 11 // 10 // _GIB + 1  # a file system needs some itself
+    spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": f"{gibibytes}Gi"}}}
+    return spec | {"storageClassName": volume_class} if volume_class else spec
+
+
+def cpu_request(limits: Limits) -> int:
+    """In thousandths of a core."""
+    return limits.cpus * 500
 
 
 def _offline(cluster: Cluster, limits: Limits) -> dict[str, Any]:
@@ -155,7 +169,7 @@ def _offline(cluster: Cluster, limits: Limits) -> dict[str, Any]:
         "image": cluster.image,
         "command": ["python", "-m", "polyshare.jobs.argo.offline", str(limits.cpus)],
         "terminationMessagePolicy": "FallbackToLogsOnError",
-        "securityContext": _unprivileged(),
+        "securityContext": unprivileged(),
         "resources": {
             "requests": {"cpu": "50m", "memory": "64Mi"},
             "limits": {"cpu": "1", "memory": "256Mi", "ephemeral-storage": "64Mi"},
@@ -186,9 +200,9 @@ def _container(run: Run, cluster: Cluster, volume: Volume) -> dict[str, Any]:
         "image": run.environment.image,
         "workingDir": HOME,
         "env": [{"name": name, "value": _literal(value)} for name, value in sorted(environ.items())],
-        "securityContext": _unprivileged(),
+        "securityContext": unprivileged(),
         "resources": {
-            "requests": {"cpu": f"{limits.cpus * 500}m", "ephemeral-storage": _LOG_STORAGE, **memory, **gpus},
+            "requests": {"cpu": f"{cpu_request(limits)}m", "ephemeral-storage": _LOG_STORAGE, **memory, **gpus},
             "limits": {"cpu": str(limits.cpus), "ephemeral-storage": _LOG_STORAGE, **memory, **gpus},
         },
         "volumeMounts": mounts,
@@ -200,7 +214,7 @@ def _container(run: Run, cluster: Cluster, volume: Volume) -> dict[str, Any]:
     return container
 
 
-def _unprivileged() -> dict[str, Any]:
+def unprivileged() -> dict[str, Any]:
     return {
         "allowPrivilegeEscalation": False,
         "readOnlyRootFilesystem": True,

@@ -11,7 +11,7 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
-from polyshare.errors import Unavailable
+from polyshare.errors import PolyshareError, Unavailable
 from polyshare.jobs.argo.follow import last_lines, pod_of
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.jobs.argo.pod import RUN
@@ -44,6 +44,8 @@ class PodLog:
         finally:
             self._ending.set()
             thread.join(_END_SECONDS)
+            with suppress(PolyshareError):  # `finish` can read the rest again, unless the pod is lost
+                self.send()
 
     def send(self) -> None:
         """See `GrowingLog.send`."""

@@ -26,8 +26,9 @@ from argo_workflows.models import ObjectMeta
 from polyshare.domain.assets import Action
 from polyshare.domain.job import NO_ROOM, Job, RunnerState, RunState
 from polyshare.errors import Conflict, Invalid
-from polyshare.jobs.argo import lost_nodes, queues
-from polyshare.jobs.argo.kubernetes import PODS, SECRETS, WORKFLOWS, KubernetesApi
+from polyshare.jobs.argo import cell_pod, lost_nodes, queues
+from polyshare.jobs.argo.kubernetes import PODS, SECRETS, WORKFLOWS, KubernetesApi, Object
+from polyshare.jobs.argo.waiting_cells import WaitingCells
 
 _JOB, _ATTEMPT = "polyshare.job", "polyshare.attempt"
 _QUEUE = "polyshare.queue"
@@ -82,14 +83,13 @@ class ArgoRunner:
 
     def state(self, job_id: str) -> RunnerState | None:
         """See job.Runner. A workflow that has ended counts as gone, also while Argo keeps it."""
-        found = [item["metadata"] for item in self._api.list(WORKFLOWS, f"{_JOB}={_checked(job_id)}", metadata=True)]
-        attempts = [item for item in found if "deletionTimestamp" not in item]
-        if not attempts:
+        newest = self._newest(job_id)
+        if newest is None:
             return None
-        newest = max(attempts, key=lambda item: int(item["labels"][_ATTEMPT]))
         phase = newest["labels"].get(_PHASE)
         if phase == "Running":
-            return RunnerState(RunState.RUNNING)
+            waiting = WaitingCells.find(self._api, newest["name"])
+            return RunnerState(RunState.RUNNING, waiting.problem.text if waiting else "")
         if phase in _ENDED:
             return RunnerState(RunState.GONE) if phase == "Succeeded" else self._failure(newest["name"])
         queue = newest["labels"].get(_QUEUE, "jobs")
@@ -97,16 +97,28 @@ class ArgoRunner:
         return RunnerState(RunState.QUEUED, full if phase else _UNSEEN)
 
     def rescue(self, job_id: str) -> str:
-        """See job.Runner."""
+        """See job.Runner. If its cells can't start, the attempt is deleted, and the next one has closed pods."""
+        newest = self._newest(job_id)
+        waiting = newest and WaitingCells.find(self._api, newest["name"])
+        if waiting and waiting.is_hopeless(self._api):
+            self.cancel(job_id)
+            return ""
         pods = self._api.list(PODS, f"{_JOB}={_checked(job_id)}")
         lost_nodes.release(self._api, pods)
         return lost_nodes.volume_problem(pods)
+
+    def _newest(self, job_id: str) -> Object | None:
+        """The metadata of a job's newest workflow."""
+        found = [item["metadata"] for item in self._api.list(WORKFLOWS, f"{_JOB}={_checked(job_id)}", metadata=True)]
+        attempts = [item for item in found if "deletionTimestamp" not in item]
+        return max(attempts, key=lambda item: int(item["labels"][_ATTEMPT]), default=None)
 
     def _failure(self, name: str) -> RunnerState:
         """The reason is the message of the first pod that failed, or else the workflow's own."""
         status = (self._api.get(WORKFLOWS, name) or {}).get("status") or {}
         nodes = sorted((status.get("nodes") or {}).values(), key=lambda node: str(node.get("finishedAt")))
-        pods = [node for node in nodes if node.get("type") == "Pod" and node.get("phase") in ("Failed", "Error")]
+        failed = [node for node in nodes if node.get("type") == "Pod" and node.get("phase") in ("Failed", "Error")]
+        pods = [node for node in failed if node.get("templateName") != "cells"]  # closed pods have taken over
         messages = [str(node["message"]) for node in pods if node.get("message")] + [str(status.get("message") or "")]
         lacked_room = any(NO_ROOM in message for message in messages)
         return RunnerState(RunState.GONE, " ".join(messages[0].split())[:500], lacked_room)
@@ -124,6 +136,8 @@ class ArgoRunner:
         values = {"semaphore": queue}
         if int(job.requires.get("gpus", 0)) and self._gpu_types:
             values |= _parameters(self._gpu_types[job.requires.get("gpu_type") or default_type])
+        if cells := cell_pod.cells_of(job):
+            values |= {"shape": "cells", "cells": json.dumps(cell_pod.patch_of(job, cells, self._volumes))}
         spec = WorkflowSpec(
             workflow_template_ref=WorkflowTemplateRef(name=f"polyshare-{template}"),
             active_deadline_seconds=max(1, int(job.deadline - now)),

@@ -1,4 +1,4 @@
-"""The sandbox on a cluster: each run is a Kubernetes Job that mounts only its own folders of the claim."""
+"""The sandbox of closed pods: each run is a Kubernetes Job that mounts only its own folders of the claim."""
 
 from __future__ import annotations
 
@@ -23,6 +23,11 @@ class ClusterSandbox:
     volume: Volume
 
     @property
+    def room(self) -> str:
+        """The name of the Job with which `placement` finds a node."""
+        return f"{self.prefix}-room"
+
+    @property
     def name(self) -> str:
         return "kubernetes job"
 
@@ -38,7 +43,7 @@ class ClusterSandbox:
         on_log: Callable[[str], None] = ignore_log,
         on_wait: Callable[[str], None] = ignore_log,
     ) -> Finished:
-        """See sandbox.Sandbox. Raises follow.Disrupted if the cluster ended the run."""
+        """See sandbox.Sandbox. Raises pod.Disrupted if the cluster ended the run."""
         if run.environment.image is None:
             raise Invalid(f"{run.environment.reference} has no image to run on a cluster")
         api = self.api()
@@ -48,6 +53,8 @@ class ClusterSandbox:
         outcome = follow(
             api, name, run.limits, patience, cancelled=cancelled, on_log=on_log, on_wait=on_wait, images=images
         )
+        if outcome.finished.status == "cancelled":
+            api.delete(JOBS, name)
         self.volume.remove_temporary_folders()
         keep_log(api, outcome.pod, run.log, run.limits)
         return with_last_lines(outcome.finished, last_lines(api, outcome.pod))

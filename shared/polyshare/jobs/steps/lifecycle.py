@@ -1,6 +1,6 @@
 """Starts an attempt at a job, takes its steps, and reports how it ended.
 
-The local runner calls `perform`. On a cluster, a training runs in a pod of its own, between `fetch` and `publish`.
+Runners call `perform`. Only a training in a closed pod runs between `fetch` and `publish`, so it can outlive its step.
 """
 
 from __future__ import annotations

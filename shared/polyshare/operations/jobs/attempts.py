@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import logging
 from collections.abc import Sequence
 from hashlib import sha256
@@ -21,6 +22,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Action, Kind, State
 from polyshare.domain.channels import PACKAGES
 from polyshare.domain.job import Job as Attempt
+from polyshare.domain.job_request import TRAINING_SCHEMA, TRANSLATION_SCHEMA, trained_by
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Erased, Forbidden, Unavailable
 from polyshare.jobs.sizing import fit, useful_cores
@@ -182,6 +184,8 @@ def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset
         "gpus": str(limits.gpus),
         "gpu_type": training.get("gpu_type", "") if training else "",
         "volume": str(copies * inputs + count * _BYTES_PER_FILE + limits.disk_bytes),
+        "limits": json.dumps(limits.to_json()),
+        "own_environments": " ".join(_own_environments(asset)),
     }
     if backlog := _backlog(connection, row, asset):
         needs["backlog"] = str(backlog)
@@ -197,6 +201,17 @@ def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset
     if ports.settings.personal_user:
         needs |= trust_in(connection, asset, ports.settings.personal_user)
     return needs
+
+
+def _own_environments(asset: Asset) -> list[str]:
+    request = asset.job_request
+    if request is None:
+        return []
+    if request["schema"] == TRANSLATION_SCHEMA:
+        return [request["environment"], request["gate"]]
+    if request["schema"] == TRAINING_SCHEMA and trained_by(request) != "trainer":
+        return []
+    return [request["environment"]]
 
 
 def _backlog(connection: sa.Connection, row: JobRow, asset: Asset) -> int:

@@ -157,7 +157,7 @@ def _recover_jobs(ports: Ports) -> None:
             overdue = is_overdue(connection, job, now, lacks_volume=bool(volume_problem))
             stopped = stop_reason(connection, row.asset)
         is_queued = state is not None and state.state is RunState.QUEUED
-        if state is not None and is_queued and state.detail not in row.log_tail:
+        if state is not None and state.state is not RunState.GONE and state.detail not in row.log_tail:
             with ports.catalogue.transaction() as connection:
                 show_reason_to_wait(connection, job, state.detail)
         if not overdue and _may_report(row, state, now):
@@ -168,8 +168,7 @@ def _recover_jobs(ports: Ports) -> None:
         elif is_queued or (state is not None and state.lacked_room):
             start(ports, row.id, lost=row.attempt, has_only_waited=True)
         elif not has_attempts_left(ports, job):
-            if overdue:
-                ports.runner().cancel(row.id)
+            ports.runner().cancel(row.id)  # which deletes its volume
             detail = state.detail if state else ""
             detail = volume_problem or detail
             if _was_waiting(ports, row.asset) and is_waiting_line(row.log_tail):
@@ -183,7 +182,7 @@ def _recover_jobs(ports: Ports) -> None:
 
 
 def _rescue(ports: Ports, job: JobRow, state: RunnerState | None, now: float) -> str:
-    """Free a job that runs but is silent from a lost node. Returns why it can't reach its volume, if so."""
+    """Free a job that runs but is silent, as on a lost node. Returns why it can't reach its volume, if so."""
     is_running = state is not None and state.state is RunState.RUNNING
     if not is_running or (job.last_report or 0) > now - _SILENT_SECONDS:
         return ""

@@ -42,7 +42,7 @@ def _become(settings: dict[str, Any], command: list[str]) -> NoReturn:
         os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
         os.umask(0o022)
         _limit(settings)
-        _confine(settings["landlock"], bytes.fromhex(settings["seccomp"]))
+        confine(settings["landlock"], bytes.fromhex(settings["seccomp"]))
         os.execv(command[0], command)  # noqa: S606
     except OSError as error:
         sys.exit(f"can't start {command[0]}: {error.strerror}")
@@ -60,7 +60,8 @@ def _limit(settings: dict[str, Any]) -> None:
         resource.setrlimit(which, (value, value))
 
 
-def _confine(landlock: int | None, seccomp: bytes) -> None:
+def confine(landlock: int | None, seccomp: bytes) -> None:
+    """Apply a ruleset of Landlock and a filter to this process and its children, for good."""
     _libc("prctl", _SET_NO_NEW_PRIVS, 1, 0, 0, 0)
     if landlock is not None:
         _libc("syscall", _LANDLOCK_RESTRICT_SELF, landlock, 0)

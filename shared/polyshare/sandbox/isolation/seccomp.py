@@ -35,12 +35,22 @@ _DENIED = {
     # limited for the whole machine, not per process
     "io_setup": (206, 0),
 }  # fmt: skip
+_DENIED_IN_CELLS = {
+    # The containers of a pod share its network, with the abstract Unix sockets, and its message queues.
+    "socket": (41, 198), "bind": (49, 200), "connect": (42, 203), "mq_open": (240, 180),
+    # These would leave marks for the next run, on the cell's mount points or on its first process.
+    "setxattr": (188, 5), "lsetxattr": (189, 6), "fsetxattr": (190, 7), "setxattrat": (463, 463),
+    "setpriority": (141, 140), "sched_setparam": (142, 118), "sched_setscheduler": (144, 119),
+    "sched_setattr": (314, 274), "ioprio_set": (251, 30),
+}  # fmt: skip
+_PRLIMIT, _SOCKETPAIR = (302, 261), (53, 199)
+_SOCKET_TYPE = 0xF  # the other bits are flags
 _SET_AFFINITY = (203, 122)
 _CLONE, _CLONE3, _SOCKET = (56, 220), (435, 435), (41, 198)
 _ARCHITECTURES = {"x86_64": (0, 0xC000003E), "aarch64": (1, 0xC00000B7)}
 
-_LOAD, _EQUAL, _AT_LEAST, _ANY_BIT, _RETURN = 0x20, 0x15, 0x35, 0x45, 0x06
-_NUMBER, _ARCH, _ARGUMENT = 0, 4, 16  # offsets in struct seccomp_data (little endian)
+_LOAD, _EQUAL, _AT_LEAST, _ANY_BIT, _AND, _RETURN = 0x20, 0x15, 0x35, 0x45, 0x54, 0x06
+_NUMBER, _ARCH, _ARGUMENT, _SECOND_ARGUMENT = 0, 4, 16, 24  # offsets in struct seccomp_data (little endian)
 _SET_SECCOMP, _FILTER_MODE = 22, 2  # see prctl(2)
 _ALLOW, _ERRNO = 0x7FFF0000, 0x00050000
 
@@ -78,6 +88,24 @@ def filter_for(machine: str | None = None, *, has_own_network: bool = True) -> b
         program.append(_op(_EQUAL, family, len(families) - index, 0))
     program += [_op(_RETURN, _ERRNO | errno.EAFNOSUPPORT), _op(_RETURN, _ALLOW)]
     return b"".join(program)
+
+
+def filter_for_cells(machine: str | None = None) -> bytes | None:
+    """A stricter filter, for a container that shares its pod with others. Its only sockets are connected pairs."""
+    common = filter_for(machine, has_own_network=False)
+    if common is None:
+        return None
+    column, _ = _ARCHITECTURES[machine or os.uname().machine]
+    refuse = _op(_RETURN, _ERRNO | errno.EPERM)
+    program = [_op(_LOAD, _NUMBER)]
+    for numbers in _DENIED_IN_CELLS.values():
+        program += [_op(_EQUAL, numbers[column], 0, 1), refuse]
+    # a process may change only its own limits
+    program += [_op(_EQUAL, _PRLIMIT[column], 0, 3), _op(_LOAD, _ARGUMENT), _op(_EQUAL, 0, 1, 0), refuse]
+    # other types of pairs can send to any address
+    program += [_op(_LOAD, _NUMBER), _op(_EQUAL, _SOCKETPAIR[column], 0, 4), _op(_LOAD, _SECOND_ARGUMENT)]
+    program += [_op(_AND, _SOCKET_TYPE), _op(_EQUAL, socket.SOCK_STREAM, 1, 0), refuse]
+    return b"".join(program) + common
 
 
 def _op(code: int, value: int, if_true: int = 0, if_false: int = 0) -> bytes:

@@ -11,8 +11,8 @@ from contextlib import suppress
 from pathlib import Path
 from types import TracebackType
 
+from polyshare.domain.log_tail import END_BYTES, omission
 from polyshare.domain.progress_bars import Screen
-from polyshare.domain.training_log import END_BYTES, omission
 
 _TAIL = 16 * 1024  # bytes shown while it runs
 _RATE = 8 * 1024**2  # bytes read per second after the head is full, so that endless output uses little CPU

@@ -8,7 +8,7 @@ import stat
 import tempfile
 import time
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -145,7 +145,14 @@ def remove(folder: Path) -> None:
     """
     if not os.path.lexists(folder):
         return
-    try:
+    empty(folder)
+    with _removing(folder):
+        os.rmdir(folder)
+
+
+def empty(folder: Path) -> None:
+    """As `remove`, but the folder itself stays, as a mount point must."""
+    with _removing(folder):
         top = _opened(str(folder))
         try:
             names = _emptied(top, top)
@@ -158,7 +165,12 @@ def remove(folder: Path) -> None:
                 os.rmdir(name, dir_fd=top)
         finally:
             os.close(top)
-        os.rmdir(folder)
+
+
+@contextmanager
+def _removing(folder: Path) -> Iterator[None]:
+    try:
+        yield
     except OSError as error:
         raise Unavailable(f"{folder} could not be removed ({error}): remove it by hand") from error
 
@@ -183,7 +195,8 @@ def _opened(name: str, within: int | None = None) -> int:
     """A descriptor of a folder, which becomes readable and writable. Raises OSError for links."""
     found = os.open(name, os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC, dir_fd=within)
     try:
-        os.chmod(f"/proc/self/fd/{found}", 0o700)
+        with suppress(PermissionError):  # a kubelet's folders belong to root, and are open to all
+            os.chmod(f"/proc/self/fd/{found}", 0o700)
         return os.open(f"/proc/self/fd/{found}", os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     finally:
         os.close(found)

@@ -41,6 +41,7 @@ class Watched:
     folders: tuple[Path, ...]  # all folders that it can write to
     grace_seconds: float = 0  # see Run
     terminate: Callable[[list[int]], None] = terminate  # sends SIGTERM; it gets the processes that handle it
+    samples_memory: bool = True  # False in a pod, where the kernel and the kubelet decide
 
 
 def supervise(watched: Watched, run: Run, *, cancelled: Callable[[], bool], on_log: Callable[[str], None]) -> Finished:
@@ -99,7 +100,7 @@ class _Usage:
     """Samples a job's processes and folders. Files are counted in a thread, so memory is watched meanwhile."""
 
     def __init__(self, watched: Watched, limits: Limits, pool: ThreadPoolExecutor) -> None:
-        self.processes = _Processes(limits)
+        self.processes = _Processes(limits, samples_memory=watched.samples_memory)
         self.disk = scratch.Meter(watched.folders, limits)
         self._watched, self._pool = watched, pool
         self._counting: Future[Verdict | None] | None = None
@@ -153,8 +154,9 @@ class _Interruption:
 class _Processes:
     """Checks a job's memory and tasks against its limits repeatedly. Address space that is only reserved is free."""
 
-    def __init__(self, limits: Limits) -> None:
+    def __init__(self, limits: Limits, *, samples_memory: bool) -> None:
         self._limits, self._sampler = limits, Sampler()
+        self._samples_memory = samples_memory
         self._pace = Pace(limits.memory_bytes, limits.processes, pause=0.5)
         self.seen = ResourceSample()
 
@@ -167,6 +169,9 @@ class _Processes:
         seen = self.seen = self.seen.then(self._sampler.sample(first))
         if seen.tasks > limits.processes:
             return Verdict("processes", f"it had {seen.tasks} processes and threads; the limit is {limits.processes}")
+        if not self._samples_memory:
+            self._pace.record(time.thread_time() - begun, 0, seen.tasks)
+            return None
         memory = seen.memory + shared_memory(first)
         if memory > limits.memory_bytes:  # shared pages may have been counted several times
             memory = shared_memory(first, seen.pids) + seen.confirm()  # in this order, for processes that are ending

@@ -1,4 +1,4 @@
-"""`python -m polyshare.stack.doctor`: checks database, store and ledger from a pod with the functions' settings.
+"""`python -m polyshare.stack.doctor`: checks the servers and the jobs' shape from a pod with the functions' settings.
 
 It prints each finding as a line of JSON, and then {"well": …}. The exit code is 1 if there is a problem.
 """
@@ -8,8 +8,10 @@ from __future__ import annotations
 import argparse
 import os
 import sys
+from collections.abc import Iterable
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, replace
+from itertools import chain
 
 import msgspec
 
@@ -18,6 +20,8 @@ from polyshare.catalogue.network_policy import wait_for_network_policy
 from polyshare.settings import Settings
 from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.cluster_state import buckets, examine_state
+from polyshare.stack.doctor.job_shape import check_shape
+from polyshare.stack.doctor.machine import Finding
 from polyshare.store.probe import Service
 
 
@@ -46,7 +50,11 @@ def main(arguments: list[str]) -> int:
 
     servers = DirectServers(Settings.read(os.environ), options.namespace)
     wait_for_network_policy(servers.settings.database)
-    findings = attempt("buckets", buckets(servers)) if options.only_store else examine_state(servers)
+    findings: Iterable[Finding]
+    if options.only_store:
+        findings = attempt("buckets", buckets(servers))
+    else:
+        findings = chain([check_shape()], examine_state(servers))
     well = True
     for finding in findings:
         _print(finding)

@@ -155,7 +155,7 @@ def _templates(seen: EarlierResults) -> Iterator[Finding]:
     namespace = _jobs_namespace(seen)
     names = {template["metadata"]["name"] for template in seen.cluster.at(namespace).list(_WORKFLOW_TEMPLATES)}
     for name in _TEMPLATES:
-        advice = f"kubectl -n {namespace} apply -f infra/workflows/{name.removeprefix('polyshare-')}.yaml"
+        advice = f"kubectl -n {namespace} apply -f infra/workflows"
         yield Finding(
             f"workflow template {name}", name in names, "exists" if name in names else "does not exist", advice
         )

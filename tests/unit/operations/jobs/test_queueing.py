@@ -80,3 +80,10 @@ def test_on_a_cluster_trainings_with_gpus_have_places_of_their_own(database):
     (plain,) = submit(world, 1)
     assert sorted(status(world, model).position for model in with_gpus) == [1, 2]
     assert status(world, plain).position == 1
+
+
+def test_a_job_whose_pod_cannot_start_shows_why(world):
+    (model,) = submit(world, 1)
+    world.runner.state = lambda _: RunnerState(RunState.RUNNING, "no node can take it")
+    later(world, 6)
+    assert status(world, model).log_tail == "waiting: no node can take it\n"

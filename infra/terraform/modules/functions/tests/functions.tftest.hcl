@@ -142,6 +142,13 @@ run "anchor_is_one_instance_for_many_requests" {
   command = plan
 
   assert {
+    condition = alltrue([
+      for name in ["run_job", "complete_job", "translate"] :
+      output.manifests["service/${name}"].spec.template.metadata.annotations["autoscaling.knative.dev/min-scale"] == "1"
+    ])
+    error_message = "A job would wait for a cold start."
+  }
+  assert {
     condition = (
       output.manifests["service/anchor"].spec.template.metadata.annotations["autoscaling.knative.dev/min-scale"] == "1" &&
       output.manifests["service/anchor"].spec.template.metadata.annotations["autoscaling.knative.dev/max-scale"] == "1" &&

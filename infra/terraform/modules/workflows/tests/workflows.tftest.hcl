@@ -93,6 +93,13 @@ run "each_queue_has_a_limit_and_waiting_steps_have_a_low_priority" {
     )
     error_message = "The steps don't get the PriorityClass."
   }
+  assert {
+    condition = contains(
+      output.manifests["workflowtemplate/polyshare-translate"].spec.arguments.parameters,
+      { name = "placed-priority", value = output.manifests["priority/placed"].metadata.name },
+    ) && output.manifests["priority/placed"].preemptionPolicy == "Never"
+    error_message = "A run does not get the room that was held for it, or could evict other pods."
+  }
 }
 
 run "a_limit_of_zero_is_refused" {

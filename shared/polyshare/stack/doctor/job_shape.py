@@ -1,0 +1,19 @@
+"""Says in which pods a cluster's jobs run. It runs in a pod, whose node stands for all."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+
+from polyshare.sandbox.isolation import cell
+from polyshare.stack.doctor.machine import Finding
+
+_WHAT = "shape of jobs"
+_TRIAL = f"import {cell.__name__} as cell; cell.close_network()"
+
+
+def check_shape() -> Finding:
+    if subprocess.run([sys.executable, "-c", _TRIAL], capture_output=True, check=False).returncode:
+        found = "closed pods for all jobs, which start more slowly, because a node refuses the filter of cells"
+        return Finding(_WHAT, True, found, "use nodes whose containers may install a seccomp filter", warning=True)
+    return Finding(_WHAT, True, "one pod with cells; closed pods for users' programs, GPUs and trainings in Kueue")
