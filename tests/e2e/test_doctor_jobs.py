@@ -17,11 +17,11 @@ def test_each_job_is_a_finding(stack: Machine) -> None:
     command = ("doctor", "--cluster", "--namespace", "fn-doctor", "--end-to-end", "--json")
     with cluster_api.api_server(answers, stack.home) as kubeconfig:
         done = stack.polyshare(*command, expect=1, timeout=3600, environ={"KUBECONFIG": str(kubeconfig)})
-    *_, dataset, training, translation, gpu = json.loads(done.stdout)["findings"]
+    *_, dataset, training, translation, program, gpu = json.loads(done.stdout)["findings"]
     assert "is registered and verified" in dataset["found"]
     assert "is trained and verified" in training["found"]
     assert "is translated and verified" in translation["found"]
-    assert all(finding["well"] for finding in (dataset, training, translation))
+    assert all(finding["well"] for finding in (dataset, training, translation, program))
     assert (gpu["what"], gpu["well"]) == ("end to end: GPU training", bool(gpus()))
     assert gpu["well"] or "GPU" in gpu["found"]
 

@@ -14,6 +14,8 @@ def test_doctor_trains_and_translates(user: User) -> None:
     found = {finding["what"]: finding["found"] for finding in report["findings"]}
     assert "is trained and verified" in found["end to end: training"]
     assert "is translated and verified" in found["end to end: translation"]
+    assert "is trained and verified" in found["end to end: own program"]
+    assert found["shape of jobs"].startswith("one pod with cells")
     assert found["NetworkPolicy steps"].startswith("allows the API server")
 
 

@@ -40,6 +40,16 @@ def test_the_release_gets_data(user, progress, checkout, monkeypatch):
     kubectl("-n", NAMESPACE, "delete", "secret", "polyshare-ledger-owner")  # as the guide advises
 
 
+def test_the_release_starts_more_jobs_than_its_queue_admits(user, image, progress, checkout, monkeypatch):
+    """The first ones run during the upgrade, and the last one waits with the release's template."""
+    monkeypatch.setitem(user.environ, "PYTHONPATH", f"{user.environ['PYTHONPATH']}:{checkout / 'shared'}")
+    train = "model", "add", "--dataset", "acme/digits", "--image"
+    long = user.json(*train, image, "--no-translate", "--param", "seconds=420")["id"]
+    wait(lambda: "epoch at" in user.status(long)["log_tail"], 300)
+    others = [user.json(*train, "uv:sklearn", "--param", f"seed={seed}")["id"] for seed in range(10, 14)]
+    progress.set("running", [long, *others])
+
+
 def test_each_apply_takes_one_step_of_knative(deployment, user, figures):
     deployment.use(ROOT)
     while True:
@@ -50,6 +60,15 @@ def test_each_apply_takes_one_step_of_knative(deployment, user, figures):
             break
         assert installed_knative() == before + 1
     assert deployment.is_as_planned()
+
+
+def test_the_jobs_of_the_release_finish(user, progress):
+    long, *others = progress.get("running")
+    for model in (long, *others):
+        user.finished(model, "trained")
+    assert user.status(long)["attempt"] == 1
+    for model in others:
+        user.finished(wait(lambda model=model: user.status(model).get("translation"), 120), "translated")
 
 
 def test_all_assets_are_kept(user, progress):

@@ -305,7 +305,7 @@ class Attempt:
         return BASE + channel
 
     def _new_record(self) -> RunRecord:
-        cores = len(self.place.cores_for(self.limits.cpus)) or None
+        cores = len(self.place.cores_for(self.limits.cpus) or os.sched_getaffinity(0))
         machine = environment.machine_class(self.limits.cpus, cores, with_gpus=bool(self.place.gpus))
         return RunRecord(
             self.job.id,

@@ -18,29 +18,37 @@ from polyshare.stack.doctor.machine import Finding
 
 _JOB_SECONDS = 1800  # a new node first pulls several GB for uv:torch
 _ROWS = 200
+_PROGRAM = 'import os, pathlib\npathlib.Path(os.environ["SM_MODEL_DIR"], "model.txt").write_text("trained")\n'
 
 
 def run_jobs(client: Client, say: Callable[[str], None], *, gpu: bool) -> Iterator[Finding]:
-    """Register a dataset, train a model and translate it; with `gpu`, also train on a GPU. `say` shows progress."""
+    """Register a dataset, train a model and translate it, and run a program, which has other pods.
+
+    With `gpu`, also train on a GPU. `say` shows progress.
+    """
     prefix = f"doctor-{secrets.token_hex(4)}"
     steps = _Steps(client, say)
     dataset = yield from steps.run("dataset", lambda: _add_dataset(client, f"{prefix}-data"))
     if dataset is None:
         return
 
-    def train(image: str, name: str, gpus: int | None) -> api.Registered:
+    def train(image: str, name: str, gpus: int | None = None, source: str | None = None) -> api.Registered:
         return client.add_model(
             dataset=dataset,
             image=image,
             name=f"{prefix}-{name}",
             gpus=gpus,
+            source=source,
             visibility=Visibility.PRIVATE,
             translate=False,
         )
 
-    model = yield from steps.run("training", lambda: train("uv:sklearn", "cpu", None))
+    model = yield from steps.run("training", lambda: train("uv:sklearn", "cpu"))
     if model is not None:
         yield from steps.run("translation", lambda: client.translate(model))
+    with tempfile.TemporaryDirectory(prefix="polyshare-") as source:
+        Path(source, "train.py").write_text(_PROGRAM)
+        yield from steps.run("own program", lambda: train("uv:sklearn", "program", source=source))
     if gpu:
         yield from steps.run("GPU training", lambda: train("uv:torch", "gpu", 1))
 
