@@ -95,7 +95,7 @@ items:
         securityContext:
           {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
         resources:
-          requests: {cpu: 100m, memory: 128Mi}
+          requests: {cpu: 50m, memory: 128Mi}            # little, because a step mostly waits beside its run
           limits: {cpu: "2", memory: 1Gi}
         volumeMounts:
         - &job {name: job, mountPath: /run/polyshare, readOnly: true}

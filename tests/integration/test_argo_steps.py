@@ -209,6 +209,17 @@ def test_a_job_behind_other_work_gives_up_its_turn_but_never_fails(kube, platfor
     assert job.id not in platform.completions
 
 
+def test_a_training_whose_node_was_taken_goes_back_to_the_queue(kube, platform, tmp_path, monkeypatch):
+    monkeypatch.setattr(following, "_GROWTH", 0.0)
+    run(kube, running(), name="other")
+    kube.objects["pods", "other-x"]["metadata"]["labels"]["polyshare.runs"] = "closed"
+    workflow = Workflow(kube, job_of(platform), tmp_path, patience=1800)
+    workflow.start()
+    run(kube, {"phase": "Pending", **condition("PodScheduled", "False", BUSY)})
+    with pytest.raises(Disrupted, match=GIVES_UP_TURN):
+        workflow.step().perform()
+
+
 def test_a_run_behind_our_own_runs_keeps_its_turn(kube, tmp_path):
     run(kube, running(), name="other")
     kube.objects["pods", "other-x"]["metadata"]["labels"]["polyshare.runs"] = "cells"

@@ -79,10 +79,10 @@ variable "destinations" {
 }
 
 variable "quota" {
-  description = "ResourceQuota of all jobs, and default requests of containers."
+  description = "ResourceQuota of all jobs, and default requests of containers, which only Argo's own lack."
   type = object({
     hard            = optional(map(string), { "count/workflows.argoproj.io" = "5000", "pods" = "500", "persistentvolumeclaims" = "200" })
-    default_request = optional(map(string), { cpu = "100m", memory = "128Mi" })
+    default_request = optional(map(string), { cpu = "10m", memory = "128Mi" })
     default_limit   = optional(map(string), { memory = "2Gi" })
   })
   default  = {}

@@ -96,6 +96,7 @@ class ClosedTraining:
                     on_log=reporter.say,
                     on_wait=reporter.wait,
                     on_stage=reporter.stage,
+                    may_move=True,
                     images=self._cluster.images,
                     stopping=reporter.stopping.is_set,
                 )

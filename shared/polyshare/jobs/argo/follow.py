@@ -69,6 +69,7 @@ def follow(
     on_stage: Callable[[str], None] = ignore_log,
     is_bound: bool = True,
     has_fitted: bool = False,
+    may_move: bool = False,
     images: str = "",
     stopping: Callable[[], bool] = never,
 ) -> PodOutcome:
@@ -85,8 +86,10 @@ def follow(
 
     A run that `is_bound` to the zone of its volume is disrupted instead if it gets no node: another zone may have room.
     A run that `has_fitted` a node in an earlier attempt is never too large: that node may return.
+    A run that `may_move` waits only a minute for other work on its node, because the next attempt can use any node.
     """
-    watch = _Watch(api, name, limits, patience, on_wait, on_log, on_stage, is_bound, has_fitted, images, stopping)
+    reports = on_wait, on_log, on_stage
+    watch = _Watch(api, name, limits, patience, *reports, is_bound, has_fitted, may_move, images, stopping)
     answered = time.monotonic()
     while not cancelled():
         try:
@@ -115,6 +118,7 @@ class _Watch:
     on_stage: Callable[[str], None]
     is_bound: bool
     has_fitted: bool
+    may_move: bool
     images: str
     stopping: Callable[[], bool]
     since: float = field(default_factory=time.monotonic)
@@ -180,6 +184,8 @@ class _Watch:
                 return True
             if pod["metadata"]["name"] in with_new_node:
                 return False
+        if self.may_move and problem.is_busy and self.seconds() > _GROWTH:
+            return True
         if self.seconds() <= self.patience:
             return False
         if problem.is_busy and self.api.list(PODS, RUNS, "status.phase=Running", metadata=True):

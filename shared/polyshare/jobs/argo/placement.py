@@ -20,7 +20,7 @@ from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared, Run
 from polyshare.waiting import wait_until
 
-_STEP = {"cpu": "200m", "memory": "256Mi"}  # what a step's pod requests, with Argo's container
+_STEP = {"cpu": "60m", "memory": "256Mi"}  # what a step's pod requests, with Argo's container
 _SMALL = Limits()
 _HOLD = 300  # seconds at most, so that no GPU waits for a large download
 _HOLDS = f"import signal, sys, time; signal.signal(signal.SIGTERM, lambda *_: sys.exit()); time.sleep({_HOLD})"
