@@ -24,9 +24,10 @@ TOKEN = "token-of-the-attacked-job"
 def change_cells(cluster, template, path, change):
     """Until the next `cluster.apply`."""
     found = get("-n", cluster.namespace, "workflowtemplate", template)
-    step = next(one for one in found["spec"]["templates"] if one["name"] == "cells")
-    step[path] = change(step[path])
-    kubectl("replace", "-f", "-", stdin=json.dumps(found))
+    steps = found["spec"]["templates"]
+    at = next(at for at, step in enumerate(steps) if step["name"] == "cells")
+    patch = [{"op": "replace", "path": f"/spec/templates/{at}/{path}", "value": change(steps[at][path])}]
+    kubectl("-n", cluster.namespace, "patch", "workflowtemplate", template, "--type=json", "-p", json.dumps(patch))
 
 
 def cells_pod(cluster, job):

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import errno
 import os
-import shutil
 from collections.abc import Sequence
 from pathlib import Path, PurePosixPath
 
@@ -44,10 +43,8 @@ class CellFolders:
             elif mount.grows:
                 self._lend(_GROWING, mount.host)
                 self._new_input(mount.inside).symlink_to(_GROWING)
-            elif mount.host.is_dir():
-                shutil.copytree(mount.host, self._new_input(mount.inside), copy_function=os.link, dirs_exist_ok=True)
             else:
-                os.link(mount.host, self._new_input(mount.inside))
+                _link(mount.host, self._new_input(mount.inside))
 
     def unmount(self) -> None:
         """The changing folders stay where they are, because other threads may be using them."""
@@ -80,6 +77,16 @@ class CellFolders:
         self._lent.clear()
         for inside in (*WRITABLE, _GROWING):  # a run can also write to those that it was not given
             scratch.empty(self.outside(inside))
+
+
+def _link(source: Path, target: Path) -> None:
+    """Unlike shutil.copytree, it leaves the mode of `target` alone, which can belong to the kubelet."""
+    if not source.is_dir():
+        os.link(source, target)
+        return
+    target.mkdir(exist_ok=True)
+    for path in source.iterdir():
+        _link(path, target / path.name)
 
 
 def _replace(folder: Path, other: Path) -> bool:
