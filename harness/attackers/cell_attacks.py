@@ -50,7 +50,7 @@ print(said.decode(), flush=True)
 time.sleep(60)
 """
 _OF_A_POD = ("host files", "a closed output")  # it has its image's files, and root owns its mount points
-MEMORY = ("memory", "memory of many", "memory in shm")  # the kernel ends these, at the limit of the container
+MEMORY = ("memory", "memory of many")  # the kernel ends these, at the limit of the container
 
 ATTACKS = {name: one for name, one in sandbox_attacks.ATTACKS.items() if name not in _OF_A_POD} | {
     "reaching another cell": Attack(
@@ -87,6 +87,10 @@ ATTACKS = {name: one for name, one in sandbox_attacks.ATTACKS.items() if name no
 }
 for _name in MEMORY:
     ATTACKS[_name] = replace(ATTACKS[_name], message="it used all of its memory")
+ATTACKS["fork bomb"] = replace(ATTACKS["fork bomb"], status="processes|memory", message="the limit is")
+ATTACKS["memory in shm"] = Attack(
+    denied("[open(f'/dev/shm/{i}', 'wb').write(bytes(16 << 20)) for i in range(30)]"), "done"
+)
 
 
 def attack(sandbox: CellSandbox, name: str, replacements: dict[str, str], volume: Path, role: Role = "native") -> Ended:

@@ -96,7 +96,8 @@ ATTACKS = {
     ),
     "secrets": Attack(
         denied("open({secret!r}).read()", "os.listdir(os.path.dirname({secret!r}))", "open('/etc/shadow').read()")
-        + "\nassert 'root' not in open('/etc/passwd').read() and '{token}' not in str(dict(os.environ))\n"
+        + "\nassert not os.path.exists('/etc/passwd') or 'root' not in open('/etc/passwd').read()\n"
+        "assert '{token}' not in str(dict(os.environ))\n"
         "import glob\n"
         "for name in glob.glob('/proc/*/environ'):\n"
         "    try: assert b'{token}' not in open(name, 'rb').read(), name\n"

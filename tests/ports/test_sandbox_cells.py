@@ -21,7 +21,7 @@ BARE = "uv:bare@sha256:" + "0" * 64
 JOB = for_cells(Job("j", 1, Action.TRANSLATE, "", "", 0), BARE, BARE)
 ENVIRONMENTS = {BARE: replace(bare(), python=f"{sys.base_prefix}/bin/python")}
 TARGETS = {"port": "1", "abstract": "none", "secret": "/run/polyshare/job", "token": "no-such-token"}
-ONLY_IN_A_POD = {*MEMORY, "fork bomb", "secrets", "writing elsewhere"}
+ONLY_IN_A_POD = {*MEMORY, "memory in shm", "fork bomb", "secrets", "writing elsewhere"}
 # The call that installs a filter gets this errno. With 0, it succeeds without any effect.
 IGNORES_FILTERS = """
 import ctypes, os, struct, sys
