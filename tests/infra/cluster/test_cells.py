@@ -10,10 +10,12 @@ from harness.attackers.sandbox_attacks import LIMITS, Ended, check
 from harness.cluster.cells import for_cells
 from harness.cluster.environments import push
 from harness.cluster.world import get, kubectl, wait
+from harness.paths import ROOT
 from polyshare.domain.assets import Action
 from polyshare.domain.job import Job
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.jobs.argo.runner import ArgoRunner
+from polyshare.sandbox.definitions import translator_of
 
 pytestmark = pytest.mark.timeout(1200)
 
@@ -79,9 +81,9 @@ def train(cluster, cluster_stack):
     return started
 
 
-def sandbox_of(cluster_stack, model):
-    status = cluster_stack.until(model, "trained", "failed", seconds=500)
-    assert status["state"] == "trained", status
+def sandbox_of(cluster_stack, model, state="trained"):
+    status = cluster_stack.until(model, state, "failed", seconds=900)
+    assert status["state"] == state, status
     wait(lambda: cluster_stack.status(model).get("finished"))
     cluster_stack.polyshare("fetch", model, "-o", model)
     document = (cluster_stack.home / model / "polyshare.json").read_text()
@@ -132,3 +134,15 @@ def test_cells_that_fit_no_node_end_with_the_advice_of_closed_pods(cluster_stack
     model, _ = train("--memory", "900G")
     wait(lambda: "Insufficient memory" in cluster_stack.status(model)["log_tail"], 120)
     assert "Try a --memory below" in cluster_stack.until(model, "failed", seconds=500)["reason"]
+
+
+@pytest.mark.timeout(3600)
+@pytest.mark.parametrize("framework", ["sklearn", "boosting", "torch", "tensorflow", "jax"])
+def test_a_model_of_each_framework_is_trained_and_translated(cluster, cluster_stack, framework):
+    for name in (framework, translator_of(framework), "gate"):
+        push(cluster, name)
+    dataset = cluster_stack.json("dataset", "add", str(ROOT / "examples/digits"))["id"]
+    model = cluster_stack.json("model", "add", "--dataset", dataset, "--image", f"uv:{framework}")["id"]
+    assert sandbox_of(cluster_stack, model) == "kubernetes cell"
+    translation = cluster_stack.json("translate", model)["id"]
+    assert sandbox_of(cluster_stack, translation, "translated") == "kubernetes cell"

@@ -7,6 +7,7 @@ import subprocess
 from pathlib import Path
 
 import numpy as np
+import pytest
 
 from harness import contract
 from harness.cluster.world import kubectl, wait
@@ -85,15 +86,18 @@ def test_imported_onnx_file_is_translated(user: User) -> None:
     user.finished(user.json("translate", model)["id"], "translated")
 
 
-def test_imported_transformers_model_is_translated(user: User) -> None:
-    folder = user.home / "hub"
-    download = BIN / "hf", "download", "cross-encoder/ms-marco-MiniLM-L6-v2", "--local-dir", folder
+@pytest.mark.parametrize("name", ["cross-encoder/ms-marco-MiniLM-L6-v2", "google-bert/bert-base-uncased"])
+def test_imported_transformers_model_is_translated_in_cells(user: User, name: str) -> None:
+    """The second has 440 MB, so its pod gets a volume."""
+    folder = user.home / name
+    download = BIN / "hf", "download", name, "--local-dir", folder
     files = "config.json", "tokenizer.json", "tokenizer_config.json", "model.safetensors"
     subprocess.run([*download, *files], env=ENVIRON, check=True, timeout=600)
     model = user.json("model", "import", str(folder))["id"]
     translation = user.json("translate", model)["id"]
     user.finished(translation, "translated")
     assert (user.home / f"fetched-{translation}/tokenizer.json").is_file()
+    assert "kubernetes cell" in (user.home / f"fetched-{translation}/polyshare.json").read_text()
 
 
 def test_a_missing_environment_is_refused_with_its_command(user: User, deployment: Deployment) -> None:

@@ -40,8 +40,9 @@ def test_the_release_gets_data(user, progress, checkout, monkeypatch):
     kubectl("-n", NAMESPACE, "delete", "secret", "polyshare-ledger-owner")  # as the guide advises
 
 
-def test_the_release_starts_more_jobs_than_its_queue_admits(user, image, progress, checkout, monkeypatch):
+def test_the_release_starts_more_jobs_than_its_queue_admits(deployment, user, image, progress, checkout, monkeypatch):
     """The first ones run during the upgrade, and the last one waits with the release's template."""
+    deployment.use(ROOT)  # which builds the images, and takes longer than the jobs
     monkeypatch.setitem(user.environ, "PYTHONPATH", f"{user.environ['PYTHONPATH']}:{checkout / 'shared'}")
     train = "model", "add", "--dataset", "acme/digits", "--image"
     long = user.json(*train, image, "--no-translate", "--param", "seconds=420")["id"]
