@@ -26,8 +26,12 @@ from polyshare.sandbox.run import Prepared
 
 
 def for_cells(job: Job, *environments: str, volume: int = 1, limits: Limits | None = None) -> Job:
-    """The job with what the registry tells its runner."""
-    requires = {"own_environments": " ".join(environments), "gpus": "0", "volume": str(volume)}
+    """The job with what the registry tells its runner. A translation's second environment is the gate's."""
+    own, gate = environments[0], environments[-1]
+    runs = (
+        {"converter": own, "native": own, "gate": gate, "answers": gate} if job.action == "translate" else {"main": own}
+    )
+    requires = {"own_runs": json.dumps(runs), "gpus": "0", "volume": str(volume)}
     return replace(job, requires={**requires, "limits": json.dumps((limits or Limits()).to_json())})
 
 

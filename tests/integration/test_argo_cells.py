@@ -72,7 +72,7 @@ def test_only_a_first_attempt_with_our_own_programs_and_no_gpu_has_cells():
     job = job_of()
     assert cell_pod.cells_of(job) == {"main": f"<images>sklearn:{'0' * 32}"}
     assert not cell_pod.cells_of(replace(job, attempt=2))
-    for change in ({"gpus": "1"}, {"own_environments": ""}):
+    for change in ({"gpus": "1"}, {"own_runs": "{}"}):
         assert not cell_pod.cells_of(replace(job, requires={**job.requires, **change}))
 
 

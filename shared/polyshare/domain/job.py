@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import enum
+import json
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Protocol
+from typing import Literal, Protocol
 
 from polyshare.domain.assets import Action
 
 PLAIN_PROCESS = "a process without namespaces"  # the name of the weakest sandbox, in run records
 NO_ROOM = "other work leaves no room for it"  # in the last message of an attempt that gives up its turn
 PERSONAL_USER = "me"  # the user who has started an embedded registry
+Role = Literal["main", "converter", "native", "gate", "answers"]  # of a run; a translation has the last four
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,7 +30,7 @@ class Job:
     """Of the runner: organisation (they take turns), backlog (its earlier unfinished jobs of this action), most_jobs
     and most_gpus (that it may use at a time), gpus, gpu_type, cuda ("13" if its GPUs must support that version), cpus
     (if requested) or useful_cpus (for its inputs), volume (bytes for inputs and outputs), limits (JSON, as on a
-    cluster), own_environments, translated_trainer, and on a personal registry trusted and imported."""
+    cluster), own_runs, translated_trainer, and on a personal registry trusted and imported."""
 
     @property
     def is_trusted(self) -> bool:
@@ -41,9 +43,9 @@ class Job:
         return self.requires.get("imported", "").split()
 
     @property
-    def own_environments(self) -> list[str]:
-        """The pinned environments of a job that starts only polyshare's programs; a translation's gate is last."""
-        return self.requires.get("own_environments", "").split()
+    def own_runs(self) -> dict[Role, str]:
+        """If the job starts only polyshare's programs: the pinned environment for each role of its runs."""
+        return dict(json.loads(self.requires.get("own_runs", "{}")))
 
     @property
     def translated_trainer(self) -> str:

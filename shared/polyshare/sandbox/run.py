@@ -12,10 +12,13 @@ import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Literal, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol
 
 from polyshare.errors import Unavailable
 from polyshare.sandbox.limits import Limits
+
+if TYPE_CHECKING:
+    from polyshare.domain.job import Role
 
 ENVIRONMENT = "/opt/polyshare/environment"  # the Python environment, in the sandbox
 PROGRAMS = "/opt/polyshare/programs"  # the environment's programs, in the sandbox: train.py, translate.py, …
@@ -23,7 +26,6 @@ HOME = "/home/job"
 NO_GPUS = {"NVIDIA_VISIBLE_DEVICES": "void"}  # images such as PyTorch's set it to all, which NVIDIA's runtime obeys
 NO_TELEMETRY = {"ORT_DISABLE_TELEMETRY": "1"}  # of ONNX Runtime, which converters and users' code import too
 
-Role = Literal["main", "converter", "native", "gate", "answers"]  # a translation has the last four
 Status = Literal["done", "failed", "time", "memory", "disk", "files", "processes", "cancelled"]
 
 

@@ -10,9 +10,10 @@ from typing import Protocol, TypeVar
 
 import msgspec
 
+from polyshare.domain.job import Role
 from polyshare.errors import Invalid, PolyshareError, printable
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import NO_TELEMETRY, PROGRAMS, Finished, Mount, Prepared, Role, Run, never
+from polyshare.sandbox.run import NO_TELEMETRY, PROGRAMS, Finished, Mount, Prepared, Run, never
 from polyshare.toolkit.reports import MESSAGES, Line, Topic
 from polyshare.translation import certify, model_search, untrusted_files
 from polyshare.translation.dialogue import Dialogue

@@ -5,14 +5,13 @@ from __future__ import annotations
 import json
 from typing import Any
 
-from polyshare.domain.assets import Action
-from polyshare.domain.job import Job
+from polyshare.domain.job import Job, Role
 from polyshare.jobs.argo.images import EnvironmentImage
 from polyshare.jobs.argo.pod import claim_spec, cpu_request, unprivileged
 from polyshare.sandbox.isolation import cell
 from polyshare.sandbox.isolation.cell_folders import READ_ONLY, WRITABLE
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import NO_GPUS, Role
+from polyshare.sandbox.run import NO_GPUS
 
 CELLS = "cells"  # the folder of the job's volume with those of the cells
 IMAGES = "<images>"  # the template replaces this with its prefix of the environments' images
@@ -33,12 +32,9 @@ def cells_of(job: Job) -> dict[Role, str]:
 
     A later attempt has closed pods too, because the cells may be the reason why the first one was lost.
     """
-    if not job.own_environments or int(job.requires["gpus"]) or job.attempt > 1:
+    if int(job.requires.get("gpus", 0)) or job.attempt > 1:
         return {}
-    own, *gate = (str(EnvironmentImage.of(reference, IMAGES)) for reference in job.own_environments)
-    if job.action == Action.TRANSLATE:
-        return {"converter": own, "native": own, "gate": gate[0], "answers": gate[0]}
-    return {"main": own}
+    return {role: str(EnvironmentImage.of(reference, IMAGES)) for role, reference in job.own_runs.items()}
 
 
 def patch_of(job: Job, cells: dict[Role, str], volume_class: str) -> dict[str, Any]:

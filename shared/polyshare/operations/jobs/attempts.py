@@ -22,6 +22,7 @@ from polyshare.context import Ports
 from polyshare.domain.assets import Action, Kind, State
 from polyshare.domain.channels import PACKAGES
 from polyshare.domain.job import Job as Attempt
+from polyshare.domain.job import Role
 from polyshare.domain.job_request import TRAINING_SCHEMA, TRANSLATION_SCHEMA, trained_by
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Erased, Forbidden, Unavailable
@@ -185,7 +186,7 @@ def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset
         "gpu_type": training.get("gpu_type", "") if training else "",
         "volume": str(copies * inputs + count * _BYTES_PER_FILE + limits.disk_bytes),
         "limits": json.dumps(limits.to_json()),
-        "own_environments": " ".join(_own_environments(asset)),
+        "own_runs": json.dumps(_own_runs(asset)),
     }
     if backlog := _backlog(connection, row, asset):
         needs["backlog"] = str(backlog)
@@ -203,15 +204,20 @@ def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset
     return needs
 
 
-def _own_environments(asset: Asset) -> list[str]:
+def _own_runs(asset: Asset) -> dict[Role, str]:
+    """See domain.job.Job."""
     request = asset.job_request
     if request is None:
-        return []
-    if request["schema"] == TRANSLATION_SCHEMA:
-        return [request["environment"], request["gate"]]
+        return {}
+    own = request["environment"]
     if request["schema"] == TRAINING_SCHEMA and trained_by(request) != "trainer":
-        return []
-    return [request["environment"]]
+        return {}
+    if request["schema"] != TRANSLATION_SCHEMA:
+        return {"main": own}
+    runs: dict[Role, str] = {"converter": own, "native": own, "gate": request["gate"]}
+    if request.get("trained_by") != "trainer" or request.get("example"):  # a built-in trainer leaves no examples
+        runs["answers"] = request["gate"]
+    return runs
 
 
 def _backlog(connection: sa.Connection, row: JobRow, asset: Asset) -> int:

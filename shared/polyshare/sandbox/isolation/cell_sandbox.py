@@ -58,6 +58,8 @@ class CellSandbox:
         on_wait: Callable[[str], None] = ignore_log,
     ) -> Finished:
         """See run.Sandbox. It waits for the previous run of the same role to end."""
+        if run.role not in self._cells:
+            raise Unavailable(f"the pod has no cell for the role {run.role}")
         return self._cells[run.role].run(run, cancelled, on_log)
 
 

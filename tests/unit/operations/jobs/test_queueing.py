@@ -1,5 +1,7 @@
 """Waiting behind other jobs costs no attempt, and its reason is shown."""
 
+import pytest
+
 from harness.worlds.world import ADMIN, ALICE, CAROL, World
 from polyshare.domain.job import RunnerState, RunState
 from polyshare.jobs.argo import queues
@@ -87,3 +89,19 @@ def test_a_job_whose_pod_cannot_start_shows_why(world):
     world.runner.state = lambda _: RunnerState(RunState.RUNNING, "no node can take it")
     later(world, 6)
     assert status(world, model).log_tail == "waiting: no node can take it\n"
+
+
+@pytest.mark.parametrize(
+    ("options", "of_training", "of_translation"),
+    [
+        ({}, ["main"], ["converter", "native", "gate"]),
+        ({"source": {"train.py": b""}}, [], ["converter", "native", "gate", "answers"]),
+    ],
+)
+def test_the_runner_learns_which_runs_are_our_own(world, options, of_training, of_translation):
+    world.model(world.dataset().id, image="uv:sklearn", parameters={"framework": "sklearn"}, **options)
+    for roles in (of_training, of_translation):
+        world.deliver()
+        (job,) = world.runner.queue.values()
+        assert list(job.own_runs) == roles
+        world.runner.run_next()
