@@ -61,15 +61,14 @@ def test_a_cancelled_training_is_resumed(user, train):
 
 
 @needs_spare_node
-def test_a_training_waits_for_the_disk_of_a_drained_node(user, deployment, train, figures):
+def test_a_drained_training_uploads_its_checkpoints_at_once(user, deployment, train, figures):
     with ExitStack() as undone:
         undone.enter_context(deployment.node.volumes_of(SPARE, is_shared=False))
         offer_gpu(undone, SPARE)
         model = train(*SMALL_GPU, "--gpu-type", "labelled")
         undone.callback(kubectl, "uncordon", SPARE)
         kubectl("drain", SPARE, "--ignore-daemonsets", "--delete-emptydir-data")
-        wait(lambda: "volume with its checkpoints" in user.status(model)["log_tail"], 400)
-        assert user.status(model)["attempt"] == 1
+        wait(lambda: user.status(model)["attempt"] == 2, 400)  # no other node could have mounted the volume
         kubectl("uncordon", SPARE)
         back = time.monotonic()
         check_resumed(user, model, "a lost attempt")
