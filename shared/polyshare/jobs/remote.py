@@ -88,7 +88,7 @@ class Remote:
         return self._signed("outputs", {"parts": list(parts)}, len(parts))
 
     def keep_checkpoints(self, kept: KeepCheckpoints) -> None:
-        """Pass uploaded checkpoints on to the next attempt."""
+        """End this attempt, and pass its uploaded checkpoints on to the next one."""
         self._post("checkpoints", msgspec.to_builtins(kept))
 
     def complete(self, completion: CompleteJob) -> None:

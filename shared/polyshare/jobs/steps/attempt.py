@@ -222,9 +222,8 @@ class Attempt:
         self.publish_work()
         if self._work and not checkpoints:
             checkpoints = self.publish_saved(saved.EVERYTHING)
-        if checkpoints or self._work:
-            kept = KeepCheckpoints(attempt=self.job.attempt, files=_files(checkpoints), work=_files(self._work))
-            self.remote.keep_checkpoints(kept)
+        kept = KeepCheckpoints(attempt=self.job.attempt, files=_files(checkpoints), work=_files(self._work))
+        self.remote.keep_checkpoints(kept)  # also without files, because it ends the attempt
 
     def publish_privately(self, folder: Path, found: outputs.Survey) -> list[outputs.OutputFile]:
         """Add to the files that only the readers of the data get. Returns those that were stored."""

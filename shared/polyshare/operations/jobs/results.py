@@ -107,7 +107,7 @@ def complete(ports: Ports, job: str, token: str, body: CompleteJob) -> None:
 
 
 def keep_checkpoints(ports: Ports, job: str, token: str, body: KeepCheckpoints) -> None:
-    """Accept the checkpoints of an attempt whose run was lost. Raises Conflict for missing files, Invalid."""
+    """Accept the checkpoints of a lost run, and end its attempt. Raises Conflict for missing files, Invalid."""
     with ports.catalogue.reading() as connection:
         row = authorised(connection, ports, job, token, body.attempt)
         asset = get_asset(connection, row.asset)
@@ -115,6 +115,10 @@ def keep_checkpoints(ports: Ports, job: str, token: str, body: KeepCheckpoints) 
         raise Invalid(f"only trainings have checkpoints, and their paths are like {SAVED_CHECKPOINTS}NAME")
     saved = checkpoints.Saved(_collected(ports, row, asset, body.files), _collected_work(ports, row, asset, body))
     checkpoints.write(ports, asset.organisation, upload_of(row), saved)
+    # Argo can't see how an evicted step has ended. Its repetition would wait for a volume that nobody needs any more.
+    with ports.catalogue.transaction() as connection:
+        is_attempt = jobs.c.id == job, jobs.c.attempt == body.attempt
+        connection.execute(jobs.update().where(*is_attempt).values(deadline=ports.clock.now()))
 
 
 def fail(ports: Ports, job: str, reason: str) -> None:

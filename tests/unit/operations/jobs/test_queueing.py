@@ -2,6 +2,7 @@
 
 import pytest
 
+from harness.worlds.manual_job import ManualJob
 from harness.worlds.world import ADMIN, ALICE, CAROL, World
 from polyshare.domain.job import RunnerState, RunState
 from polyshare.jobs.argo import queues
@@ -105,3 +106,15 @@ def test_the_runner_learns_which_runs_are_our_own(world, options, of_training, o
         (job,) = world.runner.queue.values()
         assert list(job.own_runs) == roles
         world.runner.run_next()
+
+
+@pytest.mark.parametrize(("has_uploaded", "attempt"), [(True, 2), (False, 1)])
+def test_only_an_attempt_that_has_not_uploaded_its_checkpoints_waits_for_its_volume(world, has_uploaded, attempt):
+    (model,) = submit(world, 1)
+    job = ManualJob(world)
+    if has_uploaded:
+        job._post("checkpoints", attempt=1, files=job._upload({"saved/checkpoints/step": b"7"}))
+    world.runner.state = lambda _: RunnerState(RunState.RUNNING)
+    world.runner.rescue = lambda _: "no node can mount it"
+    later(world, 61)
+    assert status(world, model).attempt == attempt
