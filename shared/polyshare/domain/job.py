@@ -29,8 +29,8 @@ class Job:
     requires: Mapping[str, str] = field(default_factory=dict)
     """Of the runner: organisation (they take turns), backlog (its earlier unfinished jobs of this action), most_jobs
     and most_gpus (that it may use at a time), gpus, gpu_type, cuda ("13" if its GPUs must support that version), cpus
-    (if requested) or useful_cpus (for its inputs), volume (bytes for inputs and outputs), limits (JSON, as on a
-    cluster), own_runs, translated_trainer, and on a personal registry trusted and imported."""
+    (if requested) or useful_cpus (for its inputs), volume (bytes for inputs and outputs), own_runs with their
+    limits on a cluster (both JSON), translated_trainer, and on a personal registry trusted and imported."""
 
     @property
     def is_trusted(self) -> bool:

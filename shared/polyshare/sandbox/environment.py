@@ -135,12 +135,17 @@ def keep_sources(cache: Path) -> None:
             sources.find(cache, reference)
 
 
+def visible_cores() -> int:
+    """The number of cores that this process may use."""
+    return len(os.sched_getaffinity(0))
+
+
 def machine_class(threads: int, cores: int | None = None, *, with_gpus: bool = False) -> dict[str, str]:
     """The class of this machine. Results can be compared only within one class.
 
     `cores` is the number that a run sees. Libraries size their thread pools by it, so another number is stated.
     """
-    threads = min(threads, len(os.sched_getaffinity(0)))
+    threads = min(threads, visible_cores())
     models = gpus.models() if with_gpus else None
     accelerator, driver = models or ("none", "none")
     found = {

@@ -12,7 +12,7 @@ import socket
 import sys
 from pathlib import Path
 
-from polyshare.sandbox.environment import machine_class
+from polyshare.sandbox.environment import machine_class, visible_cores
 from polyshare.waiting import polls
 
 PATIENCE = 60.0  # seconds
@@ -47,7 +47,7 @@ def main() -> None:
         sys.exit(
             f"the network of this pod is still open after {PATIENCE:.0f} s: does the cluster enforce NetworkPolicy?"
         )
-    _TERMINATION_MESSAGE.write_text(json.dumps(machine_class(int(sys.argv[1]), len(os.sched_getaffinity(0)))))
+    _TERMINATION_MESSAGE.write_text(json.dumps(machine_class(int(sys.argv[1]), visible_cores())))
 
 
 if __name__ == "__main__":

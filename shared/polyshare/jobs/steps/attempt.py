@@ -304,7 +304,7 @@ class Attempt:
         return BASE + channel
 
     def _new_record(self) -> RunRecord:
-        cores = len(self.place.cores_for(self.limits.cpus) or os.sched_getaffinity(0))
+        cores = len(self.place.cores_for(self.limits.cpus)) or environment.visible_cores()
         machine = environment.machine_class(self.limits.cpus, cores, with_gpus=bool(self.place.gpus))
         return RunRecord(
             self.job.id,

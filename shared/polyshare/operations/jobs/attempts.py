@@ -185,9 +185,9 @@ def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset
         "gpus": str(limits.gpus),
         "gpu_type": training.get("gpu_type", "") if training else "",
         "volume": str(copies * inputs + count * _BYTES_PER_FILE + limits.disk_bytes),
-        "limits": json.dumps(limits.to_json()),
-        "own_runs": json.dumps(_own_runs(asset)),
     }
+    if own_runs := _own_runs(asset):
+        needs |= {"own_runs": json.dumps(own_runs), "limits": json.dumps(limits.to_json())}
     if backlog := _backlog(connection, row, asset):
         needs["backlog"] = str(backlog)
     if "cpus" in chosen:
