@@ -26,7 +26,7 @@ from polyshare.sandbox.run import Prepared
 
 
 def for_cells(job: Job, *environments: str, volume: int = 1, limits: Limits | None = None) -> Job:
-    """The job with what the registry tells its runner. A translation's second environment is the gate's."""
+    """Add the requirements for cells to a job. For a translation, pass the translator first and the gate second."""
     own, gate = environments[0], environments[-1]
     runs = (
         {"converter": own, "native": own, "gate": gate, "answers": gate} if job.action == "translate" else {"main": own}
