@@ -44,7 +44,7 @@ rules = [
     (LOAD, 0, 0, 32), (IF_EQUAL, 1, 0, 0),  # no new limit
     (RETURN, 0, 0, 0x50001), (RETURN, 0, 0, 0x7FFF0000),
 ]
-keeper._confine(None, b"".join(struct.pack("HBBI", *rule) for rule in rules))
+keeper.confine(None, b"".join(struct.pack("HBBI", *rule) for rule in rules))
 os.execv(sys.argv[1], sys.argv[1:])
 """
 
