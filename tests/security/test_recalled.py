@@ -10,7 +10,6 @@ import click
 import fsspec
 import pytest
 
-from harness.paths import ROOT
 from harness.samples.parcels import HEADER, parcels, text
 from harness.worlds.scored_models import add_rows
 from harness.worlds.served_model import ROWS, late_registry
@@ -235,8 +234,10 @@ def test_an_alias_never_moves_to_a_version_that_is_itself_revoked(late):
         client.set_alias("acme/late@2", "production", allow_revoked=True)
 
 
-def test_only_auditors_repeat_try_or_test_a_model_of_revoked_data(stack):
-    stack.polyshare("dataset", "add", str(ROOT / "examples/digits"), "--name", "audited-rows")
+def test_only_auditors_repeat_try_or_test_a_model_of_revoked_data(stack, tmp_path):
+    rows = tmp_path / "audited.csv"  # other tests on this registry could not add revoked files
+    rows.write_text(text(parcels(seed=77)))
+    stack.polyshare("dataset", "add", str(rows), "--name", "audited-rows")
     training = ["model", "add", "--dataset", "local/audited-rows@1", "--image", "uv:sklearn"]
     stack.polyshare(*training, "--name", "audited", "--follow")
     stack.polyshare("translate", "local/audited", "--wait")
