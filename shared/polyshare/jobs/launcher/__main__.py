@@ -20,7 +20,7 @@ from pathlib import Path
 
 from polyshare.toolkit import import_hook
 
-from . import arguments, child, install, notices, package, repeatable
+from . import arguments, child, install, notices, package, repeatable, uncompiled
 from .observation import Observation, Uses, observed_models
 from .plan import Plan
 from .restored import Restored
@@ -30,6 +30,10 @@ from .working_folder import WorkingFolder
 _START_REPEATABLE = """\
 import _polyshare_import_hook, _polyshare_repeatable
 _polyshare_repeatable.install({claims!r}, {revision}, _polyshare_import_hook.after_import)
+"""
+_START_UNCOMPILED = """\
+import _polyshare_uncompiled
+_polyshare_import_hook.after_import(["torch"], _polyshare_uncompiled.watch)
 """
 
 
@@ -52,6 +56,8 @@ def _train(plan: Plan, installed: Path, started: float) -> None:
     model, restored = Path(os.environ["SM_MODEL_DIR"]), Restored(plan.restored, installed)
     line = _source_command(plan.program, installed, plan.arguments, revision=plan.revision)
     _make_repeatable(installed, plan.revision)
+    shutil.copyfile(uncompiled.__file__, installed / "_polyshare_uncompiled.py")
+    install.at_startup(installed, _START_UNCOMPILED)
     observation = Observation.start(Path(plan.library), installed) if plan.library else None
     inputs = Path(os.environ["SM_INPUT_DIR"], "data")
     working_folder = WorkingFolder(Path.cwd(), inputs, plan.restored, plan.registered)
