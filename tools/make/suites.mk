@@ -15,6 +15,16 @@ test-exhaustive: setup-dev .make/stores  ## the variants of CI's tests, and the 
 test-translation: setup-dev  ## every kind of model translated, wrong conversions refused, hostile files contained (see docs/reference/translation-matrix.md)
 	$(BIN)/pytest -m '' --timeout 3600 tests/translation
 
+test-gpu: $(if $(KIT),,setup-dev)  ## programs for GPUs from training to prediction, and two ratios of speed; on the CPU if there is no GPU (KIT=… needs no package index)
+ifdef KIT
+	$(PYTHON) tools/gpu_kit.py test $(KIT) $(TESTS)
+else
+	$(WITH_PIP_SETTINGS) $(BIN)/pytest -m '' tests/gpu $(TESTS)
+endif
+
+gpu-kit: setup-dev  ## the new folder KIT=…, for test-gpu on a machine with PyTorch and the Python FOR=3.12
+	$(WITH_PIP_SETTINGS) $(BIN)/python tools/gpu_kit.py pack $(KIT) $(FOR)
+
 test-tables: setup-dev  ## 2,000 generated tables trained, translated and predicted, and all estimators of scikit-learn translated
 	$(BIN)/python -m tests.translation.tables --cases 2000
 	$(BIN)/python -m tests.translation.tables.all_estimators

@@ -6,6 +6,7 @@ from harness.seed import SEED
 # Other suites run these tests.
 _ELSEWHERE = (
     "tests/translation",
+    "tests/gpu",
     "tests/systems/windows",
     "tests/e2e/test_keycloak.py",
     "tests/ports/test_sandbox_container.py",
@@ -28,6 +29,7 @@ SUITES = {
     "windows": [["test-windows"]],
     "exhaustive": [["test-exhaustive", f"TESTS={_DESELECTED}"]],
     "translation": [["test-translation"]],
+    "gpu": [["test-gpu"]],
     "images": [["images"], ["test-images"]],
     "tables": [["test-tables"]],
     "simulation": [["test-simulation", part] for part in _PARTS],

@@ -107,7 +107,7 @@ def prepare(reference: str, cache: Path, progress: Callable[[str], None] = ignor
     kind, name, _ = _parts(reference)
     if kind == "oci":
         return container.prepare(reference, progress)
-    home = _home(reference, cache)
+    home = home_of(reference, cache)
     if not is_installed(reference, cache):
         source = _source(cache, reference)
         progress(f"installing {name}")
@@ -124,7 +124,7 @@ def prepare(reference: str, cache: Path, progress: Callable[[str], None] = ignor
 
 def is_installed(reference: str, cache: Path) -> bool:
     """Whether a pinned `uv:` environment is ready for this Python."""
-    return (_home(reference, cache) / WHEELS).is_file()
+    return (home_of(reference, cache) / WHEELS).is_file()
 
 
 def keep_sources(cache: Path) -> None:
@@ -162,7 +162,8 @@ def machine_class(threads: int, cores: int | None = None, *, with_gpus: bool = F
     return found
 
 
-def _home(reference: str, cache: Path) -> Path:
+def home_of(reference: str, cache: Path) -> Path:
+    """The folder in which a pinned `uv:` environment is installed for this Python."""
     _, name, digest = _parts(reference)
     return cache / f"{name}-{digest[:32]}-{_python_tag()}"
 
