@@ -50,6 +50,8 @@ TOLERANCES: Mapping[str, Tolerance] = {
     "float32": Tolerance(absolute=2e-5, relative=1e-4),
     "float64": Tolerance(absolute=1e-9, relative=1e-8),
 }
+# A sound's quiet frequencies carry the rounding errors of its loud ones, and most networks take their logarithms.
+SPECTRUM_TOLERANCES: Mapping[str, Tolerance] = {**TOLERANCES, "float32": Tolerance(absolute=2e-3, relative=1e-4)}
 REPEATED = "when they are repeated: it depends on chance, the time or earlier calls"
 REGROUPED = "in a larger batch: it depends on the number of rows, or on other rows"
 MOST_TIED = 0.1  # share of test and random rows whose label differs because the native scores are tied

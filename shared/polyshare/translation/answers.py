@@ -8,8 +8,11 @@ from pathlib import Path
 import msgspec
 
 from polyshare.domain.channels import EXAMPLES
+from polyshare.errors import Invalid
 from polyshare.toolkit.model_files import content
-from polyshare.translation.runs import Runs, TranslationFailed
+from polyshare.translation import untrusted_files
+from polyshare.translation.certificate import Rounding
+from polyshare.translation.runs import MAX_JSON, Runs, TranslationFailed
 
 LIVE = f"{EXAMPLES}-live"  # a folder among a training's work files: see polyshare.toolkit.observer.check.live
 _ADVICE = "docs/answers.md shows the form of examples, and how to add a missing step"
@@ -47,6 +50,7 @@ class Live(msgspec.Struct, frozen=True):
     rows: int = 0
     differing: int = 0
     call: str = ""
+    rounding: Rounding | None = None
 
 
 class Results(msgspec.Struct, frozen=True):
@@ -94,3 +98,14 @@ def of_live_model(runs: Runs, work_files: Path | None) -> Path | None:
         return None
     path = work_files / LIVE / f"{runs.native.observed.live}.npz"
     return path if content.is_file(path) else None
+
+
+def observers_messages(failure: str, work_files: Path | None) -> list[str]:
+    """The messages of the observer's errors that a failure names. They can quote the data."""
+    if work_files is None:
+        return []
+    try:
+        messages = untrusted_files.decode(work_files / LIVE / "errors.json", MAX_JSON, dict[str, str])
+    except Invalid:
+        return []
+    return [message[:_MAX_MESSAGE] for error, message in messages.items() if error in failure]

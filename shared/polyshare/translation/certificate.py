@@ -27,6 +27,7 @@ NAN_OPEN = "Rows with NaN are not judged for outputs behind operators whose answ
 GENERATED_ONLY = "No registered data could be used, only generated inputs:"
 UNTESTED = "Some comparisons in the graph had the same outcome on all inputs, so their other branch is not tested:"
 SHARED_SCALE = "The loss is measured one row at a time. Rows of a batch share their scales, which changes the answers."
+WIDENED = "The model uses {}. It was widened, so both models computed in float32."
 BATCHWISE = "The model's answer to a row depends on the rest of its batch; so does the translation's."
 
 
@@ -215,6 +216,15 @@ class ImageStep(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_
             raise ValueError("a step has exactly one of resize, crop, pad, grey, divide, or mean with std")
 
 
+class Sound(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
+    """How a sound file becomes a network's input (polyshare.toolkit.data.sounds). It is mixed to one channel."""
+
+    rate: Annotated[int, msgspec.Meta(ge=1, le=768_000)]  # samples a second
+    scale: _Positive = 1.0  # the value of the loudest sample, such as 32768
+    pad: bool = False  # silence follows a short sound; else that is refused
+    cut: bool = False  # a long sound loses its end; else that is refused
+
+
 class ObservedColumn(msgspec.Struct, frozen=True, omit_defaults=True):
     """A value of the model's inputs in its training. Bounds are rounded, and without the extremes."""
 
@@ -232,6 +242,7 @@ class Preprocessing(msgspec.Struct, frozen=True, omit_defaults=True):
     columns: list[ObservedColumn] = []  # one for each value of a row, or one for all values of the first input
     apart: bool = False  # the model's rows hardly ever lay within the raw bounds
     refuses_images: bool = False  # image files would not become the pixels that the model received
+    refuses_sounds: bool = False  # likewise
     removed: list[
         Literal["capitals", "digits", "punctuation"]
     ] = []  # common in the registered texts, and never received
@@ -239,6 +250,20 @@ class Preprocessing(msgspec.Struct, frozen=True, omit_defaults=True):
     tied: dict[str, float | None] = {}
     ambiguous: bool = False  # the training's inputs fit several readings of the data, so a caller must declare them
     warnings: list[_Sentence] = []  # of models that release 0.8.0 or an earlier one has observed or translated
+
+
+class Alarm(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """An autoencoder's answers are its `error`, and an `alarm` that is 1 if the error is above the threshold."""
+
+    error: Literal["mse", "rmse", "sse", "norm", "mae", "sae", "max"]  # see polyshare.toolkit.programs.reconstruction
+    threshold: _Positive
+
+
+class Rounding(msgspec.Struct, frozen=True):
+    """How far a live model's answers in its half type are from those of the same weights in float32."""
+
+    dtype: Literal["bfloat16", "float16"]
+    most: Annotated[float, msgspec.Meta(ge=0)]  # in the units of the answers
 
 
 class Answers(msgspec.Struct, frozen=True):
@@ -251,6 +276,7 @@ class Answers(msgspec.Struct, frozen=True):
     live: int | UnsetType = UNSET  # rows for which it gave the answers of the training program's live model
     live_failed: bool | UnsetType = UNSET  # that comparison was tried, and gave no result
     requested: bool | UnsetType = UNSET  # a user asked for the model's own outputs
+    rounding: Rounding | UnsetType = UNSET  # that the comparison with the live model has allowed for
 
 
 class Standalone(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -331,6 +357,7 @@ class Inputs(msgspec.Struct, frozen=True):
     series: Series | None = None
     image: list[ImageStep] = []  # how an image file becomes the only input; empty: it is only scaled
     window: Window | UnsetType = UNSET  # the `encoding` is then that of one of its rows
+    sound: Sound | UnsetType = UNSET
     # By input, the only values that each of its columns takes, with null for NaN; or null if the column takes any.
     allowed: dict[str, list[list[str | float | None] | None]] | UnsetType = UNSET
     needed: list[str] | UnsetType = UNSET  # of several inputs, those in which the model refuses a missing number
@@ -368,6 +395,7 @@ class Certificate(msgspec.Struct, frozen=True):
     positive_class: str | UnsetType = UNSET  # of two classes, if the model states it
     answers: Answers | UnsetType = UNSET  # earlier releases did not state it
     standalone: Standalone | UnsetType = UNSET  # likewise
+    alarm: Alarm | UnsetType = UNSET
 
     def rules(self) -> Rules:
         """How files become the model's inputs (polyshare.toolkit.data.inputs), and what its scores stand for."""
@@ -390,10 +418,12 @@ class Certificate(msgspec.Struct, frozen=True):
             "needed": list(self.inputs.needed or []),
             "refuses_nan": self.inputs.needs_values(),
             "classes": self._typed_classes(),
+            "has_alarm": bool(self.alarm),
             "positive_class": self.positive_class or None,
             "processing": msgspec.to_builtins(self.processing),
             "preprocessing": msgspec.to_builtins(self.preprocessing),
             "image": msgspec.to_builtins(self.inputs.image),
+            "sound": msgspec.to_builtins(self.inputs.sound or None),
             "framework": "keras" if self.model.file.endswith((".keras", ".h5")) else self.model.framework,
             "reduced": self.reduction.dtype if self.reduction else None,
         }

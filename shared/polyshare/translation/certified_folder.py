@@ -46,6 +46,7 @@ def description_of(document: Certificate) -> dict[str, Any]:
         "reading": inputs.reading,
         "series": inputs.series,
         "image": inputs.image,
+        "sound": inputs.sound,
     }
     if inputs.window:
         stated |= {"window": inputs.window, "columns": [feature.column for feature in inputs.encoding]}

@@ -98,6 +98,7 @@ def certificate_of(
         reduction = msgspec.structs.replace(reduction, loss=loss, max_loss=options.max_loss, outputs=measured.losses)
         reasons = [*reasons, str(reduction)]
     positive = results.native.signature.positive_class
+    certified = results.native.certified
     return certificate.Certificate(
         model=_native(results, converted),
         onnx=_onnx(results),
@@ -110,13 +111,14 @@ def certificate_of(
         class_agreement=agreement.bounds(measured),
         verdict=verdict,
         reasons=reasons,
-        limits=[*_limits(facts, measured), *(one[:1000] for one in converted.limits[:20])],
+        limits=[*_limits(facts, measured), *_own_limits(converted)],
         first_disagreement=results.first,
         schema="polyshare/agreement/4" if results.native.signature.window else "polyshare/agreement/3",
         classes=list(converted.classes),
         processing=converted.processing,
         reduction=reduction,
         positive_class=msgspec.UNSET if positive is None else str(positive),
+        alarm=results.native.signature.alarm or (certified.alarm if certified else msgspec.UNSET),
     )
 
 
@@ -196,6 +198,7 @@ def _inputs(
         series=described.series,
         image=described.image,
         window=described.window or msgspec.UNSET,
+        sound=described.sound or msgspec.UNSET,
         allowed=converted.allowed or msgspec.UNSET,
         needed=converted.needed or msgspec.UNSET,
         refuses_nan=certified.inputs.needs_values() if certified else msgspec.UNSET,
@@ -218,6 +221,11 @@ def _limits(facts: Facts, measured: agreement.Measured) -> list[str]:
     if any(name.startswith("com.microsoft.") for name in facts.operators):
         limits.append(certificate.RUNTIME_ONLY)
     return limits
+
+
+def _own_limits(converted: Converted) -> list[str]:
+    widened = [certificate.WIDENED.format(converted.half_type[:20])] if converted.half_type else []
+    return [*widened, *(one[:1000] for one in converted.limits[:20])]
 
 
 def _input(one: dict[str, Any]) -> certificate.Input:

@@ -43,6 +43,11 @@ class Evidence:
         found = self._basis()
         if failure := self._live_failure():
             return msgspec.structs.replace(found, reason=f"{found.reason}; {failure}", live_failed=True)
+        if rounding := self.live and self.live.rounding:
+            allowed = (
+                f"the live model's {rounding.dtype} moves its answers by up to {rounding.most:g}, which is allowed for"
+            )
+            return msgspec.structs.replace(found, reason=f"{found.reason}; {allowed}", rounding=rounding)
         return found
 
     def _live_failure(self) -> str:
@@ -65,6 +70,8 @@ class Evidence:
             return Answers("own", "the model's own outputs, as requested; not the program's answers", requested=True)
         if self._is_in_units_of_target():
             return Answers("target", "in the target's units; not checked on examples", live=live)
+        if self.native.signature.alarm:
+            return Answers("own", "the described error and alarm; not checked on examples", live=live)
         return Answers("own", "the model's own outputs; not checked on examples", live=live)
 
     def missing_steps(self) -> list[str]:
@@ -90,6 +97,8 @@ class Evidence:
             remarks.append(f"the translation undoes the {'logarithm' if scale.function else 'scaler'} of the targets")
         if described.threshold:
             remarks.append(f"the label is the second class from a probability of {described.threshold:g}")
+        if alarm := described.alarm:
+            remarks.append(f"the alarm is 1 if the error ({alarm.error}) is above {alarm.threshold:g}")
         return list(filter(None, remarks))
 
     def _inputs(self) -> Preprocessing:

@@ -5,22 +5,24 @@ from __future__ import annotations
 import difflib
 from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, get_args, get_type_hints
 
 import msgspec
 
 from polyshare.domain import decoding
-from polyshare.translation.certificate import Feature, ImageStep, Reading, Series, Window
+from polyshare.translation.certificate import Alarm, Feature, ImageStep, Reading, Series, Sound, Window
 
 OF_TABLES = ("key", "columns", "steps", "sparse", "labels")  # the fields that the translators of tables rely on
 # Only some translators read these, so older descriptions can have them in any form.
 _OPTIONAL = (
     *OF_TABLES, "classes", "outputs", "source", "class", "arguments", "function", "parameters", "config", "skeleton",
-    "framework_version", "network", "rounds", "missing", "threshold",
+    "framework_version", "network", "rounds", "missing", "threshold", "alarm", "sound",
 )  # fmt: skip
 
-AFTER_THE_MODEL = ("labels", "classes", "answer_scale", "threshold")  # lead from its outputs to the answers
-_NUMBERS = ("rounds", "missing", "threshold")  # a translator gets them only if they are valid
+AFTER_THE_MODEL = ("labels", "classes", "answer_scale", "threshold", "alarm")  # lead from its outputs to the answers
+_ONLY_VALID = ("rounds", "missing", "threshold", "alarm")  # a translator gets them only if they are valid
+ALARM = '{"error": "mse", "threshold": 0.25}'  # for messages
+_ERRORS = get_args(get_type_hints(Alarm)["error"])
 _MISSPELT = 0.8  # the least similarity of an unknown field to a known one
 
 _Size = Annotated[int, msgspec.Meta(ge=1)]
@@ -92,6 +94,7 @@ class Description(msgspec.Struct, frozen=True):
     inputs: list[StatedInput] = []
     image: list[ImageStep] = []
     image_shape: tuple[_Size, _Size, _Size] | None = None  # of an image that the network takes flattened
+    sound: Sound | None = None
     max_length: _Size | None = None  # in tokens, if the training has cut its texts
     key: list[str | int] | None = None
     columns: list[_Name | Column] | None = None
@@ -99,6 +102,7 @@ class Description(msgspec.Struct, frozen=True):
     window: Window | None = None
     answer_scale: Scale | None = None
     threshold: Annotated[float, msgspec.Meta(gt=0, lt=1)] | None = None  # the least probability of the second class
+    alarm: Alarm | None = None
     sparse: bool | None = None
     rounds: _Size | None = None  # with which XGBoost answers
     missing: float | None = None  # the number that XGBoost takes for a missing value
@@ -120,6 +124,11 @@ class Description(msgspec.Struct, frozen=True):
             raise ValueError("target names a column twice")
         _check_distinct([one if isinstance(one, str) else one.name for one in self.columns or ()], "columns")
         _check_distinct(self.labels, "labels")
+        if self.alarm and (self.answer_scale or self.threshold):
+            raise ValueError(
+                'an "alarm" has its own threshold, and compares the model\'s own outputs with its inputs: remove '
+                '"threshold" and "answer_scale"'
+            )
         kinds = set(map(type, self.labels or ()))
         if len(kinds) > 1 and kinds != {int, float}:
             raise ValueError('"labels" must be only texts, only numbers or only booleans')
@@ -158,7 +167,7 @@ class Signature(Description, frozen=True):
 
     def for_translator(self) -> dict[str, Any]:
         """The document. A translator takes a window for one row, whose values have no names."""
-        ignored = {"window", *self.problems.keys() & _NUMBERS}
+        ignored = {"window", *self.problems.keys() & _ONLY_VALID}
         stated = {name: value for name, value in self.stated.items() if name not in ignored}
         if self.window:
             del stated["columns"]
@@ -192,11 +201,15 @@ class Signature(Description, frozen=True):
 
     @property
     def mistakes(self) -> list[str]:
-        """The flaws that probably cost a step: a misspelt field, or a threshold that can't be applied."""
+        """The flaws that probably cost a step: a misspelt field, or a step that can't be applied."""
         known = Description.__struct_encode_fields__
         unknown = self.stated.keys() - {"$schema", *known}
         misspelt = [field for field in unknown if difflib.get_close_matches(field[:50].lower(), known, 1, _MISSPELT)]
         invalid = ['"threshold" must be a probability between 0 and 1'] if "threshold" in self.problems else []
+        if "alarm" in self.problems:
+            invalid.append(f'"alarm" must be like {ALARM}, with an error among {", ".join(_ERRORS)}')
+        if "sound" in self.problems:
+            invalid.append(f'"sound" must be like {{"rate": 16000, "pad": true}}: {self.problems["sound"]}')
         return [*_unknown(misspelt, Description), *invalid]
 
 

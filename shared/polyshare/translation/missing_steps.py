@@ -5,6 +5,7 @@ Mere ignorance is no evidence. docs/reference/checks.md lists both.
 
 from __future__ import annotations
 
+import json
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -44,6 +45,8 @@ class MissingSteps:
         agreed = Checked() if self.checked is None or self.checked.problem else self.checked
         if agreed.is_whole_answer:
             return []
+        if self._target and self._target.form == "inputs" and not self.native.signature.alarm:
+            return [*self._misspelt()] or [self._reconstructions()]
         found = list(self._thresholds(agreed.scores))
         if not agreed.has_numbers:
             found += [*self._other_models(), *self._calls(), *self._left_out(), *self._windows()]
@@ -59,6 +62,16 @@ class MissingSteps:
     def _is_for_tables(self) -> bool:
         """Whether the model is one of scikit-learn or of a boosting library."""
         return self.native.translator.environment in versions.TRANSLATORS
+
+    def _reconstructions(self) -> str:
+        saved = [number for _, number in self._saved_thresholds() if number]
+        alarm = {"error": "mse", "threshold": saved[0] if saved else 0.25}
+        return (
+            "the model was fitted to its own inputs, as an autoencoder is, so it answers with reconstructions and not "
+            f"with an alarm. State your program's error and threshold in a --signature such as "
+            f"{json.dumps({'alarm': alarm})}; docs/reference/descriptions.md lists the errors, such as mae. For "
+            'another formula, see "An autoencoder\'s error with its alarm" for PyTorch and for Keras in docs/recipes.md'
+        )
 
     def _step_on_target(self) -> Iterator[str]:
         described, target = self.native.signature, self._target
@@ -77,17 +90,22 @@ class MissingSteps:
         elif target.form == "inverted":
             yield f"the program computes with the model's outputs, to undo a step on its target. {_STATE_SCALE}"
 
-    def _thresholds(self, scores: list[float]) -> Iterator[str]:
-        stated = self.native.signature.threshold
-        applied = stated or USUAL
+    def _saved_thresholds(self) -> list[tuple[str, float | None]]:
+        """The place of each, with its number if that is known."""
         saved = [*self.native.thresholds]
-        may_be_any = len(self.converted.classes) == 2 and self._is_for_tables and not stated
+        may_be_any = len(self.converted.classes) == 2 and self._is_for_tables and not self.native.signature.threshold
         for place in self.converted.other_items:
             number = self.converted.numbers.get(place)
             is_probability = number is not None and 0 < number < 1
             if THRESHOLD.search(_name_in(place)) or (may_be_any and is_probability):
                 saved.append((place, number))
-        for place, number in saved:
+        return saved
+
+    def _thresholds(self, scores: list[float]) -> Iterator[str]:
+        described = self.native.signature
+        stated = described.alarm.threshold if described.alarm else described.threshold
+        applied = stated or USUAL
+        for place, number in self._saved_thresholds():
             if number is None:
                 is_settled = stated is not None
             else:
@@ -99,11 +117,13 @@ class MissingSteps:
 
     def _threshold(self, place: str, number: float | None, applied: float) -> str:
         seen = f"the program saved {'a threshold' if number is None else f'the threshold {number:g}'} in {place[:200]}"
+        if self.native.signature.alarm:
+            return f'{seen}, and the translation applies {applied:g}. Correct the "threshold" of its "alarm"'
         is_probability = number is None or 0 < number < 1
         if len(self.converted.classes) > 2 or self.converted.outputs[0]["name"] == "prediction" or not is_probability:
             return f"{seen}, and the translation applies none. To apply it, {_INTO_THE_MODEL}"
         signature = f'{{"threshold": {0.2 if number is None else number}}}'
-        if not (self.converted.classes or self.native.signature.threshold):  # a network, perhaps an autoencoder
+        if not (self.converted.classes or self.native.signature.threshold):  # a network
             return (
                 f"{seen}, and the translation applies none. If it is one for a probability, translate with a "
                 f"--signature such as {signature}. Otherwise, {_INTO_THE_MODEL}"
@@ -127,6 +147,12 @@ class MissingSteps:
             yield (
                 f"the program passes {_listed(names)} with a value for each row, which the saved model lacks. Make it "
                 "a column of the model, or a weight of its rows, and train again"
+            )
+        elif self.live and self.live.differing and self.live.rounding and not self.live.rounding.most:
+            yield (
+                f"the program's live model gives other answers in {self.live.rounding.dtype} than in float32, for "
+                f"{self.live.differing} of {self.live.rows} rows and by more than a rounding. Scale its inputs, let "
+                "it answer in float32, and train again"
             )
         elif self.live and self.live.differing:
             yield (

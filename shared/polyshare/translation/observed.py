@@ -17,16 +17,17 @@ FOLDER = "polyshare-observed"
 FILE = f"{FOLDER}/models.json"
 _MAX_BYTES = 64 * 1024 * 1024
 # The fields of a description that lead from raw data to the model's input. They only make sense together.
-_WAY_IN = ("columns", "steps", "window", "image", "image_shape", "encoding", "max_length")
+_WAY_IN = ("columns", "steps", "window", "image", "image_shape", "sound", "encoding", "max_length")
 _WAY_OUT = ("labels", "classes", "answer_scale")
 _OTHER_WAY = Preprocessing("unknown", "preprocessing was not checked, because your description states it")
 
 
 class Target(msgspec.Struct, frozen=True):
     """The targets of the training: a registered `column`, its `codes`, or values that were `computed` from it or from
-    several. They are `inverted` if the program computes with the answers. Only stored models have `unseen` ones."""
+    several. They are `inverted` if the program computes with the answers. An autoencoder's are its `inputs`. Only
+    stored models have `unseen` ones."""
 
-    form: Literal["column", "codes", "computed", "inverted", "unseen"]
+    form: Literal["column", "codes", "computed", "inverted", "inputs", "unseen"]
     column: str = ""
 
 
@@ -46,7 +47,7 @@ class ObservedModel(msgspec.Struct, frozen=True):
     target: Target | None = None
     row_arguments: list[str] = []  # of the program's calls, with a value for each row
     live: Annotated[str, msgspec.Meta(pattern="^[0-9a-f]*$")] = ""  # names the work file with its live answers
-    live_error: Annotated[str, msgspec.Meta(max_length=100)] = ""  # the type of the error that prevented that file
+    live_error: Annotated[str, msgspec.Meta(max_length=500)] = ""  # the type and the line of an error that prevented it
 
     @property
     def merit(self) -> str:
@@ -81,7 +82,7 @@ class ObservedModel(msgspec.Struct, frozen=True):
                 self, signature={**own, **stated}, preprocessing=preprocessing, target=target
             )
         preprocessing = _OTHER_WAY
-        if not any(stated.get(name) for name in ("steps", "image", "encoding")):
+        if not any(stated.get(name) for name in ("steps", "image", "sound", "encoding")):
             bare = self.without_steps or self.preprocessing
             settles_doubt = bare.takes == "unknown" and bool(stated.get("columns"))
             preprocessing = _OTHER_WAY if bare.takes == "raw" or settles_doubt else bare

@@ -105,6 +105,9 @@ def translate(
                 bare = replace(runs, work=work / "again", native=model_search.with_own_outputs(native))
                 return _translate(bare, options, work_files)
         raise
+    except TranslationFailed as error:
+        runs.tell_privately(answers.observers_messages(error.message, work_files), Topic.ERROR)
+        raise
 
 
 def _has_only_observed_way_out(native: model_search.NativeModel, options: ConversionOptions) -> bool:
@@ -191,7 +194,8 @@ def _with_checked_answers(
         return evidence
 
     rules = runs.write("rules.json", document.rules() | {"preprocessing": None})  # the rows count as declared
-    steps = json.dumps({name: described.stated.get(name) for name in ("answer_scale", "threshold")})
+    stated = described.for_translator()
+    steps = json.dumps({name: stated.get(name) for name in ("answer_scale", "threshold", "alarm")})
     charset = options.charset if has_users_examples else None  # a program writes its examples in Unicode
     paths = {"model": result, "rules": rules, "examples": examples, "live": live}
     found = runs.check_answers(paths, {"charset": charset, "steps": steps}, answers.Results)
@@ -341,6 +345,8 @@ def _pass(
 ) -> _Gated:
     if converted.processing and options.tolerances == agreement.TOLERANCES:
         options = replace(options, tolerances=agreement.pretrained_tolerances(converted.processing.noise))
+    elif converted.has_spectrum and options.tolerances == agreement.TOLERANCES:
+        options = replace(options, tolerances=agreement.SPECTRUM_TOLERANCES)
     chosen = {name: getattr(options, name) for name in ("rows", "example", "charset", "reduced", "tolerances")}
     chosen["opset"] = options.opset or runs.native.translator.opset
     described = runs.native.signature
@@ -348,6 +354,7 @@ def _pass(
     document["targets"] = described.targets
     document["encoding"] = converted.encoding(runs.native)
     document["image"] = described.image
+    document["sound"] = described.sound
     document["window"] = described.window
     document["series"] = described.series
     document["preprocessing"] = Evidence(runs.native, converted, options).preprocessing()

@@ -10,7 +10,7 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.toolkit.data import encoding, examples, image_steps, layout, text_inputs
+from polyshare.toolkit.data import encoding, examples, image_steps, layout, sounds, text_inputs
 from polyshare.toolkit.data.conversion import Conversion, Input, Values, only, width
 from polyshare.toolkit.data.decisions import Decisions
 from polyshare.toolkit.data.files import charsets, formats, parts, records
@@ -18,7 +18,7 @@ from polyshare.toolkit.data.files.header import Expected
 from polyshare.toolkit.data.files.sources import Source, naming
 from polyshare.toolkit.data.options import LAYOUT, Options, check_missing
 from polyshare.toolkit.data.report import ReadingReport, Unreadable, listed
-from polyshare.toolkit.data.rules import Rules
+from polyshare.toolkit.data.rules import Rules, SoundRules
 from polyshare.toolkit.data.table import Table
 from polyshare.toolkit.data.windows import Window
 
@@ -50,6 +50,8 @@ class Reader:
     needs_values: bool = False  # whether the model refuses a row of only missing values
     image: Sequence[image_steps.Step] = ()
     window: Window | None = None
+    sound: SoundRules | None = None
+    refuses_sounds: bool = False  # whether its training has turned them into other values
 
     @classmethod
     def of(
@@ -74,6 +76,10 @@ class Reader:
         window = Window.of(signature, options)
         needs_values |= not (window.takes_missing if window else options.empty_rows)
         image = signature.get("image") or ()
+        checked = signature.get("preprocessing")
+        reader = replace(
+            reader, sound=signature.get("sound"), refuses_sounds=bool(checked and checked.get("refuses_sounds"))
+        )
         return replace(reader, targets=targets, needs_values=needs_values, image=image, window=window)
 
     @cached_property
@@ -90,14 +96,20 @@ class Reader:
             self.window,
         )
 
+    @property
+    def takes_sounds(self) -> bool:
+        return sounds.can_take(self.inputs) and not self.encoding
+
     def read(self, source: Source, most: int | None = None) -> Values:
         """The values in a file; of a table at most `most` rows."""
         return self.arrays(source) or self.conversion.whole(self.table(source, most), self.report)
 
     def arrays(self, source: Source) -> Values | None:
-        """The values in a file of arrays, or of an image; None if the file is a table."""
+        """The values in a file of arrays, of an image or of a sound; None if the file is a table."""
         if source.suffix in layout.IMAGES:
             return Values(self._image(source))
+        if source.suffix in sounds.SUFFIXES:
+            return Values(self._sound(source))
         if source.suffix in layout.ARRAYS:
             return Values(self._named(source, formats.arrays(source)))
         if source.suffix == ".json" and (arrays := self._json(source)) is not None:
@@ -202,6 +214,17 @@ class Reader:
         if self.labelled and len(names) > 1 and x.shape[1:] == (len(names),):
             return {name: x[:, [at]] for at, name in enumerate(names)}
         return {only(self.inputs, source.name)["name"]: x}
+
+    def _sound(self, source: Source) -> dict[str, np.ndarray]:
+        one = only(self.inputs, source.name)
+        if not self.takes_sounds:
+            raise Unreadable(f"{source.name} is a sound, but the model takes rows of {one['shape'][1:]}")
+        if self.refuses_sounds:
+            raise Unreadable(
+                f"{source.name} is a sound, but the training has turned its sounds into other values. Pass such values "
+                "as an array, or compute them inside the model and train again"
+            )
+        return {one["name"]: sounds.as_input(source, one, self.sound)}
 
     def _image(self, source: Source) -> dict[str, np.ndarray]:
         from polyshare.toolkit.data.files import images  # late: only the models of images need Pillow

@@ -68,6 +68,15 @@ class ProcessingRules(TypedDict):
     timm: NotRequired[dict[str, Any]]
 
 
+class SoundRules(TypedDict):
+    """How a sound file becomes the only input of a network."""
+
+    rate: int
+    scale: NotRequired[float]
+    pad: NotRequired[bool]
+    cut: NotRequired[bool]
+
+
 class ObservedColumn(TypedDict, total=False):
     name: str
     bounds: list[float]
@@ -83,6 +92,7 @@ class PreprocessingRules(TypedDict):
     columns: NotRequired[list[ObservedColumn]]
     apart: NotRequired[bool]
     refuses_images: NotRequired[bool]
+    refuses_sounds: NotRequired[bool]
     removed: NotRequired[list[str]]
     tied: NotRequired[dict[str, float | None]]
     ambiguous: NotRequired[bool]
@@ -108,9 +118,11 @@ class Rules(TypedDict, total=False):
     needed: list[str]  # the inputs that take no missing value, if others do
     refuses_nan: bool
     classes: list[str | int | float | bool]  # in the order of the model's scores
+    has_alarm: bool  # whether it answers with the `error` and the `alarm` of an autoencoder
     positive_class: str | None  # that of the training's scores
     processing: ProcessingRules | None
     preprocessing: PreprocessingRules | None
     image: list[dict[str, Any]]  # the steps of polyshare.toolkit.data.image_steps
+    sound: SoundRules | None
     framework: str  # of the native model
     reduced: Literal["float16", "int8"] | None

@@ -29,6 +29,7 @@ _MAX_FILES = 200  # that are searched for answers
 _FILE = "file"  # the column that names an image or a sound
 _OF_SPREAD, _OF_LARGEST = 5e-3, 1e-5  # the parts of a number's tolerance
 _OF_OWN_LARGEST, _NEGLIGIBLE = 1e-3, 1e-6  # limit the second part, for a small answer beside a large one
+_OF_ROUNDING = 2  # the examples can be many more than the rows on which the rounding was measured
 _IN_NUMBERS = set("0123456789+-.,eE \N{MINUS SIGN}\N{NO-BREAK SPACE}\N{NARROW NO-BREAK SPACE}")
 _TRUTH = {"true": "1", "false": "0"}
 
@@ -63,8 +64,13 @@ def files_with_answers(folder: Path, charset: str | None = None) -> list[Source]
     return found
 
 
-def compare(predictor: Predictor, file: Source, folder: Path, charset: str | None = None) -> Comparison:
-    """Answer one of the folder's `files_with_answers`. Raises Refused."""
+def compare(
+    predictor: Predictor, file: Source, folder: Path, charset: str | None = None, rounding: float = 0
+) -> Comparison:
+    """Answer one of the folder's `files_with_answers`. Raises Refused.
+
+    `rounding` is the most by which a half type has moved the live model's answers to other rows.
+    """
     columns = []
     if file.suffix == ".npz":
         arrays = {name: np.atleast_1d(array)[:MAX_EXAMPLES] for name, array in formats.arrays(file).items()}
@@ -84,15 +90,20 @@ def compare(predictor: Predictor, file: Source, folder: Path, charset: str | Non
         places = list(map(table.where, range(len(table))))
     if not places or len(answers) != len(places):
         raise Refused(f"{file.name} expects {counted(len(places), 'answer')}, and the model gives {len(answers)}")
-    return replace(against(answers, expected.reshape(len(places), -1), places), columns=columns)
+    return replace(
+        against(answers, expected.reshape(len(places), -1), places, _OF_ROUNDING * rounding), columns=columns
+    )
 
 
-def against(answers: Answers, expected: np.ndarray, places: Sequence[str]) -> Comparison:
+def against(answers: Answers, expected: np.ndarray, places: Sequence[str], margin: float = 0) -> Comparison:
     """The comparison with the part of the answers that fits best. Raises Refused if no part has the expected form."""
     found = []
     for name, own in _parts(answers, expected).items():
         are_numbers = own.dtype.kind == "f" and expected.dtype.kind in "fiub" and name != "label"
-        agrees = _are_close(own, expected) if are_numbers else _as_labels(own) == _as_labels(expected)
+        if are_numbers:
+            agrees = _are_close(own, expected, margin)
+        else:
+            agrees = (_as_labels(own) == _as_labels(expected)) | _are_tied(answers, margin)
         differences = [
             f"{places[row]}: expected {_shown(expected[row])}, but got {_shown(own[row])}"
             for row in np.flatnonzero(~agrees.all(1)).tolist()
@@ -127,12 +138,20 @@ def _parts(answers: Answers, expected: np.ndarray) -> dict[str, np.ndarray]:
     return parts
 
 
-def _are_close(own: np.ndarray, expected: np.ndarray) -> np.ndarray:
+def _are_tied(answers: Answers, margin: float) -> np.ndarray:
+    """For each row of a network's scores, whether the two highest can change places within the margin."""
+    scores = next(iter(answers.outputs.values()))
+    if not margin or scores.dtype.kind != "f" or scores.ndim != 2 or scores.shape[1] < 2:
+        return np.array(False)
+    return np.asarray(np.diff(np.sort(scores)[:, -2:]) <= margin)
+
+
+def _are_close(own: np.ndarray, expected: np.ndarray, margin: float) -> np.ndarray:
     """A tolerance relative to the values alone would hide a shift of large ones."""
     own = own.astype(np.float64)
     largest = np.abs(own).max(0)
     rounding = np.minimum(_OF_LARGEST * largest.max(), _OF_OWN_LARGEST * largest + _NEGLIGIBLE)
-    return np.asarray(np.abs(own - expected) <= _OF_SPREAD * own.std(0) + rounding)
+    return np.asarray(np.abs(own - expected) <= _OF_SPREAD * own.std(0) + rounding + margin)
 
 
 def _as_labels(cells: np.ndarray) -> np.ndarray:

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from polyshare.toolkit.data import layout
+from polyshare.toolkit.data import layout, sounds
 from polyshare.toolkit.data.files import sources
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.inputs import Reader, takes_images
@@ -42,13 +42,17 @@ class Given:
             images = [one for one in found if one.suffix in layout.IMAGES]
             tables = {one for files in layout.tables(found, ReadingReport()).values() for one in files}
             rows = [one for one in found if one in tables or one.suffix == ".npy"]
+            recordings = [one for one in found if one.suffix in sounds.SUFFIXES]
+            preferred = images if takes_images(reader.inputs) else rows
             found = (
-                (images or rows) if takes_images(reader.inputs) else (rows or images)
+                (reader.sound and recordings) or preferred or rows or images or recordings
             )  # the reader explains a misfit
         if not found:
             raise Refused(f"{self.name} has no files that the model takes")
         if any(one.suffix in layout.IMAGES for one in found):
             require(["PIL"])
+        if any(one.suffix in sounds.SUFFIXES for one in found):
+            require(["soundfile", "soxr"])
         if unused := sorted(one.name for one in set(self.files) - set(found)):
             reader.report.add(Topic.UNUSED, listed(unused))
         return found

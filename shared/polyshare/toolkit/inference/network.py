@@ -46,7 +46,8 @@ class Network:
             dtype = "string" if self._classes.dtype.kind == "U" else str(self._classes.dtype)
             self.outputs += (Tensor("label", dtype, (None,)),)
         has_one_score = len(session.outputs) == 2 and all(one.width == 1 for one in session.outputs)
-        self._finds_outliers = has_one_score and "label" in self._names and not len(self._classes)
+        is_detector = has_one_score and "label" in self._names and not len(self._classes)
+        self._finds_outliers = is_detector or rules.get("has_alarm")
         tensors = (*session.inputs, *session.outputs)
         # The sizes show whether the model answers each row for itself.
         self._can_split = all(one.shape[:1] == (None,) for one in tensors)
@@ -200,6 +201,8 @@ class Network:
     def _in_turn(self, files: Sequence[Source], reader: Reader) -> Iterator[Batch]:
         """Answer files that have all inputs. Only a part of their rows is in memory at a time."""
         size = 1 if any(one.shape[:1] == (1,) for one in self.inputs.values()) else _FILES
+        if reader.sound and any(None in one.shape[1:] for one in self.inputs.values()):  # each has its own length
+            size = 1
         samples: list[Part] = []
         for source in files:
             is_image = source.suffix in layout.IMAGES

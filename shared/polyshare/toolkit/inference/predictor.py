@@ -12,7 +12,7 @@ from typing import Any, Self
 
 import numpy as np
 
-from polyshare.toolkit.data import encoding, layout, preprocessing
+from polyshare.toolkit.data import encoding, layout, preprocessing, sounds
 from polyshare.toolkit.data.conversion import Conversion
 from polyshare.toolkit.data.files import charsets, formats, records
 from polyshare.toolkit.data.files.sources import Source, naming
@@ -188,6 +188,8 @@ class Predictor:
         self.takes = "rows" if self.columns else "tensors"
         if takes_images(conversion.inputs) and not window:
             self.takes = "images"
+        elif rules.get("sound"):
+            self.takes = "sounds"
         if series := conversion.window:
             self.series_columns = {name: "times" if name in series.time else "categories" for name in series.keys}
         self._signature = Signature(self.takes, self.inputs, list(self.columns), keys=list(self.series_columns))
@@ -263,7 +265,8 @@ class Predictor:
         if self._pretrained is not None:
             return (1 for _ in media.stream(given.files, self._pretrained.preprocessor, ReadingReport(), parameters))
         reader = self._network.reader(ReadingReport(), parameters)
-        tables = (file for file in given.files if file.suffix not in (*layout.IMAGES, *layout.ARRAYS, ".json"))
+        others = (*layout.IMAGES, *sounds.SUFFIXES, *layout.ARRAYS, ".json")
+        tables = (file for file in given.files if file.suffix not in others)
         return (len(part) for file in tables for part in reader.tables(file))
 
     def _collect(self, batches: Iterator[Batch], report: ReadingReport, labels: Sequence[Any] | None = None) -> Answers:

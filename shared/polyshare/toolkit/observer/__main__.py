@@ -29,7 +29,8 @@ def main(notes_folder: Path, model_folder: Path) -> None:
     if not models:
         (out / "models.json").unlink(missing_ok=True)  # copied with a base model, and so about another training
         return
-    from polyshare.toolkit.observer.check.description import Describer  # late: it loads Arrow
+    from polyshare.toolkit.observer.check import live  # late: these load Arrow
+    from polyshare.toolkit.observer.check.description import Describer
 
     notes.transformers = [
         next(files.moved(transformer), dataclasses.replace(transformer, place=None))
@@ -42,6 +43,7 @@ def main(notes_folder: Path, model_folder: Path) -> None:
     entries = [_entry(model, describer.describe(model), origins.index(model.received.origin), out) for model in models]
     document = {"models": entries, "failures": sorted(failures.found)}
     (out / "models.json").write_text(json.dumps(document, ensure_ascii=False, allow_nan=False), "utf-8")
+    live.write_errors(failures.found)
 
 
 def _read(folder: Path) -> Notes:
@@ -107,5 +109,5 @@ def _entry(model: Model, described: dict[str, Any], origin: int, out: Path) -> d
 if __name__ == "__main__":
     warnings.simplefilter("ignore")
     main(Path(sys.argv[1]), Path(os.environ["SM_MODEL_DIR"]))
-    for failure in sorted(failures.found):
-        print(f"polyshare: in the observer, {failure}")
+    for failure, message in sorted(failures.found.items()):
+        print(f"polyshare: in the observer, {failure}: {message}")  # only the readers of the data get the log

@@ -1,21 +1,45 @@
-"""The observer's own errors. They never reach the program, and their messages are dropped, as they can quote data."""
+"""The observer's errors, which never reach the program.
+
+All readers of the model may see an error's type and line. Its message can quote the data, so only their readers get it.
+"""
 
 from __future__ import annotations
 
+import os
+import traceback
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-found: set[str] = set()  # in this process
+found: dict[str, str] = {}  # in this process: the message for each public sentence
+_MAX_MESSAGE = 500  # characters
+_IN_BLUEPRINT = "/opt/ml/code"  # the folder of the program's code, in any sandbox
 
 
 @contextmanager
 def noted(step: str) -> Iterator[None]:
-    """End the block at an error, and remember the step and the error's type."""
+    """End the block at an error, and remember it."""
     try:
         yield
     except Exception as error:
         note(step, error)
 
 
-def note(step: str, error: BaseException) -> None:
-    found.add(f"{step} failed with {type(error).__name__}")
+def note(step: str, error: BaseException) -> str:
+    """Returns the public sentence."""
+    sentence = f"{step} failed with {summary(error)}"
+    if sentence not in found:
+        found[sentence] = " ".join(str(error).split())[:_MAX_MESSAGE]
+    return sentence
+
+
+def summary(error: BaseException) -> str:
+    """Such as `KeyError in train.py, line 12`."""
+    return f"{type(error).__name__}{_place(error)}"
+
+
+def _place(error: BaseException) -> str:
+    """The last line of the program that led to the error. Without one, it is the line that raised it."""
+    lines = [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(error.__traceback__)]
+    source = (os.environ.get("SM_MODULE_DIR", _IN_BLUEPRINT), _IN_BLUEPRINT)
+    own = [(file, line) for file, line in lines if file.endswith(".py") and os.path.abspath(file).startswith(source)]
+    return next((f" in {os.path.basename(file)}, line {line}" for file, line in reversed(own or lines)), "")

@@ -42,6 +42,8 @@ class Received:
     categories: dict[int, Counter[str]] = field(default_factory=dict)  # with their rows, by column; only for CatBoost
     is_sparse: bool | None = None  # only for XGBoost, which takes the zeros of a sparse matrix for missing values
     row_arguments: set[str] = field(default_factory=set)  # that have a value for each row, such as base_margin
+    has_loss_of_inputs: bool = False  # whether the loss compares the outputs with the inputs
+    half_type: str = ""  # to which the program has rounded the inputs or the targets, if any
 
 
 @dataclass
@@ -52,6 +54,8 @@ class Answered:
     outputs: list[Any]  # arrays
     call: str  # how it was asked, without any value
     is_of_training: bool  # whether the rows are those of its training, and not of a prediction
+    half_type: str = ""  # in which the model computed, if any
+    roundings: list[float] = field(default_factory=list)  # of each output in that type
 
 
 @dataclass
@@ -112,8 +116,8 @@ class Notes:
     classes: list[list[Any]] = field(default_factory=list)  # of each dataset that names some
     charsets: list[str] = field(default_factory=list)  # with which tables were read
     warnings: list[str] = field(default_factory=list)  # for the model's metadata, so they name no file
-    live_errors: list[str] = field(default_factory=list)  # the types of the errors of live models that were asked
-    failures: list[str] = field(default_factory=list)  # see polyshare.toolkit.observer.failures
+    live_errors: list[str] = field(default_factory=list)  # those of live models that were asked, without a message
+    failures: list[tuple[str, str]] = field(default_factory=list)  # see polyshare.toolkit.observer.failures
 
     def uses(self) -> dict[str, list[Any]]:
         """The part that the launcher needs to choose the model's files: see its class `Uses`."""

@@ -42,7 +42,7 @@ def argument(leaf: object, inputs: Iterator[torch.Tensor]) -> object:
 def made_up(shape: Sequence[int], dtype: torch.dtype) -> torch.Tensor:
     """An input of ordinary numbers. Integers are 1, because 0 may be padding."""
     count = math.prod(shape)
-    numbers = torch.linspace(0.1, 1, count) if dtype.is_floating_point else torch.ones(count)
+    numbers = torch.linspace(0.1, 1, count, dtype=torch.float32) if dtype.is_floating_point else torch.ones(count)
     return numbers.reshape(shape).to(dtype)
 
 

@@ -20,6 +20,7 @@ class Signature:
     sizes: dict[str, list[int]] = field(default_factory=dict)  # to try for free dimensions, by name
     texts: dict[str, list[Any]] = field(default_factory=dict)  # by input, as certificate.TextRule
     processing: Any = None  # of a pretrained model, as certificate.Processing
+    has_spectrum: bool = False  # whether the model computes a Fourier transform
     reads_cells: bool = False  # whether the native run can read registered rows from their cells, as its user does
 
     @classmethod
@@ -42,6 +43,7 @@ class Conversion(Signature):
     untrusted_types: list[str] = field(default_factory=list)  # those whose code ran when the model was loaded
     dtype: str  # of the floating-point inputs
     dtype_reason: str
+    half_type: str = ""  # that the model uses, if it was widened to float32 (polyshare.toolkit.precision)
     limits: list[str] = field(default_factory=list)  # sentences for the certificate about this model
     stages: bool = False  # whether the native run can return intermediate values
     native: dict[str, Any] = field(default_factory=dict)  # passed on to the native run

@@ -65,8 +65,8 @@ def _rows(
 def _in_class_folders(files: Sequence[Source], predictor: Predictor, request: ScoringRequest) -> layout.Splits:
     """The files that are one sample each; none if the data are tables or arrays."""
     suffixes = SUFFIXES.get(predictor.takes.removesuffix("s"), ())
-    if not request.rules.get("processing"):
-        suffixes = tuple(one for one in suffixes if one in layout.IMAGES)
+    if predictor.takes == "images" and not request.rules.get("processing"):
+        suffixes = layout.IMAGES
     if predictor.takes == "texts" and _has_a_text_in_each_file(files):
         suffixes = (".txt",)
     media = layout.samples(files, suffixes)

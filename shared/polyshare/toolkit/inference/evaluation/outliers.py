@@ -1,10 +1,10 @@
-"""Scores an outlier detector of scikit-learn. It answers -1 for an outlier and 1 otherwise, whatever the labels are."""
+"""Scores an outlier detector. It has its own answers for an outlier and for a normal row, whatever the labels are."""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Mapping, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -18,9 +18,23 @@ from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.toolkit.inference.evaluation.labels import Labels
 from polyshare.toolkit.inference.evaluation.output import OutputBatch, ScoredOutput
 
-_OUTLIER, _INLIER = -1, 1  # the answers
 _CLEARLY_RARE = 1 / 3  # labels of unknown meaning are outliers if they have at most this share of the rows
 _NO = [no for no, _ in positive.NO_AND_YES]
+
+
+class Convention(NamedTuple):
+    """A detector's two answers, and the factor that makes its score grow for outliers."""
+
+    outlier: int
+    inlier: int
+    sign: int
+
+    def has(self, answers: np.ndarray) -> bool:
+        return bool(np.isin(answers, (self.outlier, self.inlier)).all())
+
+
+SCIKIT_LEARN = Convention(outlier=-1, inlier=1, sign=-1)
+AUTOENCODER = Convention(outlier=1, inlier=0, sign=1)
 
 
 def is_detector(output: ScoredOutput, first: OutputBatch, known: Sequence[Any]) -> bool:
@@ -28,7 +42,7 @@ def is_detector(output: ScoredOutput, first: OutputBatch, known: Sequence[Any]) 
     if known or not output.is_label or first.scores is None or first.scores.shape[1] != 1:
         return False
     is_single_number = first.answers.dtype.kind == "i" and first.answers.size == len(first.answers)
-    return is_single_number and bool(np.isin(first.answers, (_OUTLIER, _INLIER)).all())
+    return is_single_number and SCIKIT_LEARN.has(first.answers)
 
 
 class Detections:
@@ -37,7 +51,8 @@ class Detections:
     Raises Failure if the labels don't show which of them are outliers.
     """
 
-    def __init__(self, labels: Labels, stated: Sequence[str], report: ReadingReport) -> None:
+    def __init__(self, labels: Labels, stated: Sequence[str], report: ReadingReport, convention: Convention) -> None:
+        self._convention = convention
         self._batches: list[OutputBatch] = []
         codes = classes.spelling_codes(labels)
         names = labels.names(codes)
@@ -47,19 +62,20 @@ class Detections:
         inliers = [name for name in rows if name not in outliers]
         self._classes = [listed(inliers) or "(normal)", listed(outliers) or "(outlier)"]
         report.notice(
-            f"the model detects outliers: its answer -1 means {listed(map(repr, outliers)) or 'an outlier'}, and 1 "
+            f"the model detects outliers: its answer {convention.outlier} means "
+            f"{listed(map(repr, outliers)) or 'an outlier'}, and {convention.inlier} "
             f"means {listed(map(repr, inliers)) or 'a normal row'} (--param positive=LABEL)"
         )
 
     def add(self, batch: OutputBatch) -> None:
-        if batch.scores is None or not np.isin(batch.answers, (_OUTLIER, _INLIER)).all():
+        if batch.scores is None or not self._convention.has(batch.answers):
             raise Failure("task", "the model answers its first rows as an outlier detector does, but not all rows")
         self._batches.append(batch)
 
     def compare(self) -> Comparison:
-        is_flagged = np.concatenate([batch.answers.ravel() for batch in self._batches]) == _OUTLIER
-        normality = np.concatenate([batch.scores for batch in self._batches if batch.scores is not None])
-        ranked = ClassScores.of(np.arange(2), -normality.astype(np.float64))
+        is_flagged = np.concatenate([batch.answers.ravel() for batch in self._batches]) == self._convention.outlier
+        scores = np.concatenate([batch.scores for batch in self._batches if batch.scores is not None])
+        ranked = ClassScores.of(np.arange(2), self._convention.sign * scores.astype(np.float64))
         answers = comparison.of_classes(self._true, is_flagged.astype(int), ranked, positive=1)
         return Comparison(answers, self._classes, {at: self._classes[at] for at in np.unique(self._true).tolist()})
 
@@ -91,7 +107,7 @@ def _inferred(rows: Mapping[str, int], origin: str) -> list[str]:
 def _of_two(rows: Mapping[str, int]) -> str | None:
     if named := positive.by_name(*rows):
         return named
-    minus_one = next((name for name in rows if words.fold(name) == str(_OUTLIER)), None)
+    minus_one = next((name for name in rows if words.fold(name) == str(SCIKIT_LEARN.outlier)), None)
     conventional = positive.by_meaning(*rows) or minus_one
     found = conventional or positive.positive_class(rows)
     largest_share = 1 / 2 if conventional else _CLEARLY_RARE

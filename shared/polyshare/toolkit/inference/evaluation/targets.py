@@ -25,9 +25,11 @@ def collectors(
 ) -> list[Collector]:
     """One for each column of labels. `first` shows the sizes of the outputs. Raises Failure."""
     known = list(request.rules.get("classes") or [])
+    if len(labels) == 1 and request.rules.get("has_alarm"):
+        return [outliers.Detections(labels[0], request.positive, report, outliers.AUTOENCODER)]
     if len(labels) == 1 and not request.model_targets:
         if request.parameters.get("task") != "regression" and outliers.is_detector(output, first, known):
-            return [outliers.Detections(labels[0], request.positive, report)]
+            return [outliers.Detections(labels[0], request.positive, report, outliers.SCIKIT_LEARN)]
         return [Task(output, first, known, labels[0], request, report)]
     if known:
         raise Failure("task", f"the model chooses one class for a row, but there are {len(labels)} columns of labels")

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import io
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
 import numpy as np
 
-from polyshare.toolkit.data import layout
+from polyshare.toolkit.data import layout, sounds
 from polyshare.toolkit.data.examples import without_answers
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.options import Options
@@ -20,9 +19,8 @@ from polyshare.toolkit.inference.pretrained.preprocessing import Preprocessor, R
 
 SUFFIXES = {
     "image": (*layout.IMAGES, ".webp", ".bmp", ".gif"),
-    "sound": (".wav", ".flac", ".mp3", ".ogg", ".oga", ".opus", ".aif", ".aiff"),
+    "sound": sounds.SUFFIXES,
 }
-MAX_SECONDS = 120  # of a sound: attention needs memory by the square of its length
 _TAKES = {
     "text": "texts in a table or a .txt file",
     "image": "images (JPEG, PNG, WebP, BMP, GIF)",
@@ -153,22 +151,14 @@ def _image(source: Source, model: Preprocessor, _report: ReadingReport) -> Row:
 
 
 def _sound(source: Source, model: Preprocessor, report: ReadingReport) -> Row:
-    import soundfile
-    import soxr
-
     rate = model.extractor.sampling_rate
     # Some extractors cut a sound to a number of samples, or to a number of frames of 10 ms.
     window = getattr(model.extractor, "n_samples", 0) / rate or getattr(model.extractor, "max_length", 0) / 100
-    try:
-        with soundfile.SoundFile(io.BytesIO(source.read())) as file:
-            seconds, own = file.frames / file.samplerate, file.samplerate
-            if seconds > MAX_SECONDS and not window:
-                raise Unreadable(f"{source.name} lasts {seconds:.0f} s; the limit is {MAX_SECONDS} s: split it")
-            sound = file.read(MAX_SECONDS * own, dtype="float32", always_2d=True).mean(axis=1)
-    except soundfile.LibsndfileError as error:
-        raise Unreadable(f"{source.name} is not a WAV, FLAC, MP3, Ogg or AIFF file, or it is damaged") from error
-    if len(sound) < own / 20:
+    sound = sounds.read(source)
+    if sound.seconds > sounds.MAX_SECONDS and not window:
+        raise sounds.too_long(source, sound)
+    if len(sound.samples) < sound.rate / 20:
         raise Unreadable(f"{source.name} is shorter than 0.05 s")
-    if 0 < window < seconds:
-        report.warn(f"{source.name} lasts {seconds:.0f} s, and is cut to the model's {window:g} s")
-    return model.sound(sound if own == rate else soxr.resample(sound, own, rate))
+    if 0 < window < sound.seconds:
+        report.warn(f"{source.name} lasts {sound.seconds:.0f} s, and is cut to the model's {window:g} s")
+    return model.sound(sound.at(rate))

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import json
 import os
+from dataclasses import replace
 from typing import Any
 
 import numpy as np
 
 from polyshare.toolkit.data.charset_names import is_charset
 from polyshare.toolkit.data.inputs import takes_images
-from polyshare.toolkit.observer.check import categories, images, live, tables, target, tokens
+from polyshare.toolkit.observer import failures
+from polyshare.toolkit.observer.check import categories, images, live, sounds, tables, target, tokens
 from polyshare.toolkit.observer.check.outcome import Outcome, bounds_of, is_table, pooled
 from polyshare.toolkit.observer.check.registered import Registered
 from polyshare.toolkit.observer.notes import Model, Notes
@@ -29,7 +31,8 @@ class Describer:
         samples = [one for model in notes.models for one in model.received.training or model.received.evaluation]
         names = [name for sample in samples for name in sample.names or ()]
         known = [session.source_text(), os.environ.get("SM_HPS", ""), *names]
-        self._data = Registered(_charset(notes), "\n".join(known))
+        half_type = min({model.received.half_type for model in notes.models} - {""}, default="")
+        self._data = Registered(_charset(notes), "\n".join(known), half_type)
         self._outcomes: dict[int, Outcome] = {}  # the checkpoints of a model share their samples
         live.clear()
 
@@ -57,17 +60,23 @@ class Describer:
     def _live_answers(self, model: Model, outcome: Outcome) -> dict[str, str]:
         try:
             file = live.write(model, outcome)
-        except Exception as error:  # its message can quote the data
-            return {"live": "", "live_error": type(error).__name__}
+        except Exception as error:
+            failures.note("keeping the live model's answers", error)
+            return {"live": "", "live_error": failures.summary(error)}
         if file or not self._notes.live_errors:
             return {"live": file}
         return {"live": "", "live_error": self._notes.live_errors[0]}
 
     def _outcome(self, model: Model, samples: list[Sample]) -> Outcome:
+        is_autoencoder = target.are_inputs(model.received)
+        if is_autoencoder:  # it predicts no column, and its outputs keep the scale of its inputs
+            model = replace(model, received=replace(model.received, target=None), class_count=None)
         try:
             outcome = self._check(model, samples)
-        except Exception as error:  # its message can quote the data
-            outcome = Outcome.of("unknown", f"the comparison with the training failed with {type(error).__name__}")
+        except Exception as error:
+            outcome = Outcome.of("unknown", failures.note("the comparison with the training", error))
+        if is_autoencoder:
+            outcome.target = {"form": "inputs"}
         if model.is_network and (classes := self._classes_of_datasets(model)):
             outcome.signature.setdefault("classes", classes)
         if model.received.categories:
@@ -88,8 +97,14 @@ class Describer:
             flattened = images.check_flattened(model.received, self._notes, self._data)
             if flattened:
                 return flattened
+        if self._data.sounds and (of_sounds := sounds.check(model, self._data.sounds)):
+            return of_sounds
         if self._data.tables:
-            return tables.check(model, samples, self._notes.transformers, self._data)
+            outcome = tables.check(model, samples, self._notes.transformers, self._data)
+            outcome.preprocessing |= {"refuses_sounds": True} if self._data.sounds else {}
+            return outcome
+        if self._data.sounds:
+            return sounds.without_match(samples[0])
         if has_images:
             reason = "the program turns the images into other values"
             return Outcome.of("prepared", reason, columns=pooled(samples[0]), refuses_images=True)

@@ -1,14 +1,16 @@
 """Keeps the answers of a live model for the gate, with the inputs that its translation takes for them.
 
-The files have rows of the data, so they are work files. polyshare.toolkit.inference.live_answers reads them.
+The files have rows of the data, so they are work files. polyshare.toolkit.programs.gate.live_answers reads them.
 """
 
 from __future__ import annotations
 
 import hashlib
+import json
 import os
 import shutil
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -40,6 +42,13 @@ def write(model: Model, outcome: Outcome) -> str:
     return ""
 
 
+def write_errors(messages: dict[str, str]) -> None:
+    """Keep the messages of the observer's errors, for a translation that fails because of one."""
+    if messages:
+        _folder().mkdir(exist_ok=True)
+        (_folder() / "errors.json").write_text(json.dumps(messages), "utf-8")
+
+
 def is_on_level(model: Model) -> bool:
     """Whether a model's answers to the rows of its training have about the mean of their targets."""
     target = model.received.target
@@ -56,11 +65,19 @@ def _arrays(answered: Answered, outcome: Outcome) -> Iterator[tuple[str, Any]]:
     if "steps" in outcome.signature and count:
         assert outcome.before_steps
         rows, inputs = outcome.before_steps(answered.inputs[0])
-    outputs = [output[rows] for output in answered.outputs if output.shape[:1] == (count,)]
-    if len(rows) and outputs:
-        yield "call", answered.call
-        for name, array in (*inputs.items(), *((f"output/{at}", output) for at, output in enumerate(outputs))):
-            yield name, np.array(array.tolist()) if array.dtype == object else array
+    kept = [at for at, output in enumerate(answered.outputs) if output.shape[:1] == (count,)]
+    if not (len(rows) and kept):
+        return
+    yield "call", answered.call
+    outputs = {f"output/{number}": answered.outputs[at][rows] for number, at in enumerate(kept)}
+    for name, array in (inputs | outputs).items():
+        yield name, np.array(array.tolist()) if array.dtype == object else array
+    if answered.inputs[0].width * count == answered.outputs[0].size:  # it may be an autoencoder
+        with suppress(ValueError):  # of texts
+            yield "received", answered.inputs[0].as_array()[rows].astype(np.float64)
+    if answered.half_type:
+        yield "half_type", answered.half_type
+        yield "roundings", [answered.roundings[at] for at in kept]
 
 
 def _inputs(samples: list[Sample], signature: dict[str, Any]) -> Iterator[tuple[str, np.ndarray]]:

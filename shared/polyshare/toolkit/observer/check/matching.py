@@ -15,6 +15,7 @@ from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, positions
 MISSING = frozenset(("", "NA", "N/A", "n/a", "NaN", "nan", "NULL", "null", "None", "<NA>", "#N/A"))  # for pandas
 _RELATIVE = 3e-7  # the rounding of float32
 _COMPUTED = 1e-4  # of a column's deviation: the program may have run the same step in float32
+_COMPUTED_ROUNDED = 3e-6  # before a half type, whose neighbouring numbers a wider margin would join
 _ABSENT, _NAN = -1, -2  # codes
 _MIXER = np.uint64(0x9E3779B97F4A7C15)
 _MIN_ROWS = 16  # different ones that must be found, if only a part of the data was read
@@ -34,6 +35,7 @@ class Column:
     is_computed: bool = False
     recodes: Column | None = None  # the column whose values this one has under other codes
     slack: float = 0.0  # by which equal numbers may differ, besides their rounding
+    rounding: Callable[[np.ndarray], np.ndarray] | None = None  # to the half type in which the model got its values
 
     @cached_property
     def values(self) -> np.ndarray:
@@ -56,6 +58,9 @@ class Column:
         found: np.ndarray = self.codes(sampled)[1] != _ABSENT
         return found
 
+    def rounded(self, numbers: np.ndarray) -> np.ndarray:
+        return self.rounding(numbers.astype(np.float64)) if self.rounding else numbers
+
     def has_unseen_gaps(self, sampled: np.ndarray) -> bool:
         """Whether the program has filled or dropped the missing values."""
         return bool(is_missing(self.values).any() and not is_missing(sampled).any())
@@ -71,9 +76,11 @@ class Column:
         values = np.unique(self.values[np.isfinite(self.values)]).astype(np.float64)
         if not len(values):
             return np.array([np.inf]), np.array([np.inf])
-        margin = _RELATIVE * np.abs(values) + _COMPUTED * self.is_computed * values.std() + self.slack
-        has_gap = (values - margin)[1:] > (values + margin)[:-1]
-        return (values - margin)[np.r_[True, has_gap]], (values + margin)[np.r_[has_gap, True]]
+        computed = _COMPUTED_ROUNDED if self.rounding else _COMPUTED
+        margin = _RELATIVE * np.abs(values) + computed * self.is_computed * values.std() + self.slack
+        starts, ends = self.rounded(values - margin), self.rounded(values + margin)
+        has_gap = starts[1:] > ends[:-1]
+        return starts[np.r_[True, has_gap]], ends[np.r_[has_gap, True]]
 
     @cached_property
     def _own_number_codes(self) -> np.ndarray:
@@ -81,6 +88,7 @@ class Column:
 
     def _number_codes(self, numbers: np.ndarray) -> np.ndarray:
         starts, ends = self._intervals
+        numbers = self.rounded(numbers)
         at = np.searchsorted(starts, numbers, side="right") - 1
         codes = np.where((at >= 0) & (numbers <= ends[at]), at, _ABSENT)
         return np.where(np.isfinite(numbers), codes, _NAN)

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import numpy as np
 
-from polyshare.toolkit.data import encoding, layout
+from polyshare.toolkit.data import encoding, layout, sounds
 from polyshare.toolkit.data.files import formats, parts, sources
 from polyshare.toolkit.data.files.header import ROWS, Expected
 from polyshare.toolkit.data.files.sources import Source
@@ -22,6 +22,7 @@ from polyshare.toolkit.data.report import ReadingReport, Unreadable
 from polyshare.toolkit.data.table import Table, texts
 from polyshare.toolkit.observer.check.matching import Column
 from polyshare.toolkit.observer.sample import column_of
+from polyshare.toolkit.precision import arrays
 
 _MAX_CELLS = 5_000_000  # of all tables; a limit of time would not be repeatable
 _MAX_FILES, _MAX_TEXTS = 200, 10_000
@@ -45,9 +46,13 @@ class RawTable:
 
 
 class Registered:
-    """Each kind of data is read when it is first needed. `known_text` has the names that the program knows."""
+    """Each kind of data is read when it is first needed. `known_text` has the names that the program knows.
 
-    def __init__(self, charset: str | None, known_text: str) -> None:
+    If the program has rounded its data to a `half_type`, numbers are compared in that type.
+    """
+
+    def __init__(self, charset: str | None, known_text: str, half_type: str = "") -> None:
+        self._half_type = half_type
         self.charset = charset
         self._known_text = known_text
         self.is_complete = True  # whether `tables` has all rows
@@ -59,12 +64,19 @@ class Registered:
         return [file for file in self._files if file.suffix in layout.IMAGES]
 
     @cached_property
+    def sounds(self) -> list[Source]:
+        return [file for file in self._files if file.suffix in sounds.SUFFIXES]
+
+    @cached_property
     def tables(self) -> list[RawTable]:
         """The tables and arrays, those of the training first."""
         documents = [file for file in self._files if file.suffix == ".txt" and file.folders]
         found = [*self._of_tables(), *self._of_arrays()]
         if len(documents) > 2:
             found.append(self._of_documents(documents))
+        if self._half_type:
+            for column in (column for table in found for column in table.columns):
+                column.rounding = partial(arrays.rounded, half_type=self._half_type)
         return found
 
     @cached_property
@@ -80,7 +92,9 @@ class Registered:
 
     def _of_tables(self) -> Iterator[RawTable]:
         files = [file for file in self._files if layout.rank(file) < len(layout.TABLES)]
-        if not files and not self.images:  # recordings are often named by their time, without a suffix
+        if (
+            not files and not self.images and not self.sounds
+        ):  # recordings are often named by their time, without a suffix
             files = [file for file in self._files if file.suffix not in layout.ARRAYS]
         splits = layout.splits_of(files)
         files.sort(key=lambda file: (layout.rank(file), splits[file] not in (None, "train")))
@@ -128,8 +142,8 @@ class Registered:
                         self._cells += array.size
                         if array.ndim > 1 and array.size:
                             by_shape.setdefault(array.shape[1:], []).append(array.reshape(len(array), -1))
-        for arrays in by_shape.values():
-            rows = np.concatenate(arrays)
+        for alike in by_shape.values():
+            rows = np.concatenate(alike)
             columns = [Column(str(at), partial(column_of, rows, at)) for at in range(rows.shape[1])]
             yield RawTable(columns, is_array=True)
 

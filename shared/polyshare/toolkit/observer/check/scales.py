@@ -53,7 +53,12 @@ class Scaled:
         if self.scaler is None:
             return self.column
         slack = _ROUNDING * float(np.max(np.abs(self.mean) + self.std))
-        return replace(self.column, read=lambda: self.column.values, slack=slack)
+        rounding = self._rounding if self.column.rounding and not np.ndim(self.mean) else None
+        return replace(self.column, read=lambda: self.column.values, slack=slack, rounding=rounding)
+
+    def _rounding(self, cells: np.ndarray) -> np.ndarray:
+        """The program has rounded the scaled values."""
+        return self.unscaled(self.column.rounded((cells - self.mean) / self.std))
 
     def contains(self, values: np.ndarray) -> np.ndarray:
         return self.rounded.contains(self.unscaled(values))
@@ -61,7 +66,9 @@ class Scaled:
     def equals(self, values: np.ndarray, rows: np.ndarray) -> np.ndarray:
         """Whether each value is the scaled cell in its row."""
         cells = self.column.values[rows]
-        return np.asarray(np.isclose(self.unscaled(values), cells, _ROUNDING, self.rounded.slack, equal_nan=True))
+        margin = _ROUNDING * np.abs(cells) + self.rounded.slack
+        low, own, high = map(self.rounded.rounded, (cells - margin, self.unscaled(values), cells + margin))
+        return np.asarray(((low <= own) & (own <= high)) | (np.isnan(own) & np.isnan(cells)))
 
     def nearest(self, values: np.ndarray) -> np.ndarray:
         """The cells that are nearest to some unscaled values. A tree notices even their rounding."""
@@ -81,7 +88,14 @@ class Logarithm(Column):
 def logarithms(columns: Sequence[Column]) -> list[Column]:
     numbers = (one for one in columns if one.values.dtype != object and np.any(one.values > 0))
     return [
-        Logarithm(column.name, partial(_of, function, column.values), slack=_ROUNDING, factor=factor, inverse=inverse)
+        Logarithm(
+            column.name,
+            partial(_of, function, column.values),
+            slack=_ROUNDING,
+            rounding=column.rounding,
+            factor=factor,
+            inverse=inverse,
+        )
         for column in numbers
         for function, factor, inverse in _LOGARITHMS
     ]

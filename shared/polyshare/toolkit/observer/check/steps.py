@@ -79,7 +79,8 @@ class Derived:
                 table = _transformed(transformer, match.columns)
             width = table.shape[1]
             names = [column.name for column in match.columns] if width == len(match.columns) else [""] * width
-            outputs = [Column(name, partial(column_of, table, at), is_computed=True) for at, name in enumerate(names)]
+            computed = partial(Column, is_computed=True, rounding=match.columns[0].rounding)
+            outputs = [computed(name, partial(column_of, table, at)) for at, name in enumerate(names)]
             self._applied.insert(0, Applied(transformer, match.columns, outputs, found.doubt, transformer))
 
     def tied(self, sample: Sample, match: matching.Match) -> set[str]:

@@ -10,7 +10,7 @@ import numpy as np
 from polyshare.toolkit.observer.check import codes, evidence
 from polyshare.toolkit.observer.check.matching import Column, Match
 from polyshare.toolkit.observer.check.outcome import Outcome
-from polyshare.toolkit.observer.notes import Model, Transformer
+from polyshare.toolkit.observer.notes import Model, Received, Transformer
 from polyshare.toolkit.observer.sample import column_of
 from polyshare.toolkit.observer.watch import session
 
@@ -79,6 +79,17 @@ def of(model: Model) -> np.ndarray | None:
     flags = np.column_stack(sample.columns)
     is_one_hot = np.isin(flags, (0, 1)).all() and (flags.sum(1) == 1).all()
     return flags.argmax(1) if is_one_hot else None
+
+
+def are_inputs(received: Received) -> bool:
+    """Whether a model was fitted to its own inputs, as an autoencoder is."""
+    if received.has_loss_of_inputs:
+        return True
+    if received.target is None or len(received.training) != 1:
+        return False
+    inputs, targets = (np.column_stack(sample.columns) for sample in (received.training[0], received.target))
+    are_numbers = inputs.dtype.kind in "fiu" and targets.dtype.kind in "fiu"
+    return are_numbers and inputs.shape == targets.shape and np.allclose(inputs, targets, 1e-6, 0, equal_nan=True)
 
 
 def is_quantity(y: np.ndarray) -> bool:

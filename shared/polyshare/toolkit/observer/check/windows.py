@@ -194,4 +194,4 @@ def _are_calm(found: Found, columns: list[Column]) -> np.ndarray:
 
 
 def _in_rows(column: Column, rows: np.ndarray) -> Column:
-    return Column(column.name, partial(column.values.take, rows), lambda: column.texts[rows])
+    return Column(column.name, partial(column.values.take, rows), lambda: column.texts[rows], rounding=column.rounding)

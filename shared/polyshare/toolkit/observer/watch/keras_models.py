@@ -17,7 +17,8 @@ import numpy as np
 from polyshare.toolkit.observer import failures
 from polyshare.toolkit.observer.notes import Answered, ImageSteps, Model, Place, Received
 from polyshare.toolkit.observer.sample import MAX_ASKED_MODELS, Sample, few_rows, step_for
-from polyshare.toolkit.observer.watch import hooks, saving, session
+from polyshare.toolkit.observer.watch import hooks, rounding, saving, session
+from polyshare.toolkit.precision import HALF_TYPES, arrays
 
 _MAX_ROWS, _MAX_BATCHES = 512, 64  # that are read from a dataset
 _FIRST_IMAGES = 16
@@ -143,7 +144,7 @@ def _saved(network: Any, place: Place) -> None:
 
 def _marks(network: Any) -> list[float]:
     """These tell the weights of different epochs apart."""
-    return [float(np.sum(one.numpy())) for one in network.trainable_weights[-2:]]
+    return [float(np.sum(one.numpy(), dtype=np.float64)) for one in network.trainable_weights[-2:]]
 
 
 def _complete() -> None:
@@ -168,16 +169,31 @@ def _complete() -> None:
 
 
 def _ask(network: Any, samples: list[Sample], *, is_of_training: bool) -> Answered:
-    import keras  # the program has imported it
+    from polyshare.toolkit.precision import keras_policies  # late: the program has imported Keras by now
 
     inputs = few_rows(samples, network.count_params())
-    x: Any = [keras.ops.convert_to_tensor(sample.as_array()) for sample in inputs]
+    rows = [sample.as_array() for sample in inputs]
+    with keras_policies.in_float32() as replaced:
+        wide = _predict(network, samples, rows)
+    if not replaced:
+        return Answered(inputs, wide, "predict", is_of_training)
+    half_type = min(replaced)
+    with keras_policies.in_float32():  # a layer such as Normalization has rounded its constants, as it does its inputs
+        of_moved = _predict(network, samples, [arrays.moved(one, half_type) for one in rows])
+    own = Answered(inputs, _predict(network, samples, rows), "predict", is_of_training)
+    return rounding.measured(own, half_type, [wide, of_moved])
+
+
+def _predict(network: Any, samples: list[Sample], rows: list[np.ndarray]) -> list[np.ndarray]:
+    import keras
+
+    x: Any = list(map(keras.ops.convert_to_tensor, rows))
     if all(sample.key for sample in samples):
-        x = {sample.key: rows for sample, rows in zip(samples, x, strict=True)}
+        x = {sample.key: tensor for sample, tensor in zip(samples, x, strict=True)}
     elif len(x) == 1:
         (x,) = x
-    outputs = keras.tree.flatten(network.predict_step((x,)))
-    return Answered(inputs, list(map(keras.ops.convert_to_numpy, outputs)), "predict", is_of_training)
+    outputs = map(keras.ops.convert_to_numpy, keras.tree.flatten(network.predict_step((x,))))
+    return [one.astype(np.float32) if one.dtype.name in HALF_TYPES else one for one in outputs]
 
 
 def _read(dataset: Any) -> tuple[list[Sample], Sample | None]:

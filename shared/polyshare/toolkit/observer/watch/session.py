@@ -38,7 +38,7 @@ def finish(folder: Path) -> None:
 
     with suppress(Exception), warnings.catch_warnings(action="ignore"):  # the notes can't be written
         _complete()
-        notes.failures += failures.found
+        notes.failures += failures.found.items()
         (folder / f"{time.time_ns()}.notes").write_bytes(pickle.dumps(notes))
         (folder / f"{time.time_ns()}.uses").write_text(json.dumps(notes.uses()))
 
@@ -60,11 +60,12 @@ def _complete() -> None:
 
 @contextmanager
 def asking_live_model() -> Iterator[None]:
-    """End the block at an error. If a model then has no live answers, its certificate names the error's type."""
+    """End the block at an error. If a model then has no live answers, its certificate names the error."""
     try:
         yield
     except Exception as error:
-        notes.live_errors.append(type(error).__name__)
+        failures.note("asking the live model", error)
+        notes.live_errors.append(failures.summary(error))
 
 
 def watch_pandas(pandas: ModuleType) -> None:

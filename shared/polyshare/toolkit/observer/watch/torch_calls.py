@@ -21,6 +21,7 @@ from polyshare.toolkit.observer.notes import Received
 from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, most_rows, most_whole_rows, positions
 from polyshare.toolkit.observer.watch import hooks, saving, torch_constructions, torch_states
 from polyshare.toolkit.observer.watch.torch_internals import (
+    compared_in,
     is_fake,
     is_wrapped_by_compiler,
     leaves,
@@ -30,12 +31,14 @@ from polyshare.toolkit.observer.watch.torch_internals import (
 )
 from polyshare.toolkit.pickles.blueprint import BATCH_SECOND
 from polyshare.toolkit.pickles.torch_weights import marks_of
+from polyshare.toolkit.precision import pytorch
 
 _MAX_BATCHES = 500  # for the training, and again for the evaluation
 _WHOLE_BATCHES = 2  # the first one can be made up
 _MAX_TOKEN_ROWS = 512
 _MAX_KEPT_BYTES, _MAX_KEPT = 256 * 1024 * 1024, 64  # of modules that the program may have dropped, besides the newest
 _MAX_OUTPUT = 2**22  # values of a batch that are compared with those of its loss
+_HALF_ROUNDING = 1e-2  # relative
 _MARKED_TENSORS = 4  # at each end of a module
 _DISTANCES = ("mse", "l1", "smoothl1", "huber")  # the losses that give a model the units of its targets
 _LABELS = ("labels", "label", "targets", "target", "y")  # optional arguments that make a module return its loss
@@ -55,7 +58,11 @@ class Calls:
     targets: dict[int, Sample] = field(default_factory=dict)  # by batch, if its loss was seen
     output: torch.Tensor | None = None  # of the newest batch, until its loss
     is_target_of_outputs: bool = True  # whether each loss got the module's only output unchanged
+    reconstruction: tuple[torch.Tensor, torch.Tensor] | None = None  # an early batch and its output of the same size
+    has_loss_of_inputs: bool = False
     rows: int = 0
+    autocast: torch.dtype | None = None  # if the program has made a call under `torch.autocast`
+    target_dtypes: set[torch.dtype] = field(default_factory=set)
 
     def other_shapes(self) -> list[tuple[int, ...]]:
         """The shapes of the call whose rows differ from those of the first call in the most axes."""
@@ -66,9 +73,26 @@ class Calls:
 
         return max(self.shapes, key=differences)
 
-    def answered(self, output: object) -> None:
+    def answered(self, inputs: list[torch.Tensor], output: object) -> None:
         if isinstance(output, torch.Tensor) and output.numel() <= _MAX_OUTPUT:
-            self.output = output.detach().flatten().clone()
+            self.output = _flat(output).clone()
+        first = next(iter(leaves(output)), None)
+        may_be_copy = isinstance(first, torch.Tensor) and first.numel() == inputs[0].numel()
+        if may_be_copy and inputs[0].is_floating_point() and len(self.batches) <= _WHOLE_BATCHES:
+            self.reconstruction = _flat(inputs[0]), _flat(first)
+
+    def note_reconstruction(self, loss: torch.Tensor) -> None:
+        """Many losses of autoencoders are written by hand, or have several terms. Then no targets are seen."""
+        if self.reconstruction is None:
+            return
+        (inputs, outputs), self.reconstruction = self.reconstruction, None
+        for tensor, is_difference in compared_in(loss):
+            if tensor.numel() != inputs.numel():
+                continue
+            if is_difference:
+                self.has_loss_of_inputs |= _flat(tensor).abs().allclose((outputs - inputs).abs(), _HALF_ROUNDING)
+            else:
+                self.has_loss_of_inputs |= _flat(tensor).equal(inputs)
 
     def samples(self) -> list[Sample]:
         """If some batches had a loss, the others don't count: programs also predict in the mode for training."""
@@ -102,7 +126,12 @@ class Seen:
         samples = {trains: calls.samples() for trains, calls in self.calls.items()}
         target = self.calls[True].target() if True in self.calls else None
         is_of_outputs = target is not None and self.calls[True].is_target_of_outputs
-        return Received(samples.get(True, []), samples.get(False, []), target, is_of_outputs, tokens=self.tokens)
+        received = Received(samples.get(True, []), samples.get(False, []), target, is_of_outputs, tokens=self.tokens)
+        compared = self.calls.get(True) or self.calls.get(False)
+        if compared:
+            received.half_type = pytorch.half_type([*compared.dtypes, *compared.target_dtypes])
+            received.has_loss_of_inputs = compared.has_loss_of_inputs
+        return received
 
 
 class _Eager(hooks.Scope):
@@ -170,8 +199,11 @@ def _calling(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> hooks.Aft
 
 def _note_gradient(loss: torch.Tensor, /, *_: object, **__: object) -> None:
     """The targets are in the result of a function such as mse_loss. TorchScript can't compile a wrapper."""
-    if operands := operands_of(loss):
-        _note_loss(loss.grad_fn, *operands)
+    for calls in _awaiting_targets:
+        calls.note_reconstruction(loss)
+    function, operands = operands_of(loss)
+    if operands:
+        _note_loss(function, *operands)
 
 
 def _note_loss(loss: object, *tensors: torch.Tensor) -> None:
@@ -182,9 +214,10 @@ def _note_loss(loss: object, *tensors: torch.Tensor) -> None:
     targets = [one for one in tensors if one.shape[:1] == calls.shapes[-1][0][:1] and not one.requires_grad]
     if len(targets) == 1:
         calls.targets[len(calls.batches) - 1] = _sample(targets[0][: len(calls.batches[-1][0])])
+        calls.target_dtypes.add(targets[0].dtype)
     output, calls.output = calls.output, None
     is_distance = type(loss).__name__.lower().startswith(_DISTANCES)
-    answers = (one.detach().flatten() for one in tensors if one.requires_grad)
+    answers = (_flat(one) for one in tensors if one.requires_grad)
     calls.is_target_of_outputs &= is_distance and output is not None and any(map(output.equal, answers))
 
 
@@ -202,12 +235,15 @@ def _note_call(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> hooks.A
     devices = [one.device for one in tensors]
     first = Calls(template, list(named), [one.dtype for one in tensors], devices, device_of(module))
     calls = notes.calls.setdefault(trains, first)
+    device = first.module_device.type
+    if torch.amp.is_autocast_available(device) and torch.is_autocast_enabled(device):
+        calls.autocast = torch.get_autocast_dtype(device)
     if calls.names == first.names:
         with torch.no_grad():
             is_sampled = _add(calls, tensors)
             _awaiting_targets[:] = [calls] if is_sampled and trains else []
             _add_tokens(notes, named)
-    return calls.answered if trains and _awaiting_targets else None
+    return partial(calls.answered, tensors) if trains and _awaiting_targets else None
 
 
 def _new(module: torch.nn.Module) -> Seen:
@@ -284,8 +320,12 @@ def _sample(batch: torch.Tensor, *, is_whole: bool = False) -> Sample:
     return Sample(_copy(flat[:, positions(width)]), shape, whole=whole)
 
 
+def _flat(tensor: torch.Tensor) -> torch.Tensor:
+    return tensor.detach().flatten().float()
+
+
 def _copy(tensor: torch.Tensor) -> Any:
-    return (tensor.float() if tensor.dtype == torch.bfloat16 else tensor).to("cpu", copy=True).numpy()
+    return pytorch.widened(tensor).to("cpu", copy=True).numpy()
 
 
 def _add_tokens(notes: Seen, named: dict[str, torch.Tensor]) -> None:

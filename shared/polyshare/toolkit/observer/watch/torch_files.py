@@ -26,6 +26,7 @@ from polyshare.toolkit.observer.watch.blueprint import document
 from polyshare.toolkit.observer.watch.torch_modules import Called, Undescribed
 from polyshare.toolkit.pickles import torch_weights
 from polyshare.toolkit.pickles.nested import walk
+from polyshare.toolkit.precision import pytorch
 
 _MAX_FILES = 32
 _CONFIGURATIONS = ("config.json", "adapter_config.json")
@@ -154,11 +155,13 @@ def _of_program(place: Place, program: Any, rows: int = 2) -> Model:
         torch_modules.load(called.module, state)
         example = called.example(rows)
         if isinstance(program, torch.jit.ScriptModule):
-            program.eval()
+            pytorch.widen_script(program.eval())
         device = next(iter(state.values())).device
         was_moved = device != called.calls.module_device
         program_inputs = [tensor.to(device) for tensor in example] if was_moved else example
-        if torch_modules.are_close(torch_modules.tensors_in(program(*program_inputs)), called.run(example)):
+        with pytorch.in_float32():
+            answers = torch_modules.tensors_in(program(*program_inputs))
+        if torch_modules.are_close(answers, called.run(example)):
             model = _model(place, order, called)
             model.signature["inputs"] = called.inputs()
             model.answered = called.answered()
@@ -194,8 +197,8 @@ def _with_blueprint(place: Place, module: torch.nn.Module, state: torch_weights.
         model.signature["inputs"] = called.inputs()
         model.signature["class"] = type(module).__name__
         model.blueprint = document.of(called, state)
-    except Exception as error:  # the message of another error can quote the data
-        cause = str(error) if isinstance(error, Undescribed) else f"describing it failed with {type(error).__name__}"
+    except Exception as error:
+        cause = str(error) if isinstance(error, Undescribed) else failures.note("describing it", error)
         return Model(place, 0, Received(), is_network=True, problem=cause[:500])
     return model
 

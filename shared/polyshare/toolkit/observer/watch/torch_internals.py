@@ -6,13 +6,17 @@ observer notes nothing about the call, and the program runs on.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import itertools
+from collections.abc import Callable, Iterator
 from types import FrameType
 from typing import Any
 
 import torch
 
 _WRAPPERS = {"DataParallel": "module", "DistributedDataParallel": "module", "OptimizedModule": "_orig_mod"}
+_SCALINGS = ("MulBackward", "DivBackward")  # of a loss, by a GradScaler or for several batches
+_OF_DIFFERENCES = ("PowBackward0", "AbsBackward", "LinalgVectorNormBackward")
+_LAST_STEPS = 16
 
 
 def unwrapped(module: torch.nn.Module) -> torch.nn.Module:
@@ -55,7 +59,25 @@ def _pytree() -> Any:
     return _pytree
 
 
-def operands_of(loss: torch.Tensor) -> list[torch.Tensor]:
-    """The answers and the targets of a loss such as mse_loss, by the names in PyTorch's notes on autograd."""
+def operands_of(loss: torch.Tensor) -> tuple[object, list[torch.Tensor]]:
+    """A loss such as mse_loss with its answers and its targets, by the names in PyTorch's notes on autograd."""
     node: Any = loss.grad_fn
-    return [node._saved_self, node._saved_target] if hasattr(node, "_saved_target") else []
+    while type(node).__name__.startswith(_SCALINGS) and len(inputs := _inputs_of(node)) == 1:
+        (node,) = inputs
+    return node, [node._saved_self, node._saved_target] if hasattr(node, "_saved_target") else []
+
+
+def compared_in(loss: torch.Tensor) -> Iterator[tuple[torch.Tensor, bool]]:
+    """The targets in the last steps of a loss, and the differences in a hand-written one; each with `is_difference`."""
+    nodes: list[Any] = [loss.grad_fn]
+    for node in itertools.islice(nodes, _LAST_STEPS):
+        if hasattr(type(node), "_saved_target"):
+            yield node._saved_target, False
+        elif type(node).__name__.startswith(_OF_DIFFERENCES):
+            yield node._saved_self, True
+        else:
+            nodes += _inputs_of(node)
+
+
+def _inputs_of(node: Any) -> list[Any]:
+    return [earlier for earlier, _ in node.next_functions if earlier is not None]

@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
-from dataclasses import dataclass
+from contextlib import nullcontext, suppress
+from dataclasses import dataclass, replace
 from typing import Any
 
+import numpy as np
 import torch
 
 from polyshare.toolkit.observer.notes import Answered
-from polyshare.toolkit.observer.sample import few_rows
-from polyshare.toolkit.observer.watch import session, torch_calls
+from polyshare.toolkit.observer.sample import Sample, few_rows
+from polyshare.toolkit.observer.watch import rounding, session, torch_calls
 from polyshare.toolkit.observer.watch.torch_calls import Calls, Seen
 from polyshare.toolkit.observer.watch.torch_internals import leaves, map_leaves
 from polyshare.toolkit.pickles.blueprint import argument, made_up
 from polyshare.toolkit.pickles.torch_weights import State, marks_of
+from polyshare.toolkit.precision import arrays, pytorch
 
 
 class Undescribed(Exception):
@@ -34,6 +36,11 @@ class Called:
         both = [self.notes.calls[trains] for trains in sorted(self.notes.calls)]
         return max(both, key=lambda calls: len(calls.shapes[0][0]))
 
+    @property
+    def dtypes(self) -> list[torch.dtype]:
+        """Of the translation's inputs."""
+        return list(map(pytorch.widened_type, self.calls.dtypes))
+
     def check_rows(self) -> None:
         """Raises Undescribed if the module takes a whole batch as one sequence."""
         has_bags = any(isinstance(part, torch.nn.EmbeddingBag) for part in self.module.modules())
@@ -50,7 +57,7 @@ class Called:
         shapes = [one for calls in self.notes.calls.values() for one in calls.shapes if list(map(len, one)) == ranks]
         free: dict[tuple[int, ...], str] = {}
         found = []
-        for at, (name, dtype) in enumerate(zip(self.calls.names, self.calls.dtypes, strict=True)):
+        for at, (name, dtype) in enumerate(zip(self.calls.names, self.dtypes, strict=True)):
             one: dict[str, Any] = {"name": name, "dtype": str(dtype).removeprefix("torch."), "shape": [None]}
             for sizes in zip(*(call[at][1:] for call in shapes), strict=True):
                 different = sorted(set(sizes))
@@ -65,7 +72,7 @@ class Called:
 
     def example(self, rows: int = 2, shapes: list[tuple[int, ...]] | None = None) -> list[torch.Tensor]:
         """Made-up inputs, by default with the shapes of the first call."""
-        inputs = zip(shapes or self.calls.shapes[0], self.calls.dtypes, self.calls.devices, strict=True)
+        inputs = zip(shapes or self.calls.shapes[0], self.dtypes, self.calls.devices, strict=True)
         return [made_up((rows, *shape[1:]), dtype).to(device) for shape, dtype, device in inputs]
 
     def run(self, inputs: list[torch.Tensor]) -> list[torch.Tensor]:
@@ -80,17 +87,48 @@ class Called:
         for trains, calls in sorted(self.notes.calls.items()):
             with session.asking_live_model():  # it can fail for another size of the batch
                 inputs = few_rows(calls.samples(), sum(one.numel() for one in self.module.parameters()))
-                kinds = zip(inputs, self.calls.devices, self.calls.dtypes, strict=True)
-                outputs = self.run([torch.tensor(one.as_array()).to(device, dtype) for one, device, dtype in kinds])
-                found.append(Answered(inputs, [one.cpu().numpy() for one in outputs], "forward", is_of_training=trains))
+                found.append(self._answered(inputs, calls, is_of_training=trains))
         return found
+
+    def _answered(self, inputs: list[Sample], calls: Calls, *, is_of_training: bool) -> Answered:
+        """The answers in the precision of these calls, with their rounding."""
+        rows = [one.as_array() for one in inputs]
+        wide = [_arrays(self.run(self._tensors(rows, self.dtypes)))]
+        answered = Answered(inputs, wide[0], "forward", is_of_training)
+        half_type = pytorch.half_type(calls.dtypes)
+        if half_type:  # the translation gets the rows before their rounding
+            moved = [arrays.moved(one, half_type) for one in rows]
+            wide.append(_arrays(self.run(self._tensors(moved, self.dtypes))))
+        autocast = calls.autocast
+        if half_type and not pytorch.half_type(weight.dtype for weight in self.module.parameters()):
+            autocast = getattr(torch, half_type)  # the program may have widened the weights before it saved them
+        block = torch.autocast(calls.module_device.type, autocast) if autocast else nullcontext()
+        with suppress(RuntimeError):  # it has narrowed them after these calls
+            with block, pytorch.NotedTypes() as noted:
+                own = _call(self.module, self.calls.template, self._tensors(rows, calls.dtypes))
+            if computed_in := pytorch.half_type(noted.dtypes):
+                answered, half_type = replace(answered, outputs=_arrays(own)), computed_in
+        return rounding.measured(answered, half_type, wide) if half_type else answered
+
+    def _tensors(self, rows: list[np.ndarray], dtypes: list[torch.dtype]) -> list[torch.Tensor]:
+        kinds = zip(rows, self.calls.devices, dtypes, strict=True)
+        return [torch.tensor(one).to(device, dtype) for one, device, dtype in kinds]
 
 
 def run(module: torch.nn.Module, template: Any, inputs: list[torch.Tensor]) -> list[torch.Tensor]:
-    """Call a module. `template` has its arguments, as for polyshare.toolkit.pickles.blueprint.argument."""
+    """Call a module in float32. `template` has its arguments, as for polyshare.toolkit.pickles.blueprint.argument."""
+    with pytorch.in_float32():
+        return _call(module, template, inputs)
+
+
+def _call(module: torch.nn.Module, template: Any, inputs: list[torch.Tensor]) -> list[torch.Tensor]:
     waiting = (one.clone() for one in inputs)
     args, kwargs = map_leaves(lambda leaf: argument(leaf, waiting), template)
     return tensors_in(module(*args, **kwargs))
+
+
+def _arrays(outputs: list[torch.Tensor]) -> list[np.ndarray]:
+    return [pytorch.widened(one).cpu().numpy() for one in outputs]
 
 
 def tensors_in(values: object) -> list[torch.Tensor]:

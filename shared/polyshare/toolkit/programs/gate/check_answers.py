@@ -27,22 +27,23 @@ def main() -> None:
     parser.add_argument("--steps", type=json.loads)
     args = parser.parse_args()
     predictor = Predictor(args.model / "model.onnx", json.loads(args.rules.read_bytes()), threads=1)
-    results = {}
-    if args.examples:
-        try:
-            results["checked"] = _checked(predictor, args.examples, args.charset)
-        except Exception as error:  # its message can quote the examples
-            results["checked"] = {"refusal": str(error)[:4000] or type(error).__name__}
+    results: dict[str, dict[str, Any]] = {}
     if args.live:
         results["live"] = {}
         with suppress(Exception):  # the file is untrusted
             results["live"] = live_answers.compare(predictor, args.live, args.steps)
+    if args.examples:
+        rounding = results.get("live", {}).get("rounding", {}).get("most", 0.0)
+        try:
+            results["checked"] = _checked(predictor, args.examples, args.charset, rounding)
+        except Exception as error:  # its message can quote the examples
+            results["checked"] = {"refusal": str(error)[:4000] or type(error).__name__}
     (args.out / "checked.json").write_text(json.dumps(results))
 
 
-def _checked(predictor: Predictor, folder: Path, charset: str | None) -> dict[str, Any]:
+def _checked(predictor: Predictor, folder: Path, charset: str | None, rounding: float) -> dict[str, Any]:
     files = examples.files_with_answers(folder, charset)
-    found = [examples.compare(predictor, file, folder, charset) for file in files]
+    found = [examples.compare(predictor, file, folder, charset, rounding) for file in files]
     return {
         "examples": sum(one.examples for one in found),
         "compared": ", ".join(sorted({one.compared for one in found}))[:300],

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +14,7 @@ import numpy as np
 from polyshare.toolkit.data.options import AS_GIVEN
 from polyshare.toolkit.data.report import Refused
 from polyshare.toolkit.inference.predictor import Predictor
-from polyshare.toolkit.programs import answer_scale
+from polyshare.toolkit.programs import answer_scale, reconstruction
 
 _OF_SPREAD, _OF_VALUE = 1e-2, 1e-4  # the parts of a number's tolerance
 _MOST_DIFFERING = 0.01  # of the rows: a tree or a label can jump at a rounded value
@@ -30,13 +31,46 @@ def compare(predictor: Predictor, file: Path, steps: Mapping[str, Any]) -> dict[
     for call in _calls(file):
         with suppress(Refused):  # such as for rows with an error code
             own = predictor.predict(_input(predictor, call), AS_GIVEN).outputs
-            results = (array for name, array in call.items() if name.startswith("output/"))
+            results = _results(call, steps)
             counts = [min(counts) for result in results if (counts := list(_differing(own, result, steps)))]
             if counts:
                 rows = len(call["output/0"])
                 differing = max(counts) if max(counts) > _MOST_DIFFERING * rows else 0
                 found.append({"rows": rows, "differing": differing, "call": str(call["call"])[:200]})
+                if "half_type" in call:
+                    most = max(np.nanmax(result.rounding) for result in results)
+                    found[-1]["rounding"] = {"dtype": str(call["half_type"]), "most": float(f"{most:.2g}")}
     return min(found, key=lambda one: one["differing"], default={})
+
+
+@dataclass(frozen=True)
+class _Result:
+    """An output of the live model, and how far its half type can have moved each number."""
+
+    values: np.ndarray
+    rounding: np.ndarray
+
+
+def _results(call: Arrays, steps: Mapping[str, Any]) -> list[_Result]:
+    outputs = [array for name, array in call.items() if name.startswith("output/")]
+    roundings = call.get("roundings", np.zeros(len(outputs))).tolist()
+    if alarm := steps.get("alarm"):
+        differences = reconstruction.differences(outputs[0], call["received"])
+        errors, moved = (
+            reconstruction.errors(one, alarm["error"]) for one in (differences, differences + roundings[0])
+        )
+        return [_Result(errors, moved - errors)]
+    found = []
+    for output, rounding in zip(outputs, roundings, strict=True):
+        result = _Result(output, np.full(output.shape, rounding))
+        if steps.get("answer_scale") and output.dtype.kind == "f":
+            with suppress(ValueError):
+                values, moved = (
+                    answer_scale.applied(one, steps["answer_scale"]) for one in (output, output + rounding)
+                )
+                result = _Result(values, moved - values)
+        found.append(result)
+    return found
 
 
 def _calls(file: Path) -> list[Arrays]:
@@ -63,12 +97,9 @@ def _input(predictor: Predictor, call: Arrays) -> object:
     return {names.get(key, key): array for key, array in tensors.items()}
 
 
-def _differing(own: Arrays, result: np.ndarray, steps: Mapping[str, Any]) -> Iterator[int]:
+def _differing(own: Arrays, result: _Result, steps: Mapping[str, Any]) -> Iterator[int]:
     """The number of differing rows, for each part of the translation's answers that has the form of a result."""
-    if steps.get("answer_scale") and result.dtype.kind == "f":
-        with suppress(ValueError):
-            result = answer_scale.applied(result, steps["answer_scale"])
-    live = result.reshape(len(result), -1)
+    live = result.values.reshape(len(result.values), -1)
     has_fractions = live.dtype.kind == "f" and bool((live % 1).any())
     for name, output in own.items():
         part = output.reshape(len(output), -1)
@@ -77,11 +108,12 @@ def _differing(own: Arrays, result: np.ndarray, steps: Mapping[str, Any]) -> Ite
         elif part.dtype.kind == "f" and live.dtype.kind in "fiub" and name != "label":
             part = part[:, 1:] if (part.shape[1], live.shape[1]) == (2, 1) else part  # the second class
             if part.shape == live.shape:
-                yield _other_numbers(part, live.astype(np.float64))
+                yield _other_numbers(part, live.astype(np.float64), result.rounding.reshape(live.shape))
 
 
-def _other_numbers(own: np.ndarray, live: np.ndarray) -> int:
-    is_close = np.isclose(own, live, _OF_VALUE, _OF_SPREAD * np.nanstd(live) + 1e-9, equal_nan=True)
+def _other_numbers(own: np.ndarray, live: np.ndarray, rounding: np.ndarray) -> int:
+    tolerance = _OF_SPREAD * np.nanstd(live) + np.nan_to_num(rounding) + 1e-9
+    is_close = np.isclose(own, live, _OF_VALUE, tolerance, equal_nan=True)
     return int((~is_close.all(1)).sum())
 
 

@@ -38,6 +38,7 @@ class InputSpace:
     test: Columns | None  # registered test rows, not yet cast
     which: int = 0  # index into the sizes
     row_size: int = 0  # of a heavy row
+    has_spectrum: bool = False
 
     @classmethod
     def of(cls, task: Task, test: Columns | None) -> InputSpace:
@@ -53,7 +54,7 @@ class InputSpace:
                     wanted = (test[one["name"]].shape[axis], *wanted)
                 sizes.setdefault(name, tuple(dict.fromkeys(wanted)))
         _check_batch_sizes(inputs)
-        space = cls(inputs, sizes, test, row_size=task.row_size)
+        space = cls(inputs, sizes, test, row_size=task.row_size, has_spectrum=task.has_spectrum)
         widest = max(space.variant(which).width for which in range(space.variants))
         if widest > MAX_WIDTH:
             raise Refused(f"a row of the model's inputs has {widest} numbers, over the limit of {MAX_WIDTH}")
@@ -205,6 +206,8 @@ def edges(space: InputSpace, random: np.random.Generator) -> Columns:
         middle, half = (low + high) / 2, (high - low) / 2
         rows = [np.zeros(inner), np.ones(inner), -np.ones(inner), low, high, corner, low + high - corner]
         rows += [middle + 2 * half, tiny, -tiny]
+        if space.has_spectrum:  # that of a constant has only rounding errors, which a logarithm makes large
+            rows = [row if np.ptp(row) else np.zeros(inner) for row in rows]
         out[one["name"]] = space.typed(one, np.stack(rows))
     return out
 

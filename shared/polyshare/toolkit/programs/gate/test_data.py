@@ -10,7 +10,7 @@ from pathlib import Path
 
 import numpy as np
 
-from polyshare.toolkit.data import layout, windows
+from polyshare.toolkit.data import layout, sounds, windows
 from polyshare.toolkit.data.conversion import Input, Values
 from polyshare.toolkit.data.files import formats, sources
 from polyshare.toolkit.data.inputs import Reader, RulesWithInputs, takes_images
@@ -22,7 +22,7 @@ from polyshare.toolkit.programs.gate.rows import cast
 from polyshare.toolkit.programs.gate.task import Task
 
 MAX_ROWS = 200_000
-MAX_IMAGES = 256  # drawn evenly
+MAX_IMAGES = 256  # or sounds, drawn evenly
 MAX_WINDOWS, MAX_WINDOW_VALUES = 4096, 20_000_000  # likewise
 MAX_BYTES = 512 * 1024 * 1024  # of a file of arrays, which is read whole
 MAX_VALUES = 200_000_000  # of a table
@@ -119,10 +119,12 @@ def _read_files(
 def files(folder: Path, reader: Reader) -> list[sources.Source]:
     """The files with the test data, or else with the training data. Raises Unreadable."""
     found = sources.find(folder)
-    images = [one for one in found if one.suffix in layout.IMAGES]
-    if images and takes_images(reader.inputs):
-        images = layout.samples(images, layout.IMAGES).get("test") or images
-        return images[:: math.ceil(len(images) / MAX_IMAGES)]
+    takes_sounds = reader.takes_sounds and not reader.refuses_sounds
+    for suffixes, is_taken in ((layout.IMAGES, takes_images(reader.inputs)), (sounds.SUFFIXES, takes_sounds)):
+        samples = [one for one in found if one.suffix in suffixes]
+        if samples and is_taken:
+            samples = layout.samples(samples, suffixes).get("test") or samples
+            return samples[:: math.ceil(len(samples) / MAX_IMAGES)]
     is_stated = len(found) == 1
     with suppress(Unreadable):  # the test channel lacks the files that were chosen for training
         found, is_stated = layout.chosen(found, reader.options), is_stated or bool(reader.options.files)

@@ -14,9 +14,13 @@ KINDS = {name: number for number, name in DTYPES.items()}
 
 
 class GraphBuilder:
-    """The nodes and constants of a graph, and the version of each domain. Its numbers have `dtype`."""
+    """The nodes and constants of a graph, and the version of each domain. Its numbers have `dtype`.
 
-    def __init__(self, dtype: str, domains: dict[str, int]) -> None:
+    Its names start with `prefix`, so that they can join those of another graph.
+    """
+
+    def __init__(self, dtype: str, domains: dict[str, int], prefix: str = "") -> None:
+        self._prefix = prefix
         self.dtype = dtype
         self.domains = domains
         self.nodes: list[onnx.NodeProto] = []
@@ -30,7 +34,7 @@ class GraphBuilder:
         node = helper.make_node(operator, list(inputs), [called], domain=domain, **attributes)
         key = node.SerializeToString(deterministic=True)
         if key not in self._known:
-            node.output[0] = self._known[key] = called or f"value/{len(self.nodes)}"
+            node.output[0] = self._known[key] = called or f"{self._prefix}value/{len(self.nodes)}"
             node.output.extend(f"{node.output[0]}/{number}" for number in range(1, outputs))
             self.nodes.append(node)
             self.domains.setdefault(domain, 1)
@@ -41,7 +45,7 @@ class GraphBuilder:
         tensor = numpy_helper.from_array(array.astype(object) if array.dtype.kind == "U" else array)
         key = tensor.SerializeToString(deterministic=True)
         if key not in self._known:
-            tensor.name = self._known[key] = f"constant/{len(self.constants)}"
+            tensor.name = self._known[key] = f"{self._prefix}constant/{len(self.constants)}"
             self.constants.append(tensor)
         return self._known[key]
 

@@ -2,6 +2,7 @@
 
 - "answer_scale" undoes a scaler or a logarithm of the targets.
 - "threshold" is the probability from which the label is the second of two classes.
+- "alarm" replaces the output of an autoencoder by its error, and by whether that is above a threshold.
 - "own_outputs" renames the outputs that would pass for the program's answers.
 """
 
@@ -14,7 +15,8 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from polyshare.toolkit.programs import answer_scale
+from polyshare.toolkit.programs import answer_scale, reconstruction
+from polyshare.toolkit.programs.reconstruction import RECEIVED
 from polyshare.toolkit.programs.signature import Conversion
 
 if TYPE_CHECKING:
@@ -22,13 +24,16 @@ if TYPE_CHECKING:
 
 Answer = Callable[[Any], dict[str, Any]]
 _OWN_NAMES = {"label": "output_class", "prediction": "output"}
+_ALARM_ROLES = {"error": "values", "alarm": "label"}
+_INT64 = 7  # in ONNX
 _ROUNDING = 1e-6  # a forest's probability can equal the threshold, apart from the order of its additions
+_ABOVE = 1 + 1e-5  # a threshold is often the error of one registered row, which then raises no alarm
 _UNCHANGED = ("Identity", "Cast", "Reshape", "Squeeze", "Unsqueeze", "Flatten")
 
 
 def appended(data: bytes, signature: Conversion, stated: dict[str, Any]) -> bytes:
     """The ONNX model with the steps, which `signature` gets too. Raises ValueError if the outputs don't fit."""
-    if not any(map(stated.get, ("answer_scale", "threshold", "own_outputs"))):
+    if not any(map(stated.get, ("answer_scale", "threshold", "alarm", "own_outputs"))):
         return data
     import onnx  # late: a native run doesn't need it
 
@@ -39,6 +44,9 @@ def appended(data: bytes, signature: Conversion, stated: dict[str, Any]) -> byte
         signature.answer_scale = scale
     if threshold := stated.get("threshold"):
         signature.native["cut"] = _add_threshold(model.graph, signature, threshold, stated.get("classes"))
+    if alarm := stated.get("alarm"):
+        signature.native["alarm"] = alarm
+        _add_alarm(model, signature, alarm)
     if stated.get("own_outputs"):
         _rename_outputs(model.graph, signature)
     return bytes(model.SerializeToString(deterministic=True))
@@ -59,6 +67,11 @@ def answering(ready: Callable[[Conversion], Answer], signature: Conversion) -> A
             scores = scores.reshape(len(scores), -1)
             margins = scores[:, -1] - (scores[:, 0] if cut["is_difference"] else 0)
             found["label"] = np.array(cut["classes"])[(margins >= scores.dtype.type(cut["bound"])).astype(int)]
+        if alarm := signature.native.get("alarm"):
+            received = found[RECEIVED] if RECEIVED in found else inputs[signature.inputs[0]["name"]]
+            differences = reconstruction.differences(np.asarray(found[own_outputs[0]["name"]]), received)
+            errors = reconstruction.errors(differences, alarm["error"])
+            return found | {"error": errors, "alarm": (errors > alarm["threshold"] * _ABOVE).astype(np.int64)}
         pairs = zip(own_outputs, signature.outputs, strict=False)  # a threshold can add a label
         return found | {new["name"]: found[old["name"]] for old, new in pairs}
 
@@ -104,7 +117,7 @@ def _add_threshold(graph: onnx.GraphProto, signature: Conversion, threshold: flo
         margins = _node(graph, "Sub", margins, _node(graph, "Gather", table, np.array(0), axis=1))
     is_second = _node(graph, "GreaterOrEqual", margins, np.array(bound, _dtype(scores)))
     names = np.array(classes, _dtype(by_name["label"]) if has_label else None)
-    label = _node(graph, "Gather", names, _node(graph, "Cast", is_second, to=7))  # int64
+    label = _node(graph, "Gather", names, _node(graph, "Cast", is_second, to=_INT64))
     if has_label:
         _rename(graph, "label", "label/own")
     else:
@@ -116,6 +129,48 @@ def _add_threshold(graph: onnx.GraphProto, signature: Conversion, threshold: flo
     return {"scores": scores.name, "is_difference": is_difference, "bound": bound, "classes": names.tolist()}
 
 
+def _add_alarm(model: onnx.ModelProto, signature: Conversion, alarm: dict[str, Any]) -> None:
+    """The first output has the reconstruction; a variational autoencoder has further ones."""
+    from onnx import helper
+
+    graph = model.graph
+    output, dtype = graph.output[0], _dtype(graph.output[0])
+    is_marked = any(RECEIVED in node.output for node in graph.node)
+    widths = {sum(math.prod(_row_shape(one)) for one in graph.input), math.prod(_row_shape(output))} - {0}
+    if dtype.kind != "f" or len(widths) > 1 or not (is_marked or len(graph.input) == 1):
+        raise ValueError('an "alarm" needs an autoencoder: its first output must have a number for each of its inputs')
+    if taken := {"error", "alarm"} & {one.name for one in graph.input}:
+        raise ValueError(f"the input {taken.pop()!r} has an output's name: rename it and train again")
+
+    kind = output.type.tensor_type.elem_type
+    received = _node(graph, "Cast", RECEIVED if is_marked else graph.input[0].name, to=kind)
+    difference = _node(graph, "Sub", *(_node(graph, "Flatten", one, axis=1) for one in (output.name, received)))
+    formula = reconstruction.FORMULAS[alarm["error"]]
+    error = _node(graph, "Mul", difference, difference) if formula.squares else _node(graph, "Abs", difference)
+    error = _reduced(model, f"Reduce{formula.reduction.title()}", error)
+    if formula.root:
+        error = _node(graph, "Sqrt", error)
+    is_above = _node(graph, "Greater", error, np.array(alarm["threshold"] * _ABOVE, dtype))
+    answers = {"error": error, "alarm": _node(graph, "Cast", is_above, to=_INT64)}
+    for name, value in answers.items():
+        _rename(graph, name, f"{name}/own")
+        _rename(graph, value, name)
+    del graph.output[:]
+    graph.output.append(helper.make_tensor_value_info("error", kind, [None]))
+    graph.output.append(helper.make_tensor_value_info("alarm", _INT64, [None]))
+    method = signature.outputs[0]["method"]
+    signature.outputs = [{"name": name, "role": role, "method": method} for name, role in _ALARM_ROLES.items()]
+    signature.classes = []
+
+
+def _reduced(model: onnx.ModelProto, operator: str, rows: str) -> str:
+    """One number for each row. Later opsets take the axis as an input."""
+    opset = next(one.version for one in model.opset_import if not one.domain)
+    if opset >= (13 if operator == "ReduceSum" else 18):
+        return _node(model.graph, operator, rows, np.array([1]), keepdims=0)
+    return _node(model.graph, operator, rows, axes=[1], keepdims=0)
+
+
 def _rename_outputs(graph: onnx.GraphProto, signature: Conversion) -> None:
     for output, described in zip(graph.output, signature.outputs, strict=True):
         if name := _OWN_NAMES.get(output.name):
@@ -123,7 +178,7 @@ def _rename_outputs(graph: onnx.GraphProto, signature: Conversion) -> None:
             output.name = described["name"] = name
 
 
-def _node(graph: onnx.GraphProto, operator: str, *inputs: str | np.ndarray, **attributes: int) -> str:
+def _node(graph: onnx.GraphProto, operator: str, *inputs: str | np.ndarray, **attributes: Any) -> str:
     """Append a node, and return the name of its result. An array becomes a constant."""
     from onnx import helper, numpy_helper
 

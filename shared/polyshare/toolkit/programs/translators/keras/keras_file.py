@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
+import re
 import tempfile
 import zipfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -15,9 +16,13 @@ import h5py
 import keras
 
 from polyshare.toolkit.model_files.formats import Format, format_of
+from polyshare.toolkit.precision import keras_policies
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.keras import keras_custom
 from polyshare.toolkit.programs.translators.networks import graph
+
+_HALF_POLICY = re.compile(r"(mixed_)?(b?float16)")
+_while_open = ExitStack()  # of the newest model. A layer reads its policy when it is loaded, and again in each call
 
 
 @dataclass(frozen=True)
@@ -28,6 +33,7 @@ class KerasModel:
     inputs: list[dict[str, Any]]  # name, dtype, shape
     outputs: list[str]
     call: Callable[[Sequence[Any]], list[Any]]
+    half_type: str  # that it used before it was widened to float32
 
     @property
     def kind(self) -> str:
@@ -82,12 +88,18 @@ def open_model(path: Path, stated: Mapping[str, Any] = {}) -> KerasModel:
     A subclassed model takes `inputs` and `arguments` from its `stated` description.
     """
     with _with_usual_suffix(path) as named:
-        model = _load(named, stated.get("arguments"))
+        parts = _configured_parts(named)
+        _while_open.close()
+        if half_type := _half_type(parts):
+            _while_open.enter_context(keras_policies.in_float32())
+        model = _load(named, parts, stated.get("arguments"))
     if not isinstance(model, keras.Model):
         raise harness.Unsupported(
             f"{path.name} holds a {type(model).__name__}, not a model: save a keras.Model that goes from the raw "
             "inputs through this layer to the predictions"
         )
+    if half_type and isinstance(model, keras.Sequential) and model.built:
+        model = _with_float32_input(model)
     whole = model if getattr(model, "inputs", None) else _with_inputs(model, stated.get("inputs", []))
     names = graph.distinct([one._keras_history.operation.name for one in whole.inputs])
     outputs = [one._keras_history.operation.name for one in whole.outputs]  # a Sequential lacks output_names
@@ -101,11 +113,30 @@ def open_model(path: Path, stated: Mapping[str, Any] = {}) -> KerasModel:
         {"name": name, "dtype": str(one.dtype), "shape": list(one.shape)}
         for name, one in zip(names, whole.inputs, strict=True)
     ]
-    return KerasModel(model, inputs, graph.distinct(outputs, names), call)
+    return KerasModel(model, inputs, graph.distinct(outputs, names), call, half_type)
 
 
-def _load(path: Path, arguments: dict[str, Any] | None) -> Any:
-    parts = _configured_parts(path)
+def _half_type(parts: list[dict[str, Any]]) -> str:
+    """The half type in the layers' policies, unless the model should keep it."""
+    configs = [part["config"] for part in parts if isinstance(part["config"], dict)]
+    names = (str(config.get(field)) for config in configs for field in ("name", "dtype"))
+    policies = list(filter(None, map(_HALF_POLICY.fullmatch, names)))
+    is_mixed = any(policy[1] for policy in policies)
+    if not is_mixed and graph.keeps_float16([part["config"] for part in parts if part["class_name"] == "InputLayer"]):
+        return ""
+    return min((policy[2] for policy in policies), default="")
+
+
+def _with_float32_input(model: keras.Sequential) -> keras.Sequential:
+    """A Sequential without an Input has given itself one in the type of its policy."""
+    first = model.inputs[0]
+    if not _HALF_POLICY.fullmatch(first.dtype):
+        return model
+    name = first._keras_history.operation.name
+    return keras.Sequential([keras.Input(batch_shape=first.shape, dtype="float32", name=name), *model.layers])
+
+
+def _load(path: Path, parts: list[dict[str, Any]], arguments: dict[str, Any] | None) -> Any:
     _check_text_functions(parts)
     custom = keras_custom.objects(parts, arguments)
     try:

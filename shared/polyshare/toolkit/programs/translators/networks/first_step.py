@@ -16,6 +16,7 @@ import onnx
 from onnx import helper, numpy_helper
 
 from polyshare.toolkit.programs.onnx_files.onnx_graph import graphs
+from polyshare.toolkit.programs.reconstruction import RECEIVED
 from polyshare.toolkit.programs.signature import Conversion
 from polyshare.toolkit.programs.translators.common import harness
 
@@ -48,7 +49,7 @@ def loader(load: harness.Load) -> harness.Load:
     def with_step(answer: harness.Answer, signature: Conversion) -> harness.Answer:
         if signature.native.get("steps"):
             name, mean, std = _scale(signature)
-            return lambda arrays: answer({name: (arrays[name] - mean) / std})
+            return lambda arrays: _with_received(answer, name, (arrays[name] - mean) / std)
         if shape := signature.native.get("row_shape"):
             return lambda arrays: answer({name: one.reshape(len(one), *shape) for name, one in arrays.items()})
         return answer
@@ -58,6 +59,10 @@ def loader(load: harness.Load) -> harness.Load:
         return lambda signature: with_step(ready(signature), signature)
 
     return loaded
+
+
+def _with_received(answer: harness.Answer, name: str, scaled: np.ndarray) -> dict[str, Any]:
+    return answer({name: scaled}) | {RECEIVED: scaled}
 
 
 def _scale(signature: Conversion) -> tuple[str, np.ndarray, np.ndarray]:
@@ -93,11 +98,11 @@ def _dimensions(model: onnx.ModelProto, name: str) -> Any:
 
 
 def _prepend_scaler(model: onnx.ModelProto, name: str, mean: np.ndarray, std: np.ndarray) -> None:
-    _replace_uses(model, name, f"{name}/scaled")
+    _replace_uses(model, name, RECEIVED)
     model.graph.initializer.append(numpy_helper.from_array(mean, f"{name}/mean"))
     model.graph.initializer.append(numpy_helper.from_array(std, f"{name}/std"))
     model.graph.node.insert(0, helper.make_node("Sub", [name, f"{name}/mean"], [f"{name}/centred"]))
-    model.graph.node.insert(1, helper.make_node("Div", [f"{name}/centred", f"{name}/std"], [f"{name}/scaled"]))
+    model.graph.node.insert(1, helper.make_node("Div", [f"{name}/centred", f"{name}/std"], [RECEIVED]))
 
 
 def _prepend_reshape(model: onnx.ModelProto, inputs: list[dict[str, Any]], image_shape: list[int]) -> list[int]:

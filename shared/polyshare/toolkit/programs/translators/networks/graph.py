@@ -139,6 +139,11 @@ def classes(model: ModelProto, stated: Any) -> list[Any]:
     return stated if sizes[1:][-1:] in ([len(stated)], [0]) else []  # 0: the exporter doesn't know the size
 
 
+def keeps_float16(inputs: list[dict[str, Any]]) -> bool:
+    """A file or a description with inputs of float16 asks for a translation in that type, so it isn't widened."""
+    return any(one.get("dtype") == "float16" for one in inputs)
+
+
 def float_type(inputs: list[dict[str, Any]], requested: str | None) -> str:
     """The type of the floating-point inputs, or "none". Raises harness.Unsupported if another one is requested."""
     floats = sorted({one["dtype"] for one in inputs if "float" in one["dtype"]})

@@ -65,11 +65,14 @@ class Chain:
             return getattr(self.estimator, name)
         raise AttributeError(name)
 
-    def _answer(self, method: Callable[[Any], Any], data: Any) -> Any:
+    def prepared(self, data: Any) -> pd.DataFrame:
         table = as_frame(data)
         for step in self.before:
             table = step.transform(table)
-        return method(self.feed(table))
+        return table
+
+    def _answer(self, method: Callable[[Any], Any], data: Any) -> Any:
+        return method(self.feed(self.prepared(data)))
 
 
 def as_frame(data: Any) -> pd.DataFrame:

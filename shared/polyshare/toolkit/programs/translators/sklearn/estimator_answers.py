@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
+import numpy as np
+
+from polyshare.toolkit.programs.reconstruction import RECEIVED
 from polyshare.toolkit.programs.signature import Conversion
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.sklearn import estimator_inputs, estimator_outputs, user_table
+from polyshare.toolkit.programs.translators.sklearn.chain import Chain
 
 
 def answer(model: Any, signature: Conversion) -> harness.Answer:
@@ -23,6 +27,8 @@ def answer(model: Any, signature: Conversion) -> harness.Answer:
         data = estimator_inputs.native_batch(columns, values)
         for one in signature.outputs:
             found[one["name"]] = estimator_outputs.native_answer(model, one["method"], data)
+        if "alarm" in signature.native:
+            found[RECEIVED] = np.asarray(model.prepared(data) if isinstance(model, Chain) else data)
         return found
 
     return outputs

@@ -14,6 +14,7 @@ import sklearn
 from onnx import helper
 
 from polyshare.toolkit.programs.onnx_files.graph_builder import KINDS
+from polyshare.toolkit.programs.reconstruction import RECEIVED
 from polyshare.toolkit.programs.signature import Conversion
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.sklearn import (
@@ -69,7 +70,10 @@ def converted(model: Any, options: dict[str, Any], origin: dict[str, Any]) -> tu
     outputs = estimator_outputs.outputs_of(model)
     build = Builder(dtype, opset)
     columns = estimator_inputs.columns(model, inputs)
-    answers = estimators.answers(build, model, _table(build, inputs, columns))
+    table = _table(build, inputs, columns)
+    answers = estimators.answers(build, model, table)
+    if options["stated"].get("alarm"):
+        build.node("Identity", build.joined(estimators.prepared(build, model, table)).name, called=RECEIVED)
     classes = estimator_outputs.labels(model) if outputs[0]["role"] == "label" else []
     targets = estimator_outputs.targets(model)
     typed = list(model.classes_) if classes else []  # booleans and floats keep their type

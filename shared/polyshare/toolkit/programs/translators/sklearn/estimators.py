@@ -35,7 +35,7 @@ from polyshare.toolkit.programs.translators.sklearn.tables import naming, transf
 def answers(build: Builder, model: Any, table: Table, *, raw: bool = False) -> Answers:
     """The answers of a fitted model; `raw` ones include decision_function. Raises Unsupported."""
     if isinstance(model, Chain):
-        return answers(build, model.model, _prepared(build, model, table), raw=raw)
+        return answers(build, model.model, prepared(build, model, table), raw=raw)
     if type(model).__name__ == "FrozenEstimator":
         return answers(build, model.estimator, table, raw=raw)
     *before, last = estimator_parts.steps(model)
@@ -45,10 +45,13 @@ def answers(build: Builder, model: Any, table: Table, *, raw: bool = False) -> A
         return _of_last_step(build, _without_sampling(last), table, raw=raw)
 
 
-def _prepared(build: Builder, chain: Chain, table: Table) -> Table:
-    for step in chain.before:
+def prepared(build: Builder, model: Any, table: Table) -> Table:
+    """The table after the steps of a model's description."""
+    if not isinstance(model, Chain):
+        return table
+    for step in model.before:
         table = transform(build, step, table)
-    return [replace(block, sparse=chain.is_sparse) for block in table]
+    return [replace(block, sparse=model.is_sparse) for block in table]
 
 
 def _without_sampling(model: Any) -> Any:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -21,7 +21,7 @@ from polyshare.toolkit.model_files.formats import Format, format_of
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.keras import keras_file
 from polyshare.toolkit.programs.translators.networks import graph, purity
-from polyshare.toolkit.programs.translators.tensorflow import onnx_nodes
+from polyshare.toolkit.programs.translators.tensorflow import onnx_nodes, widening
 from polyshare.toolkit.programs.translators.tensorflow.preprocessing_layers import Substitutes
 
 _TEXT = ("RegexFullMatch", "RegexReplace", "StaticRegexReplace", "Substr", "UnicodeDecode", "UnicodeTranscode")
@@ -47,6 +47,7 @@ class Loaded:
     outputs: list[str]
     call: Callable[[list[np.ndarray]], list[np.ndarray]]
     convert: Callable[[int], Converted]
+    half_type: str = ""  # that it used before it was widened to float32
 
 
 def load(path: Path, stated: dict[str, Any]) -> Loaded:
@@ -59,7 +60,8 @@ def load(path: Path, stated: dict[str, Any]) -> Loaded:
     if format_of(path) is Format.TFLITE:
         return _lite(path)
     opened = keras_file.open_model(path, stated)
-    return _from_function(opened.call, _with_free_batch(opened), opened.outputs, opened.kind, "keras, safe mode")
+    loaded = _from_function(opened.call, _with_free_batch(opened), opened.outputs, opened.kind, "keras, safe mode")
+    return replace(loaded, half_type=opened.half_type)
 
 
 def _with_free_batch(opened: keras_file.KerasModel) -> list[dict[str, Any]]:
@@ -74,7 +76,7 @@ def _has_state(layer: Any) -> bool:
 
 
 def _saved_model(path: Path) -> Loaded:
-    model = tf.saved_model.load(str(path))
+    model, half_type = widening.load(path)
     signatures = dict(model.signatures)
     if "serving_default" not in signatures and len(signatures) != 1:
         there = ", ".join(sorted(signatures)) or "none"
@@ -95,7 +97,7 @@ def _saved_model(path: Path) -> Loaded:
 
     loaded = _from_function(call, inputs, graph.distinct(keys, list(specs)), "SavedModel", "tf.saved_model.load")
     loaded.call.model = model  # type: ignore[attr-defined]  # keeps its variables alive
-    return loaded
+    return replace(loaded, half_type=half_type)
 
 
 def _from_function(

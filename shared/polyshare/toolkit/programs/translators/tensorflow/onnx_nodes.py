@@ -21,7 +21,8 @@ _MARKER = "PyFuncStateless"
 _PREFIX = b"onnx:"  # of our tokens; a model's own calls of Python have others
 _VERSIONS = {ML: 2, MICROSOFT: 1}
 
-HANDLERS: dict[str, Any] = {_MARKER: (lambda *_: None, [])}  # for tf2onnx, which must leave the markers alone
+# tf2onnx must leave the markers alone, and also the operators that networks.fourier replaces.
+HANDLERS: dict[str, Any] = dict.fromkeys((_MARKER, "RFFT", "ComplexAbs", "Real", "Imag"), (lambda *_: None, []))
 
 
 def apply(node: onnx.NodeProto, inputs: Sequence[Any], dtype: Any, shape: Any) -> Any:

@@ -10,7 +10,7 @@ import tf2onnx
 
 from polyshare.toolkit.programs.signature import Conversion
 from polyshare.toolkit.programs.translators.common import exact_scales, harness
-from polyshare.toolkit.programs.translators.networks import first_step, graph
+from polyshare.toolkit.programs.translators.networks import first_step, fourier, graph
 from polyshare.toolkit.programs.translators.tensorflow import converter_fixes, loading
 
 NEWEST_OPSET = 18  # of tf2onnx 1.17.0
@@ -26,6 +26,7 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Co
     result = loaded.convert(opset)
     converted = result.model
     converter_fixes.gelu(converted)
+    has_spectrum = fourier.replace_transforms(converted)
     exact_scales.protect(converted)
     graph.check_operators(converted, "tf2onnx")
     signature = Conversion(
@@ -39,10 +40,18 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Co
         dtype=dtype,
         dtype_reason="the model's own",
         limits=result.limits,
+        half_type=loaded.half_type,
+        has_spectrum=has_spectrum,
+        sizes=_sound_sizes(loaded.inputs) if has_spectrum else {},
         native={"inputs": loaded.inputs, "arguments": stated.get("arguments")},
         **graph.interface(converted, loaded.inputs, loaded.outputs, "call", _with_hints(stated, result.hints)),
     )
     return converted.SerializeToString(deterministic=True), signature
+
+
+def _sound_sizes(inputs: list[dict[str, Any]]) -> dict[str, list[int]]:
+    axes = ((one["name"], axis, size) for one in inputs for axis, size in enumerate(one["shape"]))
+    return {f"{name}/{axis}": fourier.SOUND_SIZES for name, axis, size in axes if axis and size is None}
 
 
 def _with_hints(stated: dict[str, Any], hints: dict[str, dict[str, Any]]) -> dict[str, Any]:

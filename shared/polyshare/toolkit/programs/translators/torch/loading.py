@@ -12,7 +12,7 @@ import os
 import random
 import warnings
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -24,9 +24,10 @@ from torch.utils import _pytree as pytree
 
 from polyshare.toolkit.model_files.formats import Format, format_of
 from polyshare.toolkit.pickles import blueprint, left_out, torch_weights
+from polyshare.toolkit.precision import pytorch
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.networks import graph, purity, training_source
-from polyshare.toolkit.programs.translators.torch import module_from_source, on_cpu, skeleton
+from polyshare.toolkit.programs.translators.torch import module_from_source, on_cpu, skeleton, widening
 
 warnings.filterwarnings("ignore")
 torch.set_num_threads(1)
@@ -57,6 +58,7 @@ class Loaded:
     ways: tuple[str, ...]
     sizes: dict[str, list[int]]  # to try for free axes with a limited range
     limits: list[str] = field(default_factory=list)  # for the certificate
+    half_type: str = ""  # that the model used before it was widened to float32
 
     def call(self, arrays: list[np.ndarray]) -> list[np.ndarray]:
         tensors = [torch.from_numpy(array.copy()) for array in arrays]  # a model may change its input
@@ -138,9 +140,22 @@ def _exported(path: Path) -> Loaded:
     untrusted = ["any: torch.export.load reads pickles"]
     written = ", ".join(sorted(program.graph_signature.buffers_to_mutate.values()))
     limits = [purity.MEMORY.format(written)] if written else []
-    return Loaded(
+    loaded = Loaded(
         "ExportedProgram", "torch.export.load", untrusted, inputs, outputs, call, program, ("export",), found, limits
     )
+    parts = (part for part in program.graph_module.modules() if isinstance(part, torch.fx.GraphModule))
+    values = pytree.tree_leaves([node.meta.get("val") for part in parts for node in part.graph.nodes])
+    half_type = pytorch.half_type(value.dtype for value in values if isinstance(value, torch.Tensor))
+    if not half_type or graph.keeps_float16(inputs):
+        return loaded
+    pytorch.widen_weights(module)
+    wide = widening.Widened(call)  # it is exported again
+    wide_inputs = [_widened_input(one) | {"sizes": found} for one in inputs]
+    return replace(loaded, inputs=wide_inputs, module=wide, program=wide, half_type=half_type)
+
+
+def _widened_input(one: dict[str, Any]) -> dict[str, Any]:
+    return one | {"dtype": "float32"} if one["dtype"] == "bfloat16" else one
 
 
 def _exported_size(axis: int, size: Any) -> int | str | None:
@@ -174,6 +189,16 @@ def _script(path: Path, stated: dict[str, Any]) -> Loaded:
 def _state_dict(folder: Path, path: Path, stated: dict[str, Any]) -> Loaded:
     by = "safetensors" if format_of(path) is Format.SAFETENSORS else "torch.load, weights only"
     state = _state(path, stated)
+    if graph.keeps_float16(stated.get("inputs") or []):
+        return _with_weights(folder, state, by, stated)
+    half_type = pytorch.half_type(tensor.dtype for tensor in state.values())
+    for name, tensor in state.items():  # in place: the dict knows the versions of its layers
+        state[name] = pytorch.widened(tensor)
+    loaded = _with_weights(folder, state, by, stated)
+    return replace(loaded, half_type=loaded.half_type or half_type)
+
+
+def _with_weights(folder: Path, state: torch_weights.State, by: str, stated: dict[str, Any]) -> Loaded:
     source, kind = stated.get("source"), stated.get("class")
     if observed := stated.get("skeleton"):
         called = skeleton.build(folder / observed, state)
@@ -192,7 +217,7 @@ def _state_dict(folder: Path, path: Path, stated: dict[str, Any]) -> Loaded:
         before = purity.state(folder, module)
         loaded = _module(module, kind, by, [f"any: {source} is a program"], stated)
         changed = purity.changes(before, purity.state(folder, module))
-        again = Flat(make())
+        again = _module(make(), kind, by, [], stated).module
     if not changed and not _equal(_answers(loaded.module, loaded.inputs), _answers(again, loaded.inputs)):
         raise harness.Unsupported(
             f"{source} draws numbers at random that {kind} uses and its state dict lacks: keep them with "
@@ -274,7 +299,8 @@ def _keras(path: Path) -> Loaded:
 
     opened = keras_file.open_model(path)
     module = Flat(_Called(opened.model, opened.call)).eval().requires_grad_(False)
-    return Loaded(opened.kind, "keras, safe mode", [], opened.inputs, opened.outputs, module, module, ("export",), {})
+    loaded = Loaded(opened.kind, "keras, safe mode", [], opened.inputs, opened.outputs, module, module, ("export",), {})
+    return replace(loaded, half_type=opened.half_type)
 
 
 class _Called(torch.nn.Module):
@@ -290,11 +316,18 @@ class _Called(torch.nn.Module):
 
 def _module(module: Any, kind: str, by: str, untrusted: list[str], stated: dict[str, Any]) -> Loaded:
     """Load a module that does not know its inputs: they are those in signature.json. One run counts its outputs."""
-    inputs = _stated_inputs(stated, kind)
+    inputs = list(map(_widened_input, _stated_inputs(stated, kind)))
     module.eval()
     for one in module.parameters():  # TorchScript modules lack requires_grad_
         one.requires_grad = False
     limits = _zero_padding(module)
+    is_script = isinstance(module, torch.jit.ScriptModule)
+    if graph.keeps_float16(inputs):
+        half_type = ""
+    elif is_script:
+        half_type = pytorch.widen_script(module)
+    else:
+        module, half_type = widening.widened(module, examples(inputs))
     flat = Flat(module)
     try:
         answers = flat(*examples(inputs))
@@ -304,9 +337,9 @@ def _module(module: Any, kind: str, by: str, untrusted: list[str], stated: dict[
         raise harness.Unsupported("the model returns something other than tensors: change its forward")
     outputs = _outputs(len(answers), [one["name"] for one in inputs])
     tried = {axis: own for one in inputs for axis, own in one.get("sizes", {}).items()}
-    if isinstance(module, torch.jit.ScriptModule):
-        return Loaded(kind, by, untrusted, inputs, outputs, flat, module, ("trace",), tried, limits)
-    return Loaded(kind, by, untrusted, inputs, outputs, flat, flat, ("export", "trace"), tried, limits)
+    if is_script:
+        return Loaded(kind, by, untrusted, inputs, outputs, flat, module, ("trace",), tried, limits, half_type)
+    return Loaded(kind, by, untrusted, inputs, outputs, flat, flat, ("export", "trace"), tried, limits, half_type)
 
 
 def _stated_inputs(stated: dict[str, Any], kind: str) -> list[dict[str, Any]]:

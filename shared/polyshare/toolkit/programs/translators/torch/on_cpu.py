@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 from unittest import mock
@@ -10,6 +9,8 @@ from unittest import mock
 import torch
 from torch._export.serde import serialize
 from torch.export.pt2_archive import _package
+
+from polyshare.toolkit.precision.pytorch import script_nodes
 
 _CPU = torch.device("cpu")
 _FIRST = 0  # among the priorities of torch.serialization; PyTorch's own start at 10
@@ -39,7 +40,7 @@ def script(path: Path) -> Any:
     unit = torch._C.CompilationUnit()
     module = torch._C.import_ir_module(unit, str(path), _CPU, {}, False)  # no extra files, no stored shapes
     for function in unit.get_functions():
-        for node in list(_nodes(function.graph)):
+        for node in list(script_nodes(function.graph)):
             _move(node, function.graph)
     return torch.jit._recursive.wrap_cpp_module(module)
 
@@ -55,11 +56,3 @@ def _move(node: torch.Node, graph: torch.Graph) -> None:
             if isinstance(value.type(), torch.DeviceObjType) and not is_of_tensor:
                 with graph.insert_point_guard(node):
                     node.replaceInput(position, graph.insertConstant(_CPU))
-
-
-def _nodes(block: Any) -> Iterator[torch.Node]:
-    """The nodes of a graph, with those of its branches and loops."""
-    for node in block.nodes():
-        yield node
-        for inner in node.blocks():
-            yield from _nodes(inner)

@@ -59,7 +59,7 @@ def export(folder: Path, options: dict[str, Any]) -> tuple[Any, Conversion]:
         exporter, config = "transformers", OnnxConfig(dynamic=True, dynamic_shapes=free, opset_version=opset)
         exported = OnnxExporter().export_program(_Selected(model, outputs).eval(), example, config)[0]
     stored = processing.read(folder / "config.json")
-    half = {stored.get("dtype"), stored.get("torch_dtype")} & {"float16", "bfloat16"}
+    half = {str(stored.get(field)) for field in ("dtype", "torch_dtype")} & {"float16", "bfloat16"}
     signature = Conversion(
         translator="torch",
         framework=model.library,
@@ -72,7 +72,7 @@ def export(folder: Path, options: dict[str, Any]) -> tuple[Any, Conversion]:
         dtype_reason="the model's own",
         inputs=inputs,
         outputs=[{"name": name, "role": "values", "method": "forward"} for name in outputs],
-        limits=[f"The weights are stored in {dtype}; both models computed in float32." for dtype in half],
+        half_type=min(half, default=""),
     )
     processing.describe(signature, about, _classes(model, options["stated"].get("classes")))
     return exported, signature

@@ -11,7 +11,7 @@ import marshal
 import pickle
 import sys
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -24,6 +24,7 @@ from torch.utils import _pytree as pytree
 
 from polyshare.toolkit.pickles import blueprint, foreign_code
 from polyshare.toolkit.pickles.torch_weights import State, marks_of
+from polyshare.toolkit.precision import pytorch
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 from polyshare.toolkit.programs.translators.networks import training_source
 
@@ -53,10 +54,12 @@ def build(path: Path, state: State) -> Called:
     try:
         content = _of_blueprint(path, state) if path.suffix == ".json" else _of_pickle(path, state)
         called = Called(content["module"], content["template"])
-        if content["marks"] == sorted(marks_of(state.values())):  # the answers are recorded for one checkpoint
-            _check(called, content)
-        if any(leaf is blueprint.BATCH_SECOND for leaf in pytree.tree_leaves(called.template)):
-            called.swapped = _with_batch_second(called, content["inputs"])
+        was_probed_in_float16 = any(dtype == torch.float16 for _, dtype in content["inputs"])
+        with nullcontext() if was_probed_in_float16 else pytorch.in_float32():
+            if content["marks"] == sorted(marks_of(state.values())):  # the answers are recorded for one checkpoint
+                _check(called, content)
+            if any(leaf is blueprint.BATCH_SECOND for leaf in pytree.tree_leaves(called.template)):
+                called.swapped = _with_batch_second(called, content["inputs"])
     except Exception as error:  # the user's code can raise anything
         raise Unsupported(f"the observed module can't be built: {type(error).__name__}: {error}. {_WAY_OUT}") from error
     return called

@@ -19,7 +19,7 @@ from torch.export import Dim
 from polyshare.toolkit.programs.onnx_files import weights
 from polyshare.toolkit.programs.signature import Conversion
 from polyshare.toolkit.programs.translators.common import exact_scales, harness
-from polyshare.toolkit.programs.translators.networks import first_step, graph, processing
+from polyshare.toolkit.programs.translators.networks import first_step, fourier, graph, processing
 from polyshare.toolkit.programs.translators.torch import converter_fixes, loading, pretrained_export
 
 NEWEST_EXPORTED, NEWEST_TRACED = 24, 20  # opsets of PyTorch 2.13's two exporters
@@ -61,6 +61,7 @@ def _of_file(folder: Path, file: str, options: dict[str, Any]) -> tuple[onnx.Mod
     converted, way = _converted(loaded, options["opset"], options["out"])
     converter_fixes.rounding(converted)
     converter_fixes.masked_attention(converted)
+    has_spectrum = fourier.replace_transforms(converted)
     exact_scales.protect(converted)
     signature = Conversion(
         translator="torch",
@@ -76,6 +77,8 @@ def _of_file(folder: Path, file: str, options: dict[str, Any]) -> tuple[onnx.Mod
         **graph.interface(converted, loaded.inputs, loaded.outputs, "forward", options["stated"]),
         sizes=loaded.sizes,
         limits=loaded.limits,
+        half_type=loaded.half_type,
+        has_spectrum=has_spectrum,
     )
     signature.other_models, items = loading.beside_weights(folder, file, options["stated"])
     signature.leave_out(items)
