@@ -25,6 +25,7 @@ nav:
       - docs/tutorials/sensor-to-server.md
       - docs/tutorials/bucket-to-fleet.md
       - docs/tutorials/model-to-device.md
+      - docs/tutorials/photos-to-camera.md
       - docs/tutorials/join-a-team.md
       - docs/install.md
       - docs/concepts.md

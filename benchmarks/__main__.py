@@ -37,6 +37,7 @@ BENCHES = (
     "pretrained",
     "predict",
     "run_tables",
+    "images",
     "windows",
     "standalone",
     "evaluate",

@@ -33,7 +33,9 @@ def pack(kit: Path, python: str) -> None:
     from polyshare.sandbox.definitions import LOCK, environment_folder
 
     kit.mkdir(parents=True)
-    registry = [pin for name in ("embedded", "pip") for pin in _pins(ROOT / f"requirements/{name}.txt", python)]
+    registry = [
+        pin for name in ("embedded", "pip", "setup") for pin in _pins(ROOT / f"requirements/{name}.txt", python)
+    ]
     registry += [pin for pin in _pins(ROOT / "requirements/dev.txt", python) if pin.startswith(_FOR_TESTS)]
     locks = {_REGISTRY: registry}
     locks |= {f"{name}.txt": list(_pins(environment_folder(name) / LOCK, python)) for name in _ENVIRONMENTS}

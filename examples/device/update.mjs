@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import * as fs from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { InferenceSession, Tensor } from "onnxruntime-node";
-import { addressOfMove, parse, verify } from "polyshare-verifier";
+import { addressOfMove, parse, verify } from "./verifier.mjs";
 
 const [url, alias, follows] = process.argv.slice(2);
 const trust = parse(fs.readFileSync("trust.json", "utf8"));
@@ -48,10 +48,18 @@ async function provenModel() {
   return model;
 }
 
-/** Throws unless this machine's runtime gives the expected answers to the made-up rows. */
+/** A made-up input. The values of a frame repeat until it is full. */
+function madeUp({ name, kind, dtype }, { inputs, shape }) {
+  const values = inputs[name];
+  if (kind !== "frame") return new Tensor(kind === "number" ? "float64" : "string", values);
+  const length = shape.reduce((product, size) => product * size);
+  return new Tensor(dtype, Array.from({ length }, (_, at) => values[at % values.length]), shape);
+}
+
+/** Throws unless this machine's runtime gives the expected answers to the made-up inputs. */
 async function test(files) {
   const { inputs, test: rows } = JSON.parse(files["standalone.json"]);
-  const typed = ({ name, kind }) => [name, new Tensor(kind === "number" ? "float64" : "string", rows.inputs[name])];
+  const typed = (input) => [input.name, madeUp(input, rows)];
   const session = await InferenceSession.create(files["standalone.onnx"]);
   const answers = await session.run(Object.fromEntries(inputs.map(typed)));
   await session.release();

@@ -39,12 +39,13 @@ def pair_model(path, operator):
     return _saved(path, graph + _field(11, _value("x", "int64", (None,))) + _field(12, unknown_shape))
 
 
-def weighted_model(path, name, weights):
-    """Answers the sum of its input times the weights, so each misplaced value shows. A row has their shape."""
+def weighted_model(path, name, *weights):
+    """Answers the sum of its input times each array of weights, so a misplaced value shows. A row has their shape."""
+    dtype, shape = weights[0].dtype.name, weights[0].shape
     graph = _node("Flatten", [name], "flat") + _node("MatMul", ["flat", "weights"], "logits")
-    graph += _constant("weights", weights.reshape(-1, 1))
-    graph += _field(11, _value(name, weights.dtype.name, (None, *weights.shape)))
-    return _saved(path, _field(2, "weighted") + graph + _field(12, _value("logits", weights.dtype.name, (None, 1))))
+    graph += _constant("weights", np.column_stack([one.ravel() for one in weights]))
+    graph += _field(11, _value(name, dtype, (None, *shape)))
+    return _saved(path, _field(2, "weighted") + graph + _field(12, _value("logits", dtype, (None, len(weights)))))
 
 
 def token_model(path):

@@ -32,10 +32,19 @@ def shell(machine, script):
     return done.stdout
 
 
+def download_jar(folder):
+    subprocess.run(
+        ["mvn", "-B", "-q", "dependency:copy", f"-Dartifact={JAR}", "-DoutputDirectory=."], cwd=folder, check=True
+    )
+    (jar,) = folder.glob("onnxruntime-*.jar")
+    assert hashlib.sha256(jar.read_bytes()).hexdigest() == JAR_SHA256
+    return jar
+
+
 @pytest.fixture(scope="module")
 def machine(tmp_path_factory):
     machine = Machine(tmp_path_factory.mktemp("user"))
-    for folder in ("examples/device", "examples/penguins", "shared/polyshare/verify/javascript"):
+    for folder in ("examples/device", "examples/penguins"):
         shutil.copytree(ROOT / folder, machine.home / folder, ignore=shutil.ignore_patterns("node_modules"))
     with machine.running():
         assert "standalone: agrees with the predictor on 224 real and" in shell(machine, TRAIN)
@@ -120,12 +129,7 @@ def test_device_verifies_predicts_and_follows_its_alias(machine):
     assert (updated, predicted.split()[0]) == ("using local/species@1", "Gentoo")
     assert list(map(float, predicted.split()[1:])) == pytest.approx(expected, 1e-5)
 
-    subprocess.run(
-        ["mvn", "-B", "-q", "dependency:copy", f"-Dartifact={JAR}", "-DoutputDirectory=."], cwd=folder, check=True
-    )
-    (jar,) = folder.glob("onnxruntime-*.jar")
-    assert hashlib.sha256(jar.read_bytes()).hexdigest() == JAR_SHA256
-    in_java = subprocess.check_output(["java", "-cp", jar, "Predict.java"], cwd=folder, text=True)
+    in_java = subprocess.check_output(["java", "-cp", download_jar(folder), "Predict.java"], cwd=folder, text=True)
     assert (in_java.split()[0], json.loads(re.search(r"\[.*", in_java)[0])) == ("Gentoo", pytest.approx(expected, 1e-5))
 
     environ = machine.environ | {"TOKEN": token}

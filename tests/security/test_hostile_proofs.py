@@ -11,6 +11,7 @@ import pytest
 from playwright.sync_api import Browser
 
 from harness.attackers.attacks import ATTACKS, attacked, case
+from harness.paths import ROOT
 from harness.proofs.verdicts import FILE, PAGE, in_javascript, judge, verdicts
 
 
@@ -68,6 +69,7 @@ def test_page_claims_nothing_of_files_that_it_did_not_check(browser: Browser) ->
 def test_page_is_made_from_its_sources() -> None:
     sources = b"".join((PAGE.parent / name).read_bytes() for name in ("page.html", "verifier.js", "package.json"))
     assert sha256(sources).hexdigest() in PAGE.read_text(), "verify.html is stale: make generate"
+    assert sha256(sources).hexdigest() in (ROOT / "examples/device/verifier.mjs").read_text("utf-8")
 
 
 @pytest.mark.parametrize("name", ATTACKS)

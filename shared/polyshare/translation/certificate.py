@@ -192,6 +192,7 @@ class Processing(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 _Side = Annotated[int, msgspec.Meta(ge=1, le=8192)]  # pixels
+_Length = Annotated[int, msgspec.Meta(ge=1)]
 _Border = Annotated[int, msgspec.Meta(ge=0, le=1024)]
 _Positive = Annotated[float, msgspec.Meta(gt=0)]
 _Sentence = Annotated[str, msgspec.Meta(max_length=1000)]
@@ -206,14 +207,18 @@ class ImageStep(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_
     crop: tuple[_Side, _Side] | None = None  # the height and width of the centre
     pad: tuple[_Border, _Border, _Border, _Border] | None = None  # black: left, top, right and bottom
     grey: Literal[1, 3] | None = None  # the number of channels
+    order: Literal["bgr"] | None = None  # reverses the channels
+    bits: Literal[16] | None = None  # takes only grey images of 16 bits, whose pixels then start from 0 to 65535
+    size: tuple[_Length, _Length] | None = None  # refuses an image with another height or width
+    proportions: tuple[_Length, _Length] | None = None  # refuses other ones
     divide: _Positive | None = None
     mean: list[float] = []  # for each channel, or one for all
     std: list[_Positive] = []
 
     def __post_init__(self) -> None:
-        kinds = [kind for kind in (self.resize, self.crop, self.pad, self.grey, self.divide, self.mean) if kind]
-        if len(kinds) != 1 or bool(self.mean) != bool(self.std):
-            raise ValueError("a step has exactly one of resize, crop, pad, grey, divide, or mean with std")
+        kinds = [name for name in self.__struct_fields__ if name not in ("filter", "std")]
+        if sum(bool(getattr(self, kind)) for kind in kinds) != 1 or bool(self.mean) != bool(self.std):
+            raise ValueError(f"a step has exactly one of {', '.join(kinds[:-1])}, or mean with std")
 
 
 class Sound(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
@@ -280,18 +285,20 @@ class Answers(msgspec.Struct, frozen=True):
 
 
 class Standalone(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The file that takes raw columns. It gave the predictor's answers to the counted rows, which it didn't flag."""
+    """The file for raw columns or frames. It gave the predictor's answers to the counted rows, which it didn't flag."""
 
     file: File | None = None
     reason: _Sentence = ""  # why there is no file
     real_rows: int = 0
     flagged_real_rows: int = 0
     made_up_rows: int = 0  # ordinary ones, and such with an unusual cell
+    other_labels: int = 0  # of frames at a near tie, because its resizing can differ from Pillow's by one level
 
     def __str__(self) -> str:
         if self.file is None:
             return f"none, because {self.reason}"
-        return f"agrees with the predictor on {self.real_rows:,} real and {self.made_up_rows:,} made-up rows"
+        ties = f", apart from {self.other_labels:,} labels at near ties" if self.other_labels else ""
+        return f"agrees with the predictor on {self.real_rows:,} real and {self.made_up_rows:,} made-up rows{ties}"
 
 
 class Reduction(msgspec.Struct, frozen=True):
@@ -423,6 +430,7 @@ class Certificate(msgspec.Struct, frozen=True):
             "processing": msgspec.to_builtins(self.processing),
             "preprocessing": msgspec.to_builtins(self.preprocessing),
             "image": msgspec.to_builtins(self.inputs.image),
+            "channel_order": next((one.hints["order"] for one in self.inputs.signature if "order" in one.hints), None),
             "sound": msgspec.to_builtins(self.inputs.sound or None),
             "framework": "keras" if self.model.file.endswith((".keras", ".h5")) else self.model.framework,
             "reduced": self.reduction.dtype if self.reduction else None,

@@ -41,6 +41,7 @@ class StatedInput(msgspec.Struct, frozen=True):
     categories: Any = None
     columns: Any = None
     text: Any = None
+    order: Literal["bgr"] | None = None  # of the channels of an image
     sizes: Any = None
     value: Any = None
 

@@ -67,6 +67,8 @@ class ObservedModel(msgspec.Struct, frozen=True):
             return None
         has_other_answers = any(stated[name] != own.get(name) for name in _WAY_OUT if name in stated)
         target = None if has_other_answers else self.target
+        if stated.get("alarm"):  # an observer can have taken the scaler of the inputs for one of the targets
+            own.pop("answer_scale", None)
         if "source" in stated:
             own.pop("skeleton", None)
         if has_note_on_window(stated):

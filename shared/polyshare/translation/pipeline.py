@@ -120,7 +120,7 @@ def _translate(runs: Runs, options: ConversionOptions, work_files: Path | None) 
     path = result / "certificate.json"
     with ExitStack() as stack:
         gated, document, evidence = _certified(runs, options, path, stack)
-        if document.processing:  # it is large, and has nothing more to do
+        if not standalone.can_have(document):  # it is large, and has nothing more to do
             gated.gate.end()
         evidence = _with_checked_answers(runs, evidence, document, result, work_files, gated.facts.has_answers)
         if (findings := evidence.missing_steps()) and not options.compares_files:

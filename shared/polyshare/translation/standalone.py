@@ -18,18 +18,26 @@ _LARGEST_MODEL = 512 * 1024**2  # bytes; the gate holds it several times
 _MOST_COLUMNS = 1024  # the time that ONNX Runtime needs to open a file grows with the square of its inputs
 
 
+def can_have(document: Certificate) -> bool:
+    """Of the pretrained models, only the classifiers of images get the file."""
+    processing = document.processing
+    return processing is None or (processing.takes, processing.task) == (["image"], "classification")
+
+
 def add(runs: Runs, gate: Dialogue, document: Certificate, result: Path, charset: str | None) -> Standalone:
     """Put the file and its test into the folder `result`, beside model.onnx. A failure leaves the translation valid."""
-    if document.processing or document.inputs.image:
-        return Standalone(reason="the model takes no table")
+    if not can_have(document):
+        return Standalone(reason="the model takes neither a table nor one image that it classifies")
     if document.onnx.data or document.onnx.size > _LARGEST_MODEL:
         return Standalone(reason=f"the model has over {_LARGEST_MODEL >> 20} MiB")
     columns = {feature.column for feature in document.inputs.encoding} or document.inputs.signature
     if len(columns) > _MOST_COLUMNS:
         return Standalone(reason=f"the model has over {_MOST_COLUMNS:,} columns")
     reading = {"charset": charset} if charset else {}
+    (runs.work / "certified").mkdir()
+    names = ["model.onnx", *(document.processing.files if document.processing else ())]
     files = {
-        "model.onnx": shutil.copyfile(result / "model.onnx", runs.work / "certified.onnx"),  # no result may have a link
+        **{name: shutil.copyfile(result / name, runs.work / "certified" / name) for name in names},  # they get links
         "rules.json": runs.write("standalone-rules.json", document.rules()),
         "json": runs.write("standalone-request.json", {"do": "standalone", "reading": reading}),
     }

@@ -14,20 +14,20 @@ from urllib.parse import urljoin
 import numpy as np
 import pandas as pd
 import pytest
-from PIL import Image
 from playwright.sync_api import Browser, Page, expect
 
 from harness.machines.machine import Machine
 from harness.paths import ROOT
 from harness.predictions.models import Readings, certify
-from harness.samples.echo_model import echo_model, weighted_model
+from harness.samples import pictures
+from harness.samples.echo_model import weighted_model
 from harness.samples.measurements import csv, meter, notes
 from harness.samples.parcels import from_german_excel, parcels, text
 from harness.seed import SEED
-from polyshare.toolkit.inference import Predictor
 
 OWN = re.compile(r"(blob:)?http://(127\.0\.0\.1|[0-9a-f]+\.localhost):")
 expect.set_options(timeout=30_000)  # on a busy machine, a page takes a while
+CUPS = ["cup", "jug"]
 HOSTILE = '<img src=x onerror="document.title=`owned`"><script>document.title=`owned`</script>'
 LOSE_AN_ANSWER = """() => {
   const real = fetch;
@@ -527,16 +527,28 @@ def test_prepared_values_need_their_box(machine: Machine, page: Page) -> None:
     expect(page.locator("#answers")).to_have_text("logits: 7")
 
 
-def test_colours_become_the_same_grey_as_in_python(machine: Machine, page: Page) -> None:
-    (machine.home / "grey").mkdir()
-    model, photo = echo_model(machine.home / "grey/model.onnx", X=("float32", 1, 80, 80)), machine.home / "photo.png"
-    Image.new("RGB", (80, 80), (200, 30, 90)).save(photo)
-    machine.polyshare("model", "import", "grey", "--name", "grey")
-    open_asset(page, "local/grey/try")
-    page.get_by_label("Values").select_option("255")
-    page.get_by_label("Image").set_input_files(photo)
-    light = Predictor(model, {}).predict(photo).outputs["X_out"].max() * 255
-    expect(page.locator("#answers")).to_contain_text(f"X_out: {light:.0f}, ")
+def test_a_picture_gets_the_answer_of_run(machine: Machine, page: Page) -> None:
+    (machine.home / "camera").mkdir()
+    random = np.random.default_rng(SEED)
+    weighted_model(machine.home / "camera/model.onnx", "X", *random.normal(0, 0.1, (2, 3, 12, 12)).astype("float32"))
+    steps = [{"resize": [16], "filter": "bicubic"}, {"crop": [12, 12]}, {"order": "bgr"}, {"divide": 255}]
+    (machine.home / "camera/signature.json").write_text(json.dumps({"image": steps, "classes": CUPS}))
+    machine.polyshare("model", "import", "camera", "--name", "camera")
+    machine.polyshare("translate", "local/camera", "--wait")
+    open_asset(page, "local/camera")
+    page.get_by_role("link", name="Try it in this browser").click()
+    with machine.client() as client:
+        model = client.load("local/camera")
+    for kind in ("jpeg", "png", "grey png"):
+        photo = pictures.save(pictures.picture(random, *random.integers(30, 700, 2)), machine.home / kind, kind)
+        expected = model.predict(photo).outputs
+        page.get_by_label("Image").set_input_files(photo)
+        expect(page.get_by_role("status")).to_contain_text("answered in")
+        logits = page.get_by_role("table", name="logits")
+        shown = [float(logits.get_by_role("row", name=name).get_by_role("cell").last.inner_text()) for name in CUPS]
+        assert shown == pytest.approx(expected["logits"][0], abs=0.005)
+        expect(page.get_by_role("table", name="probabilities")).to_be_visible()
+        page.reload()
 
 
 @pytest.mark.exhaustive

@@ -1,4 +1,4 @@
-"""Answers a CSV file as a device does: with standalone.onnx, a stock runtime, and no code of polyshare."""
+"""Answers a CSV file or a picture as a device does: with standalone.onnx, a stock runtime, and no code of polyshare."""
 
 import csv
 import io
@@ -8,6 +8,7 @@ from datetime import datetime
 
 import numpy as np
 import onnxruntime
+from PIL import Image, ImageOps
 
 from harness.machines import packages
 
@@ -20,6 +21,8 @@ described = json.load(open("standalone.json"))
 assert onnxruntime.__version__.startswith(described["oldest_onnxruntime"] + "."), described["oldest_onnxruntime"]
 test, kinds = described["test"], {one["name"]: one["kind"] for one in described["inputs"]}
 feed = {name: np.array(cells, float if kinds[name] == "number" else object) for name, cells in test["inputs"].items()}
+if "frame" in kinds.values():
+    feed = {"frame": np.resize(feed["frame"], test["shape"]).astype(described["inputs"][0]["dtype"])}
 found = onnxruntime.InferenceSession("standalone.onnx").run(list(test["outputs"]), feed)
 for array, expected in zip(found, test["outputs"].values()):
     if array.dtype.kind == "f":
@@ -43,6 +46,19 @@ def run(file, columns, threads=0):
         for column in described["inputs"]
     }
     return {output.name: array for output, array in zip(session.get_outputs(), session.run(None, feed), strict=True)}
+
+
+def answer_picture(session, file):
+    """The outputs for an image file, which the device decodes as the file's description says."""
+    (described,) = json.loads(session.get_modelmeta().custom_metadata_map["polyshare"])["inputs"]
+    image = Image.open(file)
+    if described["upright"]:
+        image = ImageOps.exif_transpose(image)
+    if described["upright"] and image.has_transparency_data:
+        image = Image.alpha_composite(Image.new("RGBA", image.size, "white"), image.convert("RGBA"))
+    frame = np.atleast_3d(np.asarray(image.convert("RGB") if described["channels"] == 3 else image))
+    arrays = session.run(None, {"frame": frame})
+    return {output.name: array[0] for output, array in zip(session.get_outputs(), arrays, strict=True)}
 
 
 def check_in_oldest_runtime(folder):

@@ -52,7 +52,7 @@ from polyshare.operations.uploads.stored_files import stored_paths
 from polyshare.operations.usable import with_revoked_source
 from polyshare.telemetry.tracing import continue_trace
 from polyshare.translation.options import REDUCED, ConversionOptions
-from polyshare.translation.translators import GATE, Translator, named
+from polyshare.translation.translators import GATE, TRANSLATORS, Translator, named
 
 # The fields of a request that decide its result.
 _DECISIVE = (
@@ -141,21 +141,34 @@ def check_translation(ports: Ports, caller: Caller, body: Translate) -> Asset:
     return model
 
 
-def translate_trained(ports: Ports, asset: str) -> None:
-    """Translate a trained model on behalf of its owner. A failure does not affect the model."""
+def chosen_options(translation: Asset) -> dict[str, Any]:
+    """The options of a translation that suit another version of its model too, as fields of `Translate`."""
+    request: Mapping[str, Any] = translation.request or {}
+    options = {name: request[name] for name in ("dtype", "max_loss") if name in request}
+    environment = request.get("environment", "").partition("@")[0]
+    if any(one.environment == environment and request["opset"] < one.opset for one in TRANSLATORS):
+        options["opset"] = request["opset"]
+    return options
+
+
+def translate_trained(ports: Ports, asset: str, options: Mapping[str, Any] | None = None) -> None:
+    """Translate a trained model on behalf of its owner. A failure does not affect the model.
+
+    With `options`, it is translated even if its training has not asked for that.
+    """
     with ports.catalogue.reading() as connection:
         model = find_asset(connection, sa.select(assets).where(assets.c.id == asset))
         if model is None or model.kind != Kind.MODEL or model.state != State.TRAINED:
             return
         training = model.training_request  # None after an erasure
-        if training is None or not training["translate"]:
+        if training is None or (not training["translate"] and options is None):
             return
         if was_translated(connection, model.id):
             return
         job = job_of(connection, model.id)
         assert job is not None
     caller = requester(job, model)
-    body = Translate(model=model.id, allow_revoked=training.get("allow_revoked", False))
+    body = Translate(model=model.id, allow_revoked=training.get("allow_revoked", False), **(options or {}))
     try:
         with continue_trace(job.traceparent):  # one event may contain models of several traces
             answer, _ = translate(ports, caller, body)

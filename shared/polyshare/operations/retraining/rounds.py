@@ -8,6 +8,7 @@ So any process can continue a round, at any time.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from typing import Any
 
 import sqlalchemy as sa
 from msgspec.structs import replace
@@ -38,7 +39,7 @@ from polyshare.operations.governance.aliases import holder_of
 from polyshare.operations.registration.evaluations import evaluate
 from polyshare.operations.registration.like import find_readable, with_defaults
 from polyshare.operations.registration.models import register_model
-from polyshare.operations.registration.translations import translate_trained
+from polyshare.operations.registration.translations import chosen_options, translate_trained
 from polyshare.operations.retraining.rules import Outdated, acting_admin, lock_round, save_round
 from polyshare.operations.retraining.verdict import judge
 from polyshare.operations.usable import check_usable, is_usable
@@ -122,6 +123,7 @@ def _train(ports: Ports, admin: Caller, rule: Rule, state: Round) -> str:
     inputs = inputs.where(parents.c.asset == rule.like, assets.c.organisation + "/" + assets.c.name == rule.dataset)
     with ports.catalogue.reading() as connection:
         channels = dict.fromkeys(connection.scalars(inputs).all() or ["dataset"], state.dataset)
+        options = _served_options(connection, rule, ports.clock.now())
     changes = RegisterModel(
         organisation=rule.organisation,
         name=rule.name,
@@ -129,7 +131,7 @@ def _train(ports: Ports, admin: Caller, rule: Rule, state: Round) -> str:
         dataset=channels.pop("dataset", None),
         inputs=channels,
         parameters={"charset": rule.charset} if rule.charset else {},
-        translate=True,
+        translate=not options,  # `_continue` requests a translation with options
     )
     request = with_defaults(ports, admin, changes, find_readable(ports, admin, rule.like))
     request.visibility_like = None  # only a promoted model gets more readers than its data
@@ -149,8 +151,9 @@ def _continue(ports: Ports, admin: Caller, rule: Rule, state: Round, model_id: s
     with ports.catalogue.reading() as connection:
         model = get_asset(connection, model_id)
         _check_inputs(connection, model)
+        options = _served_options(connection, rule, ports.clock.now())
     if model.state == State.TRAINED:
-        translate_trained(ports, model_id)  # its own event may come later
+        translate_trained(ports, model_id, options)  # its own event may come later
     with ports.catalogue.reading() as connection:
         translation = pins.newest_translation(connection, pins.registrant_of(model), model, ports.clock.now())
         evaluations = [job for one in state.comparisons for job in (one.evaluation, one.on_common_rows)]
@@ -168,6 +171,13 @@ def _continue(ports: Ports, admin: Caller, rule: Rule, state: Round, model_id: s
         if comparisons != state.comparisons:
             return replace(state, comparisons=comparisons)
     return judge(ports, rule, state, model, translation)
+
+
+def _served_options(connection: sa.Connection, rule: Rule, now: float) -> dict[str, Any]:
+    """Those of the translation that the alias serves, such as int8: its followers need the same kind of file."""
+    holder = holder_of(connection, get_asset(connection, rule.asset), rule.alias)
+    served = pins.served_translation(connection, holder, now) if holder else None
+    return chosen_options(served) if served else {}
 
 
 def _check_inputs(connection: sa.Connection, model: Asset) -> None:

@@ -1,7 +1,6 @@
-// Runs an ONNX model in the browser, on a row of a table, a drawing, an image, or values that somebody types.
+// Runs an ONNX model in the browser, on a row of a table, a picture, or values that somebody types.
 import { formOf, make, readNumber } from "./fields.js";
 import * as ort from "./onnxruntime.mjs";
-import { normalised, reshaped } from "./preprocessing.js";
 
 const root = document.getElementById("trial");
 const trial = JSON.parse(root.dataset.trial);
@@ -29,8 +28,6 @@ const tensor = (type, values, shape) => {
   values.forEach((value, at) => { if (isFloat ? Math.abs(array[at]) === Infinity : Number(array[at]) !== value) refuse(value); });
   return new ort.Tensor(type, array, shape);
 };
-
-const notices = new Set();  // of one run
 
 const DRAWN_DIGITS = 4;
 
@@ -136,43 +133,30 @@ const fromColumns = () => {
   return { element: form.element, feeds: () => feedsOf(form.read()), refusal };
 };
 
-// The RGBA bytes of an image file, scaled to this size, on a white background.
-const pixelsOf = async (file, height, width) => {
-  const context = new OffscreenCanvas(width, height).getContext("2d");
+// The frame of a picture in RGB. All its further steps are in the model's file.
+const decoded = async (file) => {
+  const picture = await createImageBitmap(file, { colorSpaceConversion: "none" });
+  const { width, height } = picture, context = new OffscreenCanvas(width, height).getContext("2d");
   context.fillStyle = "#fff";
   context.fillRect(0, 0, width, height);
-  context.imageSmoothingQuality = "high";
-  context.drawImage(reshaped(await createImageBitmap(file), preprocessing.image), 0, 0, width, height);
-  return context.getImageData(0, 0, width, height).data;
+  context.drawImage(picture, 0, 0);
+  const rgb = context.getImageData(0, 0, width, height).data.filter((_, at) => at % 4 < 3);
+  return new ort.Tensor("uint8", new Uint8Array(rgb.buffer), [height, width, 3]);
 };
 
-// As Pillow converts colours to grey.
-const luma = (red, green, blue) => (19595 * red + 38470 * green + 7471 * blue + 0x8000) >> 16;
-
-const fromImage = ({ height, width, channels, hasChannelsFirst }) => {
-  const file = make("input", { type: "file", accept: "image/*", ariaLabel: "Image", onchange: () => run() });
-  const ranges = [1, 255].map((highest) => new Option(`values from 0 to ${highest}`, highest));
-  const range = make("select", { ariaLabel: "Values" }, ...ranges);
-  const hasSteps = preprocessing.image.length > 0;
-  const isGrey = channels === 1 || preprocessing.image.some((step) => step.grey);
-  const values = async () => {
-    if (!file.files.length) throw new Error("Choose an image.");
-    const pixels = await pixelsOf(file.files[0], height, width);
-    const places = height * width;
-    const steps = hasSteps ? preprocessing.image : [{ divide: 255 / range.value }];
-    if (hasSteps) notices.add("the browser reads and resizes images in its own way, so polyshare run can answer slightly differently");
-    const found = new Array(places * channels);
-    for (let place = 0; place < places; place++) {
-      const [red, green, blue] = pixels.subarray(place * 4, place * 4 + 3);
-      const lights = isGrey ? Array(channels).fill(luma(red, green, blue)) : [red, green, blue];
-      for (const [channel, light] of lights.entries()) {
-        const position = hasChannelsFirst ? channel * places + place : place * channels + channel;
-        found[position] = normalised(light, channel, steps);
-      }
-    }
-    return found;
+const fromPicture = ({ name, dtype, size, proportions }) => {
+  if (dtype !== "uint8") throw new Error("It takes images of 16 bits, which a browser can't read. Use polyshare run.");
+  const chooser = make("input", { type: "file", accept: "image/*", ariaLabel: "Image", onchange: () => run() });
+  const feeds = async () => {
+    if (!chooser.files.length) throw new Error("Choose an image.");
+    return { [name]: await decoded(chooser.files[0]) };
   };
-  return { element: make("div", {}, file, " ", hasSteps ? "" : range), values };
+  const refusal = () => {
+    if (size) return `The model takes only images of ${size[1]} × ${size[0]} pixels.`;
+    if (proportions) return `The model takes only images with the proportions ${proportions[1]}:${proportions[0]}.`;
+    return "The model refuses this image. The command polyshare run names the cause.";
+  };
+  return { element: make("div", {}, chooser), feeds, refusal };
 };
 
 const fromText = (name, type, count) => {
@@ -183,30 +167,9 @@ const fromText = (name, type, count) => {
   return { element: make("label", {}, `${name} `, area), values: type === "string" ? texts : typedNumbers };
 };
 
-const USUAL_IMAGE_SIDE = 224, SMALLEST_DRAWING = 8, LARGEST_DRAWING = 64;  // in pixels
+const SMALLEST_DRAWING = 8;  // in pixels
 const countOf = (shape) => shape.reduce((product, size) => product * size, 1);
 const isFree = (size) => typeof size !== "number" || size < 1 || size === 2 ** 32 - 1;
-
-// A shape without free axes: the batch has one row, and an image has the usual size.
-const fixed = (shape) => shape.map((size, axis) => {
-  if (!isFree(size)) return size;
-  const isSideOfImage = shape.length === 4 && axis > 0;
-  return isSideOfImage ? USUAL_IMAGE_SIDE : 1;
-});
-
-// The axes of a batch of images, or null if the shape is not that of images.
-const imageOf = (shape) => {
-  if (shape.length !== 4) return null;
-  const [, first, second, third] = shape;
-  if ([1, 3].includes(first)) return { channels: first, height: second, width: third, hasChannelsFirst: true };
-  if ([1, 3].includes(third)) return { channels: third, height: first, width: second, hasChannelsFirst: false };
-  return null;
-};
-
-const roundedFor = (type, entry) => {
-  if (type.startsWith("float")) return entry;
-  return { ...entry, values: async () => (await entry.values()).map(Math.round) };
-};
 
 // The size of a square image with so many pixels, or null.
 const squareOf = (count) => {
@@ -214,17 +177,11 @@ const squareOf = (count) => {
   return Number.isInteger(side) && side >= SMALLEST_DRAWING ? { height: side, width: side } : null;
 };
 
-const entryForImage = (type, image) => {
-  if (preprocessing.image.length) return roundedFor(type, fromImage(image));
-  const isDrawing = image.channels === 1 && Math.max(image.height, image.width) <= LARGEST_DRAWING;
-  return roundedFor(type, isDrawing ? drawingPad(image, 1, () => run()) : fromImage(image));
-};
-
 // The way to enter an input, and its shape with a batch of one.
 const choose = ({ name, type, shape = [] }) => {
-  const known = fixed(shape);
-  const image = imageOf(known);
-  if (image) return { ...entryForImage(type, image), shape: [1, ...known.slice(1)] };
+  const takesImages = shape.length === 4 && [shape[1], shape[3]].some((size) => size === 1 || size === 3);
+  if (takesImages) throw new Error("It takes images, whose steps only the standalone.onnx of a translation knows.");
+  const known = shape.map((size) => (isFree(size) ? 1 : size));
   return { ...fromText(name, type, countOf(known)), shape: known };
 };
 
@@ -294,10 +251,9 @@ const declared = make("input", { type: "checkbox" });
 const run = async () => {
   try {
     if (preprocessing.refusal && !declared.checked) throw new Error(preprocessing.refusal);
-    notices.clear();
     const started = performance.now();
     const shown = await answer();
-    say([`answered in ${(performance.now() - started).toFixed(1)} ms`, ...notices].join("; "));
+    say(`answered in ${(performance.now() - started).toFixed(1)} ms`);
     document.getElementById("answers").replaceChildren(...shown);
   } catch (error) {
     say(error.message, "bad");
@@ -312,7 +268,8 @@ try {
   const [runtime, model] = await Promise.all([bytes(root.dataset.runtime), bytes(root.dataset.model)]);
   ort.env.wasm.wasmBinary = runtime.buffer;
   session = await ort.InferenceSession.create(model);
-  entry = standalone ? fromColumns() : fromTensors(session.inputMetadata);
+  if (!standalone) entry = fromTensors(session.inputMetadata);
+  else entry = standalone.inputs[0].kind === "frame" ? fromPicture(standalone.inputs[0]) : fromColumns();
   root.append(entry.element);
   if (preprocessing.refusal) root.append(make("label", {}, declared, " These values are prepared as in the training"));
   root.append(make("p", {}, make("button", { type: "button", className: "primary", textContent: "Run", onclick: run })), status, make("div", { id: "answers", ariaLive: "polite" }));

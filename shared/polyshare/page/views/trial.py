@@ -20,7 +20,7 @@ from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import note_read, read_file
 from polyshare.page.views import sections, tables
 from polyshare.toolkit.reports import Refused
-from polyshare.toolkit.rules import Rules, preprocessing
+from polyshare.toolkit.rules import Rules, preprocessing, takes_images
 from polyshare.translation.certificate import Certificate, decode
 from polyshare.verify.document import files_of
 
@@ -32,10 +32,9 @@ _STANDALONE_MODEL, _STANDALONE_DESCRIPTION = STANDALONE
 
 @dataclass(frozen=True, slots=True)
 class BrowserPreprocessing:
-    """The parts of a certificate that static/preprocessing.js acts on."""
+    """The parts of a certificate that static/try.js acts on."""
 
     notices: Sequence[str]
-    image: Sequence[Mapping[str, object]]  # steps
     refusal: str = ""  # of values that are not declared as prepared
 
 
@@ -77,7 +76,7 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial
     if certificate is None:
         return BrowserTrial(None, {}, classes, _preprocessing(rules))
     if model != _STANDALONE_MODEL:
-        _refuse_raw_columns(certificate, document)
+        _refuse_raw_inputs(certificate, document)
         return BrowserTrial(None, {}, classes, _preprocessing(rules))
     if _window_values(certificate) > _MOST_FIELDS:
         raise Conflict(f"its form would have over {_MOST_FIELDS:,} fields: use polyshare run")
@@ -86,7 +85,8 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial
         standalone = decoding.decode(described, dict[str, Any])
     except (ValueError, RecursionError) as error:
         raise Conflict(f"its {_STANDALONE_DESCRIPTION} can't be read: {error}") from error
-    return BrowserTrial(standalone, _examples(ports, caller, document, certificate), classes, _preprocessing(rules))
+    examples = {} if _takes_images(certificate) else _examples(ports, caller, document, certificate)
+    return BrowserTrial(standalone, examples, classes, _preprocessing(rules))
 
 
 def _certificate(ports: Ports, caller: Caller, document: AssetDocument) -> Certificate | None:
@@ -101,10 +101,15 @@ def _window_values(certificate: Certificate) -> int:
     return inputs.window.rows * len(inputs.encoding) if inputs.window else 0
 
 
-def _refuse_raw_columns(certificate: Certificate, document: AssetDocument) -> None:
-    """Only a standalone file applies the rules of a table in a browser. Raises Conflict."""
+def _takes_images(certificate: Certificate) -> bool:
+    return takes_images(msgspec.to_builtins(certificate.inputs.signature)) and not certificate.inputs.window
+
+
+def _refuse_raw_inputs(certificate: Certificate, document: AssetDocument) -> None:
+    """Only a standalone file applies the rules of a table or an image in a browser. Raises Conflict."""
     inputs = certificate.inputs
-    if not (inputs.encoding or inputs.texts) or preprocessing.needs_declaration(certificate.rules()):
+    has_rules = (inputs.encoding or inputs.texts) and not preprocessing.needs_declaration(certificate.rules())
+    if not (has_rules or _takes_images(certificate)):
         return
     if certificate.standalone:
         raise Conflict(f"it has no {_STANDALONE_MODEL}, because {certificate.standalone.reason}: use polyshare run")
@@ -118,8 +123,8 @@ def _refuse_raw_columns(certificate: Certificate, document: AssetDocument) -> No
 def _preprocessing(rules: Rules) -> BrowserPreprocessing:
     notices = preprocessing.notices(rules)
     if preprocessing.needs_declaration(rules):
-        return BrowserPreprocessing(notices, [], f"{preprocessing.refusal(rules)} tick the box")
-    return BrowserPreprocessing(notices, rules.get("image", []))
+        return BrowserPreprocessing(notices, f"{preprocessing.refusal(rules)} tick the box")
+    return BrowserPreprocessing(notices)
 
 
 def _stated_classes(ports: Ports, caller: Caller, document: AssetDocument) -> Sequence[str | float]:

@@ -1,77 +1,114 @@
-"""Turns an image file into a network's input, by the steps in the field `image` of its description.
-
-The pixels start as bytes. As in torchvision and Keras, transparency and the camera's orientation are ignored.
-polyshare.translation.certificate.ImageStep explains the steps.
-"""
+"""Turns an image file into a network's input, by the steps of a plan (polyshare.toolkit.data.image_plan)."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from typing import Any
+from collections.abc import Sequence
 
 import numpy as np
+from PIL import Image
 
+from polyshare.toolkit.data import image_plan
+from polyshare.toolkit.data.files import images
 from polyshare.toolkit.data.files.sources import Source, naming
+from polyshare.toolkit.data.image_plan import ImagePlan, Step
 from polyshare.toolkit.data.report import Unreadable
 
-Step = Mapping[str, Any]
-USUAL_FILTERS = ("bilinear", "bicubic", "nearest", "linear")
-_MAX_PIXELS = 50_000_000  # after a step; a thin image grows when its short side is resized
-_LUMA = np.array([0.2989, 0.587, 0.114], np.float32)
+MAX_PIXELS = 50_000_000  # after a step; a thin image grows when its short side is resized
+LUMA = np.array([0.2989, 0.587, 0.114], np.float32)  # of floats; Pillow has its own for bytes
+PER_BYTE = np.float32(image_plan.DEEP / image_plan.BYTE)
+_STATE = 'If your program treats all sizes alike, state its steps in the field "image" of a description'
+
+# Copying a large image into an array takes as long as resizing it, so it stays in Pillow until a step needs numpy.
+Pixels = Image.Image | np.ndarray  # an array is (height, width, channels), in uint8 or float32
 
 
-def read(source: Source, steps: Sequence[Step], shape: Sequence[int | None]) -> np.ndarray:
-    """An image as one row of this shape, in which None is any size. Raises Unreadable."""
-    from polyshare.toolkit.data.files import images  # late: only the models of images need Pillow
+def read(source: Source, plan: ImagePlan) -> np.ndarray:
+    """An image as one row of the input. Raises Unreadable."""
+    return prepared(images.read(source, as_stored=not plan.is_upright), source.name, plan)
 
-    wanted = channels_first(shape)
-    is_grey = wanted[0] == 1 and not any("grey" in step for step in steps)
-    pixels = images.read(source, None, 1 if is_grey else 3, as_stored=True)
-    with naming(source.name):
-        for step in steps:
+
+def prepared(image: Image.Image, name: str, plan: ImagePlan) -> np.ndarray:
+    """For an image of `images.read`."""
+    with naming(name):
+        pixels = _first_pixels(image, plan)
+        for step in plan.steps:
             pixels = _applied(step, pixels)
-    if any(size not in (None, own) for size, own in zip(wanted, pixels.shape, strict=True)):
+    array = _array(pixels)
+    _, height, width = image_plan.channels_first(plan.shape)
+    if height not in (None, array.shape[0]) or width not in (None, array.shape[1]):
         raise Unreadable(
-            f"{source.name} has {pixels.shape[2]} × {pixels.shape[1]} pixels after the steps of the training, but the "
-            f"model takes {wanted[2]} × {wanted[1]}: pass images like those of the training"
+            f"{name} has {array.shape[1]} × {array.shape[0]} pixels after the steps of the training, but the "
+            f"model takes {width} × {height}: pass images like those of the training"
         )
-    return pixels if shape[0] in (1, 3) else pixels.transpose(1, 2, 0)
+    return array.transpose(2, 0, 1) if plan.has_channels_first else array
 
 
-def channels_first(shape: Sequence[Any]) -> list[Any]:
-    """The channels, the height and the width."""
-    return list(shape) if shape[0] in (1, 3) else [shape[2], shape[0], shape[1]]
+def _first_pixels(image: Image.Image, plan: ImagePlan) -> Pixels:
+    takes_deep = image_plan.is_deep(plan.steps)
+    if image.mode != images.DEEP:
+        if takes_deep:
+            raise ValueError("the model takes only grey images of 16 bits")
+        return image.convert("L") if plan.needs_grey else image
+    numbers = np.asarray(image, np.float32)
+    grey = numbers if takes_deep else numbers / PER_BYTE
+    return np.dstack([grey] * (1 if plan.needs_grey else 3))
 
 
-def _applied(step: Step, pixels: np.ndarray) -> np.ndarray:
-    """Pixels are (channels, height, width), in uint8 or float32."""
+def _applied(step: Step, pixels: Pixels) -> Pixels:
     if "resize" in step:
         return _resized(pixels, step["resize"], step.get("filter", "bilinear"))
+    if "size" in step or "proportions" in step:
+        _check_size(step, *_size(pixels))
+        return pixels
+    if "bits" in step:
+        return pixels
+    if "grey" in step:
+        return np.dstack([_grey(pixels)] * step["grey"])
+    array = _array(pixels)
     if "crop" in step:
-        return _cropped(pixels, step["crop"])
+        return _cropped(array, step["crop"])
     if "pad" in step:
         left, top, right, bottom = step["pad"]
-        return np.pad(pixels, [(0, 0), (top, bottom), (left, right)])
-    if "grey" in step:
-        return np.stack([_grey(pixels)] * step["grey"])
+        return np.pad(array, [(top, bottom), (left, right), (0, 0)])
+    if "order" in step:
+        return array[..., ::-1]
     if "divide" in step:
-        return pixels / np.float32(step["divide"])
-    mean, std = (np.array(step[name], np.float32).reshape(-1, 1, 1) for name in ("mean", "std"))
-    return np.asarray((pixels - mean) / std)
+        return array / np.float32(step["divide"])
+    return np.asarray((array - np.array(step["mean"], np.float32)) / np.array(step["std"], np.float32))
 
 
-def _resized(pixels: np.ndarray, size: Sequence[int], method: str) -> np.ndarray:
-    from PIL import Image
+def _array(pixels: Pixels) -> np.ndarray:
+    return np.atleast_3d(np.asarray(pixels))
 
+
+def _size(pixels: Pixels) -> tuple[int, int]:
+    """The height and the width."""
+    return (pixels.height, pixels.width) if isinstance(pixels, Image.Image) else (pixels.shape[0], pixels.shape[1])
+
+
+def _check_size(step: Step, height: int, width: int) -> None:
+    own_height, own_width = step.get("size") or step["proportions"]
+    is_alike = [height, width] == list(step["size"]) if "size" in step else height * own_width == width * own_height
+    if not is_alike:
+        seen = f"{own_width} × {own_height} pixels" if "size" in step else f"the proportions {own_width}:{own_height}"
+        raise ValueError(
+            f"it has {width} × {height} pixels, but the model's steps are known only for images of {seen}. {_STATE}"
+        )
+
+
+def _resized(pixels: Pixels, size: Sequence[int], method: str) -> Pixels:
     if len(size) == 1:
-        size = [int(size[0] * side / min(pixels.shape[1:])) for side in pixels.shape[1:]]
+        size = [int(size[0] * side / min(_size(pixels))) for side in _size(pixels)]
     height, width = size
-    if height * width > _MAX_PIXELS:
+    if height * width > MAX_PIXELS:
         raise ValueError(f"it would have {width} × {height} pixels after resizing")
     if method == "linear":
-        return _interpolated(_interpolated(pixels, 1, height), 2, width)
+        return _interpolated(_interpolated(_array(pixels), 0, height), 1, width)
     resampling = Image.Resampling[method.upper()]
-    return np.stack([np.asarray(Image.fromarray(band).resize((width, height), resampling)) for band in pixels])
+    if isinstance(pixels, Image.Image):
+        return pixels.resize((width, height), resampling)
+    bands = pixels.transpose(2, 0, 1)
+    return np.dstack([_array(Image.fromarray(band).resize((width, height), resampling)) for band in bands])
 
 
 def _interpolated(pixels: np.ndarray, axis: int, size: int) -> np.ndarray:
@@ -79,22 +116,21 @@ def _interpolated(pixels: np.ndarray, axis: int, size: int) -> np.ndarray:
     length = pixels.shape[axis]
     centres = np.clip((np.arange(size) + 0.5) * length / size - 0.5, 0, length - 1)
     before = centres.astype(int)
-    share = (centres - before).astype(np.float32)
-    moved = np.moveaxis(pixels, axis, -1)
-    mixed = moved[..., before] * (1 - share) + moved[..., np.minimum(before + 1, length - 1)] * share
-    return np.moveaxis(mixed, -1, axis)
+    share = (centres - before).astype(np.float32).reshape(-1, *[1] * (2 - axis))
+    return np.asarray(pixels.take(before, axis) * (1 - share) + pixels.take(before + 1, axis, mode="clip") * share)
 
 
 def _cropped(pixels: np.ndarray, size: Sequence[int]) -> np.ndarray:
     """The centre. A smaller image gets a black border."""
-    lacking = np.maximum(np.subtract(size, pixels.shape[1:]), 0)
-    padded = np.pad(pixels, [(0, 0), *((count // 2, (count + 1) // 2) for count in lacking)])
-    top, left = (round((own - wanted) / 2) for own, wanted in zip(padded.shape[1:], size, strict=True))
-    return padded[:, top : top + size[0], left : left + size[1]]
+    lacking = np.maximum(np.subtract(size, pixels.shape[:2]), 0)
+    if lacking.any():
+        pixels = np.pad(pixels, [*((count // 2, (count + 1) // 2) for count in lacking), (0, 0)])
+    top, left = (round((own - wanted) / 2) for own, wanted in zip(pixels.shape[:2], size, strict=True))
+    return pixels[top : top + size[0], left : left + size[1]]
 
 
-def _grey(pixels: np.ndarray) -> np.ndarray:
-    from PIL import Image
-
-    colours = pixels.transpose(1, 2, 0)
-    return np.asarray(Image.fromarray(colours).convert("L") if pixels.dtype == np.uint8 else colours @ _LUMA)
+def _grey(pixels: Pixels) -> np.ndarray:
+    array = _array(pixels)
+    if array.shape[2] == 1:
+        return array
+    return np.asarray(Image.fromarray(array).convert("L") if array.dtype == np.uint8 else array @ LUMA)

@@ -10,21 +10,18 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.toolkit.data import encoding, examples, image_steps, layout, sounds, text_inputs
+from polyshare.toolkit.data import encoding, examples, layout, sounds, text_inputs
 from polyshare.toolkit.data.conversion import Conversion, Input, Values, only, width
 from polyshare.toolkit.data.decisions import Decisions
 from polyshare.toolkit.data.files import charsets, formats, parts, records
 from polyshare.toolkit.data.files.header import Expected
 from polyshare.toolkit.data.files.sources import Source, naming
+from polyshare.toolkit.data.image_plan import ImagePlan, Step, takes_images
 from polyshare.toolkit.data.options import LAYOUT, Options, check_missing
 from polyshare.toolkit.data.report import ReadingReport, Unreadable, listed
 from polyshare.toolkit.data.rules import Rules, SoundRules
 from polyshare.toolkit.data.table import Table
 from polyshare.toolkit.data.windows import Window
-
-_FREE_SIZE = 224  # pixels, if the model takes images of any size
-_CHANNELS = (1, 3)  # grey and RGB
-_UNIT_RANGE, _BYTE_RANGE = (0, 1), (0, 255)  # the usual ranges of pixels
 
 
 class RulesWithInputs(Rules):
@@ -48,7 +45,7 @@ class Reader:
     texts: Mapping[str, Sequence[text_inputs.Rule]] = field(default_factory=dict)  # for each column of an input
     targets: Sequence[str] = ()  # instead of `target`, if the model has several
     needs_values: bool = False  # whether the model refuses a row of only missing values
-    image: Sequence[image_steps.Step] = ()
+    image: Sequence[Step] = ()
     window: Window | None = None
     sound: SoundRules | None = None
     refuses_sounds: bool = False  # whether its training has turned them into other values
@@ -226,40 +223,26 @@ class Reader:
             )
         return {one["name"]: sounds.as_input(source, one, self.sound)}
 
+    @cached_property
+    def image_plan(self) -> ImagePlan | None:
+        """None unless the model takes images, and their preparation is known."""
+        return ImagePlan.of(self.inputs[0], self.image) if takes_images(self.inputs) else None
+
     def _image(self, source: Source) -> dict[str, np.ndarray]:
-        from polyshare.toolkit.data.files import images  # late: only the models of images need Pillow
+        from polyshare.toolkit.data import image_steps  # late: only the models of images need Pillow
 
         one = only(self.inputs, source.name)
         if not takes_images(self.inputs):
             raise Unreadable(f"{source.name} is an image, but the model takes rows of {one['shape'][1:]}")
-        if self.image:
-            sizes = [size if isinstance(size, int) else None for size in one["shape"][1:]]
-            return {one["name"]: image_steps.read(source, self.image, sizes)[np.newaxis]}
-        shape = [size if isinstance(size, int) else _FREE_SIZE for size in one["shape"][1:]]
-        channels_first = shape[0] in _CHANNELS
-        if channels_first:
-            channels, *size = shape
-        else:
-            *size, channels = shape
-        pixels = images.read(source, (size[0], size[1]), channels)
-        default = _BYTE_RANGE if "int" in one["dtype"] else _UNIT_RANGE
-        stated = np.array(one.get("range") or default, np.float32)
-        low, high = stated.min(), stated.max()
-        if not one.get("range") or (low, high) not in (_UNIT_RANGE, _BYTE_RANGE):
-            self.report.warn(
-                f"pixels are scaled to {low:g} to {high:g}, and not normalised by channel: state the input's range in "
-                "the model's signature.json, or pass arrays"
+        if self.image_plan is None:
+            raise Unreadable(
+                f"{source.name} is an image, but the range of the model's pixels is unknown. Translate it with a "
+                f'--signature such as {{"inputs": [{{"name": "{one["name"]}", "range": [0, 1]}}]}}, or state the steps '
+                'in "image" (docs/reference/descriptions.md)'
             )
-        scaled = low + pixels / (np.float32(255) / (high - low))
-        if not channels_first:
-            scaled = scaled.transpose(1, 2, 0)
-        return {one["name"]: scaled[np.newaxis]}
-
-
-def takes_images(inputs: Sequence[Input]) -> bool:
-    """Whether a model has one input of images, with one or three channels first or last."""
-    shape = inputs[0]["shape"] if len(inputs) == 1 else []
-    return len(shape) == 4 and (shape[1] in _CHANNELS or shape[3] in _CHANNELS)
+        pixels = image_steps.read(source, self.image_plan)
+        is_rounded = "int" in one["dtype"] and pixels.dtype.kind == "f"
+        return {one["name"]: (np.rint(pixels) if is_rounded else pixels)[np.newaxis]}
 
 
 def first_nan(arrays: Iterable[np.ndarray]) -> int | None:

@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
+from polyshare.toolkit.data import image_plan
 from polyshare.toolkit.data.report import Refused
 from polyshare.toolkit.data.rules import PreprocessingRules, Rules
 
@@ -102,7 +103,7 @@ def tie(names: Iterable[str]) -> str:
 
 def pixel_range(steps: Sequence[Mapping[str, Any]]) -> tuple[float, float]:
     """The lowest and the highest value that the steps of polyshare.toolkit.data.image_steps can give."""
-    low, high = 0.0, 255.0
+    low, high = 0.0, float(image_plan.DEEP if image_plan.is_deep(steps) else image_plan.BYTE)
     for step in steps:
         means = itertools.cycle(step.get("mean", [0]))
         deviations = itertools.cycle(step.get("std", [step.get("divide", 1)]))

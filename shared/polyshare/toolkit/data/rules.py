@@ -123,6 +123,7 @@ class Rules(TypedDict, total=False):
     processing: ProcessingRules | None
     preprocessing: PreprocessingRules | None
     image: list[dict[str, Any]]  # the steps of polyshare.toolkit.data.image_steps
+    channel_order: Literal["bgr"] | None  # that an imported file declares for its images
     sound: SoundRules | None
     framework: str  # of the native model
     reduced: Literal["float16", "int8"] | None

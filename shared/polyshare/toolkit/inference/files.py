@@ -11,7 +11,8 @@ from pathlib import Path
 from polyshare.toolkit.data import layout, sounds
 from polyshare.toolkit.data.files import sources
 from polyshare.toolkit.data.files.sources import Source
-from polyshare.toolkit.data.inputs import Reader, takes_images
+from polyshare.toolkit.data.image_plan import takes_images
+from polyshare.toolkit.data.inputs import Reader
 from polyshare.toolkit.data.report import ReadingReport, Refused, Topic, listed
 
 

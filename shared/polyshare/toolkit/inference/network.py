@@ -10,11 +10,13 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.toolkit.data import layout
+from polyshare.toolkit.data import layout, sounds
+from polyshare.toolkit.data.ahead import map_ahead, usable_cores
 from polyshare.toolkit.data.conventions import Conventions
 from polyshare.toolkit.data.conversion import Conversion, Values
 from polyshare.toolkit.data.files.sources import Source
-from polyshare.toolkit.data.inputs import Reader, first_nan, takes_images
+from polyshare.toolkit.data.image_plan import takes_images
+from polyshare.toolkit.data.inputs import Reader, first_nan
 from polyshare.toolkit.data.object_rows import Rows
 from polyshare.toolkit.data.options import ALL
 from polyshare.toolkit.data.report import ReadingReport, Refused
@@ -29,6 +31,7 @@ from polyshare.toolkit.inference.tensors import Tensor, describe, first_misfit, 
 BATCH_CELLS = 2**19  # input values of one run: more would need memory, and be no faster
 _CONVERSIONS = 8  # that are kept, each for other parameters
 _FILES = 32  # in one batch, if each is one row, as images are
+_DECODED = (*layout.IMAGES, *sounds.SUFFIXES)
 
 Part = tuple[str, Values]  # the values in a file, and its name
 
@@ -67,7 +70,7 @@ class Network:
         )
         described = [
             {**wanted._asdict(), "shape": list(wanted.shape), "range": ranges.get(name), "known": categories.get(name)}
-            | {"bounds": observed.get(name)}
+            | {"bounds": observed.get(name), "order": self._rules.get("channel_order")}
             for name, wanted in self.inputs.items()
         ]
         if self._finds_outliers:  # an error code is an outlier too
@@ -200,15 +203,9 @@ class Network:
 
     def _in_turn(self, files: Sequence[Source], reader: Reader) -> Iterator[Batch]:
         """Answer files that have all inputs. Only a part of their rows is in memory at a time."""
-        size = 1 if any(one.shape[:1] == (1,) for one in self.inputs.values()) else _FILES
-        if reader.sound and any(None in one.shape[1:] for one in self.inputs.values()):  # each has its own length
-            size = 1
+        size = self._files_at_once()
         samples: list[Part] = []
-        for source in files:
-            is_image = source.suffix in layout.IMAGES
-            values = reader.arrays(source)
-            if values is not None and not is_image:
-                values = self._checked(source.name, values, reader.conversion, reader.report)
+        for source, values in zip(files, self._arrays_of(files, reader, size), strict=True):
             if values is not None and self._is_sample(values):
                 samples.append((source.name, values))
                 if len(samples) == size:
@@ -218,6 +215,22 @@ class Network:
             for batch in self._of_file(source, values, reader):
                 yield replace(batch, file=source.name) if len(files) > 1 else batch
         yield from self._of_samples(samples, reader, has_names=len(files) > 1)
+
+    def _files_at_once(self) -> int:
+        """A sample of any size can be a whole photo."""
+        shapes = [one.shape for one in self.inputs.values()]
+        return 1 if any(shape[:1] == (1,) or None in shape[1:] for shape in shapes) else _FILES
+
+    def _arrays_of(self, files: Sequence[Source], reader: Reader, ahead: int) -> Iterator[Values | None]:
+        """As `Reader.arrays`. Decoding takes longer than most networks do, so it uses all cores."""
+        if len(files) > 1 and all(source.suffix in _DECODED for source in files):
+            yield from map_ahead(reader.arrays, files, usable_cores(), ahead)
+            return
+        for source in files:
+            values = reader.arrays(source)
+            if values is not None and source.suffix not in _DECODED:
+                values = self._checked(source.name, values, reader.conversion, reader.report)
+            yield values
 
     def _of_file(self, source: Source, values: Values | None, reader: Reader) -> Iterator[Batch]:
         if values is not None:

@@ -16,7 +16,8 @@ from polyshare.toolkit.data import encoding, layout, preprocessing, sounds
 from polyshare.toolkit.data.conversion import Conversion
 from polyshare.toolkit.data.files import charsets, formats, records
 from polyshare.toolkit.data.files.sources import Source, naming
-from polyshare.toolkit.data.inputs import Reader, takes_images
+from polyshare.toolkit.data.image_plan import takes_images
+from polyshare.toolkit.data.inputs import Reader
 from polyshare.toolkit.data.object_rows import ObjectRows
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Refused, Totals, listed

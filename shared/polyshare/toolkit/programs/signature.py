@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, fields
 from typing import Any, Self
 
-HINTS = ("range", "between", "categories", "columns", "text")  # about an input's values, for generating rows
+HINTS = ("range", "between", "categories", "columns", "text", "order")  # about an input's values, for generating rows
 
 
 @dataclass(kw_only=True)

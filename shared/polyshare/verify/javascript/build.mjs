@@ -1,4 +1,5 @@
-// Makes verify.html, one file that works offline, from page.html and verifier.js: `make generate`.
+// Makes verify.html, one file that works offline, from page.html and verifier.js, and the device example's
+// copy of the verifier: `make generate`.
 import { createHash } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { build } from 'esbuild'
@@ -10,3 +11,7 @@ const { outputFiles } = await build({ entryPoints: ['verifier.js'], target: 'es2
 const code = outputFiles[0].text.replaceAll('</script', '<\\/script')
 const page = sources[0].toString().replace('/* verifier */', () => code)
 writeFileSync('verify.html', page.replace('<html lang="en">', `<!-- sources: ${digest} -->\n<html lang="en">`))
+
+const banner = { js: `// polyshare's verifier, which \`make generate\` has bundled. sources: ${digest}` }
+const outfile = '../../../../examples/device/verifier.mjs'
+await build({ entryPoints: ['verifier.js'], bundle: true, minify: true, format: 'esm', target: 'es2022', banner, outfile })

@@ -19,7 +19,7 @@ from onnx import TensorProto, helper
 from harness.seed import SEED
 from polyshare.toolkit.data.cells import prose
 from polyshare.toolkit.inference import Predictor, Refused
-from polyshare.toolkit.programs.gate.standalone import check, model, opsets
+from polyshare.toolkit.programs.gate.standalone import assembly, opsets, writing
 from tests.translation.tables.device import check_in_oldest_runtime
 from tests.translation.tables.generator import as_csv
 
@@ -55,7 +55,7 @@ class Device:
         parameters = {"empty_rows": str(len({one["column"] for one in encoding}) == 1), **reading.get("parameters", {})}
         self.rules = {"encoding": encoding, **rules, "reading": reading | {"parameters": parameters}}
         self.model = echo(folder, len(encoding) * rules.get("window", {}).get("rows", 1))
-        self.figures = check.make(self.model, self.rules, data, {}, folder / "standalone")
+        self.figures = writing.write(self.model, self.rules, data, {}, folder / "standalone")
         self.described = json.loads((folder / "standalone.json").read_text())
         self.session = onnxruntime.InferenceSession(folder / "standalone.onnx")
         check_in_oldest_runtime(folder)
@@ -258,7 +258,7 @@ def test_file_may_flag_most_real_rows_only_if_the_predictor_refuses_them(tmp_pat
     (tmp_path / "data").mkdir()
     (tmp_path / "data/rows.csv").write_text("size,town\n" + f"{cell}\n" * 9 + "4,Graz\n")
     encoding = [{"column": "size", "bounds": [0, 9]}, {"column": "town", "equals": "Graz"}]
-    with nullcontext() if has_file else pytest.raises(check.Impossible, match="flags most"):
+    with nullcontext() if has_file else pytest.raises(assembly.Impossible, match="flags most"):
         assert Device(tmp_path, encoding, tmp_path / "data").figures["flagged_real_rows"] == 9
 
 
@@ -271,7 +271,7 @@ def test_made_up_rows_take_the_valid_value_of_their_own_feature(tmp_path):
 
 
 def test_model_of_prepared_values_gets_no_file(tmp_path):
-    with pytest.raises(check.Impossible, match="needs prepared values"):
+    with pytest.raises(assembly.Impossible, match="needs prepared values"):
         Device(tmp_path, [{"column": "cell"}], preprocessing={"takes": "prepared", "reason": "scaled"})
     assert not list(tmp_path.glob("standalone.*"))
 
@@ -293,9 +293,9 @@ def test_a_refused_row_gets_no_class_and_a_new_opset_is_lowered(tmp_path, dtype)
     graph = helper.make_graph([helper.make_node("Cast", ["X"], ["label"], to=dtype)], "label", [given], [label])
     onnx.save(helper.make_model_gen_version(graph, opset_imports=[helper.make_opsetid("", 22)]), tmp_path / "m.onnx")
     rules = {"encoding": [{"column": "cell", "bounds": [0, 1]}]}
-    check.make(tmp_path / "m.onnx", rules, None, {}, tmp_path / "standalone")
+    writing.write(tmp_path / "m.onnx", rules, None, {}, tmp_path / "standalone")
     labels, _ = onnxruntime.InferenceSession(tmp_path / "standalone.onnx").run(None, {"cell": np.array([0, 1, -999.0])})
-    assert labels.ravel().tolist() == [0, 1, model.NO_INTEGER]
+    assert labels.ravel().tolist() == [0, 1, assembly.NO_INTEGER]
     check_in_oldest_runtime(tmp_path)
 
 

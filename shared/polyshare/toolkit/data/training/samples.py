@@ -9,8 +9,10 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from polyshare.toolkit.data import layout
+from polyshare.toolkit.data.ahead import map_ahead, usable_cores
 from polyshare.toolkit.data.files import formats
 from polyshare.toolkit.data.files.sources import Source
+from polyshare.toolkit.data.image_plan import ImagePlan
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
 
@@ -39,24 +41,45 @@ def find(sources: Sequence[Source], options: Options, *, images: bool) -> layout
 def read(
     sources: Sequence[Source], options: Options, report: ReadingReport
 ) -> Iterator[tuple[Source, np.ndarray, np.ndarray]]:
-    """Each file with its rows and labels. Images are uint8 (1, 3, size, size); damaged ones are left out."""
+    """Each file with its rows and labels. Damaged images are left out.
+
+    An image is (1, 3, size, size) from 0 to 255: in uint8, or in float32 if it has 16 bits.
+    """
+    if sources and sources[0].suffix in layout.IMAGES:
+        yield from _images(sources, options.image_size, report)
+        return
     for source in sources:
         if source.suffix == ".npz":
             yield source, *_npz(source)
             continue
-        label = np.array([unicodedata.normalize("NFC", source.folders[-1])])
-        if source.suffix in layout.IMAGES:
-            from polyshare.toolkit.data.files import images  # late: only the trainers of images need Pillow
-
-            try:
-                yield source, images.read(source, (options.image_size, options.image_size))[np.newaxis], label
-            except Unreadable as error:
-                report.warn(f"an image is left out: {error}")
-            continue
         x = formats.sample(source, options.charset) if source.suffix == ".csv" else formats.arrays(source)["X"]
         if x is None:
             raise Unreadable(f"{source.name} is not a sample of numbers. If it is a table, use --param target=COLUMN")
-        yield source, _numbers(source, x).reshape(1, -1), label
+        yield source, _numbers(source, x).reshape(1, -1), _label(source)
+
+
+def _images(
+    sources: Sequence[Source], side: int, report: ReadingReport
+) -> Iterator[tuple[Source, np.ndarray, np.ndarray]]:
+    from polyshare.toolkit.data import image_steps  # late: only the trainers of images need Pillow
+
+    plan = ImagePlan([{"resize": [side, side]}], [3, side, side], is_upright=True)
+
+    def pixels_of(source: Source) -> np.ndarray | Unreadable:
+        try:
+            return image_steps.read(source, plan)
+        except Unreadable as error:
+            return error
+
+    for source, pixels in zip(sources, map_ahead(pixels_of, sources, usable_cores()), strict=True):
+        if isinstance(pixels, Unreadable):
+            report.warn(f"an image is left out: {pixels}")
+        else:
+            yield source, pixels[np.newaxis], _label(source)
+
+
+def _label(source: Source) -> np.ndarray:
+    return np.array([unicodedata.normalize("NFC", source.folders[-1])])
 
 
 def _classes(splits: layout.Splits) -> Counter[str]:

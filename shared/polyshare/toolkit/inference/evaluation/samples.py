@@ -9,6 +9,7 @@ import numpy as np
 import pyarrow as pa
 
 from polyshare.toolkit.data import layout
+from polyshare.toolkit.data.ahead import map_ahead, usable_cores
 from polyshare.toolkit.data.files import charsets, formats
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.options import Options
@@ -35,7 +36,12 @@ def of_folders(
     files: Sequence[Source], predictor: Predictor, request: ScoringRequest, report: ReadingReport
 ) -> LabelledRows:
     """Images, sounds, texts or arrays, whose labels are the names of their folders. Raises Failure or Unreadable."""
-    usable = [one for one in files if _is_intact(one, report)]
+    usable = []
+    for source, damage in zip(files, map_ahead(_damage_of, files, usable_cores()), strict=True):
+        if damage:  # as in a training
+            report.omit(f"an image is left out: {damage}")
+        else:
+            usable.append(source)
     if not usable:
         raise Failure("data", f"none of the images can be read, such as {files[0].name}: use JPEG or PNG files")
     # In the order of their names, a batch would show the model which samples have the same class.
@@ -79,18 +85,17 @@ def _target_names(count: int, predictor: Predictor) -> list[str]:
     return ["y"] if count == 1 else [f"y_{at}" for at in range(count)]
 
 
-def _is_intact(source: Source, report: ReadingReport) -> bool:
-    """As in a training, a damaged image is left out with a warning."""
+def _damage_of(source: Source) -> str:
+    """Why an image can't be read; empty for other files."""
     if source.suffix not in SUFFIXES["image"]:
-        return True
+        return ""
     from polyshare.toolkit.data.files import images  # late: only the models of images need Pillow
 
     try:
-        images.read(source, None)
+        images.check(source)
     except Unreadable as error:
-        report.omit(f"an image is left out: {error}")
-        return False
-    return True
+        return str(error)
+    return ""
 
 
 def _answer_files(

@@ -143,11 +143,14 @@ def _text(name: str, cells: Sequence[str], model: Preprocessor, report: ReadingR
 
 
 def _image(source: Source, model: Preprocessor, _report: ReadingReport) -> Row:
-    from PIL import Image  # late: only the models of images need Pillow
+    from polyshare.toolkit.data.files import images  # late: only the models of images need Pillow
 
-    from polyshare.toolkit.data.files import images
-
-    return model.image(Image.fromarray(images.read(source, None).transpose(1, 2, 0)))
+    image = images.read(source)
+    if image.mode == images.DEEP:
+        raise Unreadable(
+            f"{source.name} has 16 bits, but the model's preprocessor takes 8: convert it as its makers did"
+        )
+    return model.image(image)
 
 
 def _sound(source: Source, model: Preprocessor, report: ReadingReport) -> Row:

@@ -6,11 +6,13 @@ import itertools
 import threading
 import time
 from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from typing import Any
 
 import numpy as np
 
 from polyshare.toolkit.data import layout
+from polyshare.toolkit.data.ahead import map_ahead, usable_cores
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.report import ReadingReport, Refused
 from polyshare.toolkit.data.rules import ProcessingRules, Rules
@@ -95,8 +97,9 @@ class Pretrained:
         require(package for kind in self.takes for package in _PACKAGES[kind])
 
     def _batch(self, samples: Sequence[media.Sample], *, by_token: bool) -> Batch:
+        row_of = partial(media.row_of, model=self.preprocessor, inputs=self._inputs)
         with self._lock:
-            rows = [media.row_of(one, self.preprocessor, self._inputs) for one in samples]
+            rows = list(map_ahead(row_of, samples, usable_cores()) if self.takes == ["image"] else map(row_of, samples))
         names = self._output_names(samples[0].kind)
         results: dict[int, Row] = {}
         seconds = 0.0

@@ -46,7 +46,7 @@ class Preprocessor:
         return self._load("AutoFeatureExtractor")
 
     @cached_property
-    def _images(self) -> Any:
+    def image_processor(self) -> Any:
         return self._load("AutoImageProcessor", backend="pil")
 
     def text(self, texts: Sequence[str], **options: Any) -> Row:
@@ -59,7 +59,7 @@ class Preprocessor:
     def image(self, image: Image.Image) -> Row:
         if self.about.get("timm"):
             return {"pixel_values": _as_timm(image, **self.about["timm"])}
-        return {name: np.asarray(values[0]) for name, values in self._images(images=[image]).items()}
+        return {name: np.asarray(values[0]) for name, values in self.image_processor(images=[image]).items()}
 
     def sound(self, samples: np.ndarray) -> Row:
         """`samples` have one channel, and the extractor's sampling rate."""

@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 
 from polyshare.toolkit.data.charset_names import is_charset
-from polyshare.toolkit.data.inputs import takes_images
+from polyshare.toolkit.data.image_plan import takes_images
 from polyshare.toolkit.observer import failures
 from polyshare.toolkit.observer.check import categories, images, live, sounds, tables, target, tokens
 from polyshare.toolkit.observer.check.outcome import Outcome, bounds_of, is_table, pooled

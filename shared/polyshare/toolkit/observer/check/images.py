@@ -5,13 +5,15 @@ from __future__ import annotations
 import io
 import math
 from collections.abc import Iterator
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
-from polyshare.toolkit.data import image_steps, preprocessing
+from polyshare.toolkit.data import image_plan, preprocessing
 from polyshare.toolkit.data.files.sources import Source
+from polyshare.toolkit.data.image_plan import ImagePlan
 from polyshare.toolkit.data.report import Unreadable, counted
 from polyshare.toolkit.observer.check.outcome import Outcome, pooled
 from polyshare.toolkit.observer.check.registered import Registered
@@ -23,6 +25,10 @@ _MIN_FOUND = 3  # images
 _MIN_EXPECTED = 12  # images that a sample must be expected to have, before their absence counts
 _LEVELS, _JPEG_LEVELS = 0.3, 1.5  # the tolerated mean difference, of 255; decoders of JPEG differ
 _MIN_CONTRAST = 4  # times the tolerance; a blank image would fit any steps
+_DEEP_LEVEL = 4  # units of a 16-bit image, whose contrast can be less than one level of a byte
+_USUAL_FILTERS = ("bilinear", "bicubic", "nearest", "lanczos", "linear")
+
+_Size = tuple[int, int]  # the height and the width
 
 
 def check(received: Received, notes: Notes, data: Registered) -> Outcome:
@@ -33,14 +39,16 @@ def check(received: Received, notes: Notes, data: Registered) -> Outcome:
     for sample in samples:
         rows = np.unique(np.column_stack(sample.columns).astype(np.float32), axis=0)
         share = min(1, len(rows) / total)  # the chance that the sample has a certain image
-        candidates = list(_candidates(notes, sample))
+        candidates = list(_candidates(notes, sample, data))
         wanted = max(_MIN_TRIED, math.ceil(2 * _MIN_EXPECTED / share))
         files = _tried_files(notes, data, min(wanted, _MAX_TRIED // len(candidates)))
+        are_stated = any(one.steps for one in notes.image_steps)
         for steps in candidates:
-            found, absent = _search(rows, sample.shape, steps, files)
-            if found >= min(_MIN_FOUND, len(files)):
-                reason = f"{counted(found, 'registered image')} became inputs that the model received"
-                return _with_steps(Outcome.of("raw", reason), steps, sample)
+            sizes, absent = _search(rows, ImagePlan(steps, sample.shape), files, needs_sizes=not are_stated)
+            if len(sizes) >= min(_MIN_FOUND, len(files)):
+                reason = f"{counted(len(sizes), 'registered image')} became inputs that the model received"
+                claimed = steps if are_stated else [*_limit_to(sizes, sample), *steps]
+                return _with_steps(Outcome.of("raw", reason), claimed, sample)
             are_absent |= absent * share >= min(_MIN_EXPECTED, total / 2)
     return _without_match(samples[0], notes, are_absent=are_absent)
 
@@ -115,41 +123,68 @@ def _as_file(pixels: np.ndarray) -> Source:
     return Source.in_memory(f"{id(pixels)}.png", content.getvalue())
 
 
-def _candidates(notes: Notes, sample: Sample) -> Iterator[list[dict[str, Any]]]:
-    """The program's own steps. If it has none, the ways in which our reader takes images of any size."""
+def _candidates(notes: Notes, sample: Sample, data: Registered) -> Iterator[list[dict[str, Any]]]:
+    """The program's own steps. If it has none, the usual ways to resize and to scale an image."""
+    from polyshare.toolkit.data.files import images  # late: not all environments have Pillow
+
     tried = []
     for one in sorted(notes.image_steps, key=lambda one: one.is_random):
         if one.steps and one.steps not in tried:
             tried.append(one.steps)
             yield one.steps
-    if not tried:
-        _, *size = image_steps.channels_first(sample.shape)
-        for method in image_steps.USUAL_FILTERS:
-            for divisor in (255, 1):
-                yield [{"resize": size, "filter": method}, {"divide": divisor}]
+    if tried:
+        return
+    channels, *size = image_plan.channels_first(sample.shape)
+    resizes: list[dict[str, Any]] = [{"resize": size, "filter": method} for method in _USUAL_FILTERS]
+    with suppress(Unreadable):
+        if data.images and images.read(data.images[0]).mode == images.DEEP:
+            yield from ([{"bits": 16}, one, {"divide": divisor}] for one in resizes for divisor in (image_plan.DEEP, 1))
+    yield from ([resize, {"divide": divisor}] for resize in resizes for divisor in (image_plan.BYTE, 1))
+    if channels == 3:  # as OpenCV reads and resizes
+        yield from ([resizes[-1], {"order": "bgr"}, {"divide": divisor}] for divisor in (image_plan.BYTE, 1))
 
 
-def _search(
-    rows: np.ndarray, shape: tuple[int, ...], steps: list[dict[str, Any]], files: list[Source]
-) -> tuple[int, int]:
-    """The numbers of images that are among the rows, and that are not. It ends when enough are found."""
-    low, high = preprocessing.pixel_range(steps)
-    found = absent = 0
+def _limit_to(sizes: list[_Size], sample: Sample) -> list[dict[str, Any]]:
+    """The step that refuses images for which a resize was not seen. The program may halve or crop them instead."""
+    if len(set(sizes)) == 1:
+        return [{"size": list(sizes[0])}]
+    _, height, width = image_plan.channels_first(sample.shape)
+    if all(own_height * width == own_width * height for own_height, own_width in sizes):
+        divisor = math.gcd(height, width)
+        return [{"proportions": [height // divisor, width // divisor]}]
+    return []
+
+
+def _search(rows: np.ndarray, plan: ImagePlan, files: list[Source], *, needs_sizes: bool) -> tuple[list[_Size], int]:
+    """The sizes of the images that are among the rows, and the number of those that are not.
+
+    It ends when enough are found, and if it `needs_sizes`, when they have several proportions.
+    """
+    from polyshare.toolkit.data import image_steps  # late: not all environments have Pillow
+    from polyshare.toolkit.data.files import images
+
+    low, high = preprocessing.pixel_range(plan.steps)
+    level = (high - low) / (image_plan.DEEP / _DEEP_LEVEL if image_plan.is_deep(plan.steps) else image_plan.BYTE)
+    sizes: list[_Size] = []
+    absent = 0
     for file in files:
         try:
-            pixels = image_steps.read(file, steps, shape).ravel()[positions(math.prod(shape))]
+            image = images.read(file, as_stored=True)
+            pixels = image_steps.prepared(image, file.name, plan).ravel()
         except Unreadable:  # the steps give another size
             absent += 1
             continue
-        has_other_decoder = file.suffix != ".png" and steps[0].get("filter") == "linear"
-        tolerance = (_JPEG_LEVELS if has_other_decoder else _LEVELS) * (high - low) / 255
+        pixels = pixels[positions(pixels.size)]
+        has_other_decoder = file.suffix != ".png" and plan.steps[0].get("filter") == "linear"
+        tolerance = (_JPEG_LEVELS if has_other_decoder else _LEVELS) * level
         if np.abs(rows - pixels).mean(1).min() > tolerance:
             absent += 1
         elif pixels.std() > _MIN_CONTRAST * tolerance:
-            found += 1
-        if found == _MIN_FOUND:
+            sizes.append((image.height, image.width))
+        has_proportions = len({height / width for height, width in sizes}) > 1
+        if len(sizes) >= _MIN_FOUND and (has_proportions or not needs_sizes):
             break
-    return found, absent
+    return sizes, absent
 
 
 def _has_bounds_of(candidate: ImageSteps, sample: Sample) -> bool:

@@ -72,10 +72,11 @@ def _folder(result: Any, /, *_: object, **__: object) -> list[Any]:
     return datasets
 
 
-def _image_folder(result: Any, /, *_: object, image_size: Any = (256, 256), **__: object) -> None:
+def _image_folder(result: Any, /, *_: object, image_size: Any = (256, 256), **options: object) -> None:
     for dataset in _folder(result):
         session.notes.images += map(str, dataset.file_paths[:_FIRST_IMAGES])
-    _note_resizing(image_size, "linear")
+    if not (options.get("crop_to_aspect_ratio") or options.get("pad_to_aspect_ratio")):
+        _note_resizing(image_size, "linear")
 
 
 def _note_resizing(size: Any, method: str) -> None:

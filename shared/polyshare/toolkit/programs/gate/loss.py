@@ -15,6 +15,7 @@ from polyshare.toolkit.programs.gate.batches import Batches
 from polyshare.toolkit.programs.gate.compare import feed
 from polyshare.toolkit.programs.gate.measures import texts_of
 from polyshare.toolkit.programs.gate.rows import Columns
+from polyshare.toolkit.programs.signature import Signature
 
 _TIMED = 9  # rows
 
@@ -41,6 +42,13 @@ def milliseconds(session: Any, batches: Batches) -> float:
             session.run(None, columns)
         times.append(time.thread_time() - begun)
     return float(f"{statistics.median(times) * 1000:.3g}")
+
+
+def with_roles(signature: Signature) -> list[dict[str, Any]]:
+    """The outputs. If the only one belongs to named classes, it has their scores, even as logits."""
+    if signature.classes and len(signature.outputs) == 1 and signature.outputs[0]["role"] == "values":
+        return [signature.outputs[0] | {"role": "scores"}]
+    return signature.outputs
 
 
 def losses(session: Any, batches: Batches, native: Any, outputs: list[dict[str, Any]]) -> list[dict[str, Any]]:

@@ -25,6 +25,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import tempfile
 from pathlib import Path
 from typing import Any
 
@@ -38,7 +39,8 @@ from polyshare.toolkit.programs.gate.batches import Batches
 from polyshare.toolkit.programs.gate.compare import Comparison
 from polyshare.toolkit.programs.gate.gate import Folders, Gated, gate, save
 from polyshare.toolkit.programs.gate.search import searched
-from polyshare.toolkit.programs.gate.standalone import check as standalone
+from polyshare.toolkit.programs.gate.standalone import writing
+from polyshare.toolkit.programs.gate.standalone.assembly import Impossible
 from polyshare.toolkit.programs.gate.task import Task
 from polyshare.toolkit.programs.onnx_files.weights import DATA
 
@@ -106,7 +108,7 @@ class _Work:
             self.comparison.add(self.inputs.plan, self.inputs.arrays, answers, errors)
             measures, space = self.comparison.report(), self.gated.inputs.space
             if self.task.reduced:
-                real, outputs = measures["answered"]["test"], self.task.outputs
+                real, outputs = measures["answered"]["test"], loss.with_roles(self.task)
                 if real["both"] == real["rows"]:
                     measures["losses"] = loss.losses(self.gated.session, self.inputs, answers, outputs)
         more = ""
@@ -131,11 +133,14 @@ class _Work:
     def _standalone(self, number: int, request: dict[str, Any]) -> dict[str, Any]:
         """It needs no earlier request."""
         rules = json.loads(self._file(number, "rules.json").read_text("utf-8"))
-        model, out = self._file(number, "model.onnx"), self.out / f"{number}.standalone"
-        try:
-            return standalone.make(model, rules, self.folders.test, request["reading"], out)
-        except standalone.Impossible as error:
-            return {"reason": str(error)[:900]}
+        with tempfile.TemporaryDirectory() as folder:  # in which the preprocessor's files have their own names
+            for name in ("model.onnx", *(rules["processing"] or {}).get("files", ())):
+                Path(folder, name).symlink_to(self._file(number, name).resolve())
+            model, out = Path(folder, "model.onnx"), self.out / f"{number}.standalone"
+            try:
+                return dict(writing.write(model, rules, self.folders.test, request["reading"], out))
+            except Impossible as error:
+                return {"reason": str(error)[:900]}
 
     def _send(self, number: int, inputs: Batches) -> None:
         self.inputs = inputs

@@ -65,7 +65,9 @@ class InputSpace:
         """The source of the generated rows: registered `data`, the `description` of all inputs, or `none`."""
         if self.test is not None:
             return "data"
-        described = all(one["dtype"] in ("bool", *WHOLE_RANGE) or one.keys() & HINTS for one in self.inputs)
+        described = all(
+            one["dtype"] in ("bool", *WHOLE_RANGE) or one.keys() & (set(HINTS) - {"order"}) for one in self.inputs
+        )
         return "description" if described else "none"
 
     @property

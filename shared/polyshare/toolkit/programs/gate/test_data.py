@@ -13,7 +13,8 @@ import numpy as np
 from polyshare.toolkit.data import layout, sounds, windows
 from polyshare.toolkit.data.conversion import Input, Values
 from polyshare.toolkit.data.files import formats, sources
-from polyshare.toolkit.data.inputs import Reader, RulesWithInputs, takes_images
+from polyshare.toolkit.data.image_plan import takes_images
+from polyshare.toolkit.data.inputs import Reader, RulesWithInputs
 from polyshare.toolkit.data.options import AS_GIVEN
 from polyshare.toolkit.data.report import ReadingReport, Unreadable, listed
 from polyshare.toolkit.data.table import Table

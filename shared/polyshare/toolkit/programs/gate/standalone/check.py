@@ -1,8 +1,7 @@
-"""Builds the standalone file, compares it with the predictor, and writes the rows with which a device tests itself."""
+"""Builds a table's standalone file and the rows of its test, and compares the file with the predictor."""
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -14,16 +13,17 @@ import onnx
 import onnxruntime
 import pyarrow as pa
 
-from polyshare.toolkit.data import layout, preprocessing, raw_columns
+from polyshare.toolkit.data import layout, raw_columns
 from polyshare.toolkit.data.raw_columns import Cells
 from polyshare.toolkit.data.report import ReadingReport, Refused, Unreadable
 from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.data.table import Table
 from polyshare.toolkit.inference.answers import joined
 from polyshare.toolkit.inference.predictor import Predictor
-from polyshare.toolkit.inference.session import ProviderChoice, Session
+from polyshare.toolkit.inference.session import Session
 from polyshare.toolkit.programs.gate import admit, gate, test_data
 from polyshare.toolkit.programs.gate.standalone import model, rows
+from polyshare.toolkit.programs.gate.standalone.assembly import Impossible, Made, description_of
 
 TOLERANCE = 1e-4  # of a number's size, or of its output's usual size if that is larger
 _REAL_ROWS, _REAL_VALUES = 2048, 2_000_000
@@ -33,15 +33,8 @@ _FATAL = 4  # the level of ONNX Runtime's log
 Arrays = dict[str, np.ndarray]
 
 
-class Impossible(Exception):
-    """The message says why a model has no standalone file. It quotes no data."""
-
-
-def make(translation: Path, rules: Rules, data: Path | None, reading: dict[str, str], out: Path) -> dict[str, Any]:
-    """Write `out`.onnx and `out`.json, and return the figures of the certificate's `standalone`. Raises Impossible."""
-    if preprocessing.needs_declaration(rules):
-        raise Impossible("the model needs prepared values, or may need them")
-    session = Session(translation, ProviderChoice(threads=1))
+def make(session: Session, rules: Rules, data: Path | None, reading: dict[str, str]) -> Made:
+    """Raises Impossible."""
     predictor = Predictor.of_session(session, rules)
     if predictor.takes != "rows":
         raise Impossible("the model doesn't know its inputs as named columns")
@@ -49,7 +42,7 @@ def make(translation: Path, rules: Rules, data: Path | None, reading: dict[str, 
         raise Impossible("the model doesn't answer any number of rows, each on its own")
 
     plan, real = _plan_and_rows(predictor, rules, data, reading)
-    built = model.build(onnx.load(translation), plan)
+    built = model.build(onnx.load(session.path), plan)
     content = built.SerializeToString(deterministic=True)
     try:
         pair = _Pair(gate.open_session(content), Predictor.of_session(session, _for_numbers(rules)), plan)
@@ -68,9 +61,8 @@ def make(translation: Path, rules: Rules, data: Path | None, reading: dict[str, 
         raise Impossible("it flags most of the real rows that the predictor answers")
 
     test = {"inputs": _as_json(tested), "outputs": _as_json(pair.run(tested)), "tolerance": TOLERANCE}
-    out.with_name(f"{out.name}.onnx").write_bytes(content)
-    out.with_name(f"{out.name}.json").write_text(json.dumps(model.description_of(built) | {"test": test}), "utf-8")
-    return {"real_rows": answered, "flagged_real_rows": real_rows - answered, "made_up_rows": made_up}
+    figures = {"real_rows": answered, "flagged_real_rows": real_rows - answered, "made_up_rows": made_up}
+    return Made(content, description_of(built) | {"test": test}, figures)
 
 
 def _for_numbers(rules: Rules) -> Rules:

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
 import onnx
-from onnx import compose, helper
 
 from polyshare.toolkit.data.conversion import Conversion, Input
 from polyshare.toolkit.data.raw_columns import RawColumn
@@ -17,15 +15,9 @@ from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.data.windows import IRREGULAR, Window
 from polyshare.toolkit.inference.answers import unused_name
 from polyshare.toolkit.inference.tensors import Tensor
-from polyshare.toolkit.programs.gate.standalone import categories, dates, empty_rows, numbers, opsets, texts, words
-from polyshare.toolkit.programs.gate.standalone.graph import ML, Graph, Value
-from polyshare.toolkit.programs.onnx_files.graph_builder import KINDS
-
-SCHEMA = "polyshare/standalone/1"
-NO_INTEGER = -2_147_483_647  # for a refused row; it fits in 32 bits, and no narrower cast makes it 0
-_DESCRIPTION = "polyshare"  # the key among the metadata
-_ML_OPSET = 2
-_INNER = "model/"
+from polyshare.toolkit.programs.gate.standalone import categories, dates, empty_rows, numbers, texts, words
+from polyshare.toolkit.programs.gate.standalone.assembly import Assembly, described, dtype_of, tensor
+from polyshare.toolkit.programs.gate.standalone.graph import Graph, Value
 
 
 @dataclass(frozen=True)
@@ -49,53 +41,33 @@ class Plan:
 
     def description(self) -> dict[str, Any]:
         found = {
-            "schema": SCHEMA,
             "inputs": [column.description(self.conversion.options) for column in self.columns],
-            "outputs": list(map(self._described, self.outputs)),
+            "outputs": [described(output, self.rules) for output in self.named_outputs],
             "refused": self.name_of("refused"),
         }
         window = self.conversion.window
         return found | {"window": window.rows} if window else found
 
-    def _described(self, output: Tensor) -> dict[str, Any]:
-        classes, targets = self.rules.get("classes", []), self.rules.get("targets", [])
-        by_meaning: dict[str, Sequence[Any]] = {"classes": classes, "targets": targets}
-        fitting = {key: names for key, names in by_meaning.items() if output.width == len(names) > 1}
-        return {"name": self.name_of(output.name), "dtype": _dtype_of(output), **fitting}
+    @property
+    def named_outputs(self) -> list[Tensor]:
+        return [output._replace(name=self.name_of(output.name)) for output in self.outputs]
 
 
 def build(inner: onnx.ModelProto, plan: Plan) -> onnx.ModelProto:
     """The standalone model. It changes `inner`."""
-    inner = opsets.lowest(inner)
-    domains = {one.domain: one.version for one in inner.opset_import}
-    graph = Graph(domains | {ML: max(domains.get(ML, 0), _ML_OPSET)})
-    feed, is_refused = _inputs(graph, plan)
-
-    compose.add_prefix_graph(inner.graph, _INNER, inplace=True)
-    for name, value in feed.items():
-        value.apply("Identity", called=_INNER + name)
-    graph.nodes += inner.graph.node
-    graph.constants += inner.graph.initializer
-    _add_outputs(graph, plan, [one.name.removeprefix(_INNER) for one in inner.graph.output], is_refused)
+    whole = Assembly(inner)
+    feed, is_refused = _inputs(whole.graph, plan)
+    values = list(whole.run(feed).values())
+    if len(plan.outputs) > len(values):  # the predictor adds the label to a network's scores
+        best = values[0].apply("ArgMax", axis=1, keepdims=0)
+        values.append(whole.graph.exact(plan.rules["classes"]).apply("Gather", best))
+    whole.answer(dict(zip(plan.named_outputs, values, strict=True)), is_refused, plan.name_of("refused"))
 
     answers = "windows" if plan.conversion.window else "rows"
-    inputs = [_tensor(one.name, "float64" if one.kind == "number" else "string", ["rows"]) for one in plan.columns]
-    outputs = [_tensor(plan.name_of(one.name), _dtype_of(one), [answers, *one.shape[1:]]) for one in plan.outputs]
-    outputs.append(_tensor(plan.name_of("refused"), "bool", [answers]))
-    nodes = _needed(graph.nodes, {output.name for output in outputs})
-    used = {name for node in nodes for name in node.input}
-    constants = [one for one in graph.constants if one.name in used or one.name.startswith(_INNER)]
-    imports = [helper.make_opsetid(domain, version) for domain, version in graph.domains.items()]
-    whole = helper.make_graph(nodes, "standalone", inputs, outputs, constants)
-    model = helper.make_model(whole, opset_imports=imports, ir_version=helper.find_min_ir_version_for(imports, True))
-    description = plan.description() | {"oldest_onnxruntime": opsets.oldest_runtime(graph.domains)}
-    helper.set_model_props(model, {_DESCRIPTION: json.dumps(description, ensure_ascii=False)})
-    return model
-
-
-def description_of(model: onnx.ModelProto) -> dict[str, Any]:
-    """The description in a standalone model's metadata."""
-    return dict(json.loads(next(one.value for one in model.metadata_props if one.key == _DESCRIPTION)))
+    inputs = [tensor(one.name, "float64" if one.kind == "number" else "string", ["rows"]) for one in plan.columns]
+    outputs = [tensor(one.name, dtype_of(one), [answers, *one.shape[1:]]) for one in plan.named_outputs]
+    outputs.append(tensor(plan.name_of("refused"), "bool", [answers]))
+    return whole.model(inputs, outputs, plan.description())
 
 
 def _inputs(graph: Graph, plan: Plan) -> tuple[dict[str, Value], Value]:
@@ -206,44 +178,3 @@ def _spans_gap(times: Value, window: Window) -> Value:
         return (least <= 0) | (most > least * IRREGULAR)
     shortest, longest = window.steps or [window.interval or 0] * 2
     return (least <= 0) | (least < shortest / IRREGULAR) | (most > longest * IRREGULAR)
-
-
-def _add_outputs(graph: Graph, plan: Plan, own: Sequence[str], is_refused: Value) -> None:
-    """A refused row gets no value that a caller who forgets the flag could take for an answer."""
-    found = {name: Value(graph, _INNER + name) for name in own}
-    if len(plan.outputs) > len(own):  # the predictor adds the label to a network's scores
-        best = found[own[0]].apply("ArgMax", axis=1, keepdims=0)
-        found["label"] = graph.exact(plan.rules["classes"]).apply("Gather", best)
-    for output in plan.outputs:
-        if output.dtype.startswith("float"):
-            is_refused |= found[output.name].is_nan().apply("Flatten").any()
-    for output in plan.outputs:
-        value, name = found[output.name], plan.name_of(output.name)
-        mask = is_refused.shaped(-1, *[1] * (len(output.shape) - 1))
-        if output.dtype == "string":
-            value = mask.choose("", value)
-        elif output.dtype.startswith("float"):
-            value = mask.choose(graph.exact(np.array(np.nan, output.dtype)), value)
-        else:
-            value = mask.choose(graph.exact(np.int64(NO_INTEGER)), value.cast("int64"))
-        value.apply("Identity", called=name)
-    is_refused.apply("Identity", called=plan.name_of("refused"))
-
-
-def _dtype_of(output: Tensor) -> str:
-    """A boolean or a small integer has no room for NO_INTEGER."""
-    return output.dtype if output.dtype.startswith(("string", "float")) else "int64"
-
-
-def _needed(nodes: Sequence[onnx.NodeProto], names: set[str]) -> list[onnx.NodeProto]:
-    """The model's own nodes, and those of ours that the outputs with these names depend on."""
-    kept = []
-    for node in reversed(nodes):
-        if node.output[0] in names or node.output[0].startswith(_INNER):
-            kept.append(node)
-            names.update(node.input)
-    return kept[::-1]
-
-
-def _tensor(name: str, dtype: str, shape: Sequence[int | str | None]) -> onnx.ValueInfoProto:
-    return helper.make_tensor_value_info(name, KINDS[dtype], shape)

@@ -65,7 +65,7 @@ class Base:
 
 @dataclass(frozen=True)
 class Rows:
-    """Training rows in float32, or images in uint8. `y` has each label's position in `classes`, or numbers.
+    """Training rows in float32, or images from 0 to 255. `y` has each label's position in `classes`, or numbers.
 
     The network standardises its inputs by `mean` and `deviation`, and a regressor's answers by `offset` and `factor`.
     `held_out` rows measure each epoch instead of training the network.
@@ -205,6 +205,8 @@ def _rows(attempt: validation.Attempt, encoded: Encoded, plan: Plan, base: dict[
         mean, deviation = x.mean(0, dtype=np.float64).astype(np.float32), x.std(0, dtype=np.float64).astype(np.float32)
         deviation[np.ptp(x, axis=0) == 0] = _IGNORED
         mean[encoded.word_places], deviation[encoded.word_places] = 0, 1
+    elif x.dtype != np.uint8:  # 16 bits, of which a thermal camera uses only a narrow part
+        mean[:], deviation[:] = x.mean(dtype=np.float64) / 255, x.std(dtype=np.float64) / 255 or 1
     if not plan.scale:
         mean[:], deviation[:] = 0, 1
     classes = np.unique(labels).tolist() if plan.classifies else None

@@ -110,7 +110,7 @@ def _answers(model: mlp.MLP, x: np.ndarray) -> np.ndarray:
 
 
 def _scaled(x: torch.Tensor) -> torch.Tensor:
-    return x / 255 if x.dtype == torch.uint8 else x
+    return x / 255 if x.ndim == 4 else x
 
 
 def main() -> None:

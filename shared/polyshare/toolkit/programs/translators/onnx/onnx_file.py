@@ -16,7 +16,13 @@ from polyshare.toolkit.programs.onnx_files.weights import Weights
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 
 PASSES = {"Cast", "Identity", "Reshape", "Unsqueeze", "Squeeze", "Flatten", "Transpose"}  # they preserve indices
-HINTS = {"range", "between", "columns", "categories", "text"}  # about the values of an input
+HINTS = {"range", "between", "columns", "categories", "text", "order"}  # about the values of an input
+_PIXEL_RANGES = {
+    "nominalrange_0_255": [0, 255],
+    "nominalrange_16_235": [16, 235],
+    "normalized_0_1": [0, 1],
+    "normalized_1_1": [-1, 1],
+}
 
 
 def load(path: Path, weights: Weights) -> ModelProto:
@@ -118,10 +124,23 @@ def inputs_of(model: ModelProto, stated: list[dict[str, Any]]) -> list[dict[str,
         }
         hints = described.get(value.name, {})
         one.update({name: hints[name] for name in HINTS if name in hints})
+        if len(shape) == 4:
+            one = _declared_pixels(model) | one
         rows = _table(model.graph, value.name)
         if rows and "int" in one["dtype"] and not HINTS & one.keys():
             one["between"] = [0, rows - 1]
         found.append(one)
+    return found
+
+
+def _declared_pixels(model: ModelProto) -> dict[str, Any]:
+    """The hints in ONNX's standard metadata for images, whose keys and values have any letter case."""
+    declared = {one.key.lower(): one.value.lower() for one in model.metadata_props}
+    found: dict[str, Any] = {}
+    if declared.get("image.bitmappixelformat") == "bgr8":
+        found["order"] = "bgr"
+    if pixels := _PIXEL_RANGES.get(declared.get("image.nominalpixelrange", "")):
+        found["range"] = pixels
     return found
 
 

@@ -1,0 +1,4 @@
+"""The standalone file of a model for images. It takes one decoded frame of any size.
+
+`steps` and `resizing` write an image's steps as a graph, `model` adds the label, and `comparison` checks the file.
+"""
