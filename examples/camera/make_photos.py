@@ -10,12 +10,13 @@ from pathlib import Path
 
 WIDTH, HEIGHT, COUNT = 160, 120, 60
 STEEL, RUST, BELT = (190, 195, 200), (170, 80, 30), (40, 45, 40)
+chance = random.Random(sys.argv[2] if len(sys.argv) > 2 else 0)  # noqa: S311
 
 
 def washer(kind: str) -> Iterator[bytes]:
     """Its rows of pixels."""
-    centre, radius = complex(random.uniform(60, 100), random.uniform(50, 70)), random.uniform(35, 48)
-    direction, light = random.uniform(0, math.tau), random.uniform(0.8, 1.1)
+    centre, radius = complex(chance.uniform(60, 100), chance.uniform(50, 70)), chance.uniform(35, 48)
+    direction, light = chance.uniform(0, math.tau), chance.uniform(0.8, 1.1)
     fault = centre + 0.7 * radius * complex(math.cos(direction), math.sin(direction))
 
     def colour(point: complex) -> tuple[int, int, int]:
@@ -26,7 +27,7 @@ def washer(kind: str) -> Iterator[bytes]:
         return {"good": STEEL, "rusty": RUST, "broken": BELT}[kind]
 
     for y in range(HEIGHT):
-        pixels = ((colour(complex(x, y)), random.uniform(0, 20)) for x in range(WIDTH))
+        pixels = ((colour(complex(x, y)), chance.uniform(0, 20)) for x in range(WIDTH))
         yield bytes(int(value * light + noise) for pixel, noise in pixels for value in pixel)
 
 
@@ -37,7 +38,6 @@ def png(rows: Iterator[bytes]) -> bytes:
     return b"\x89PNG\r\n\x1a\n" + b"".join(chunks)
 
 
-random.seed(sys.argv[2] if len(sys.argv) > 2 else 0)
 for name in ("good", "rusty", "broken"):
     folder = Path(sys.argv[1], name)
     folder.mkdir(parents=True, exist_ok=True)

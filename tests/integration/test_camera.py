@@ -43,7 +43,7 @@ def test_devices_answer_a_frame_of_another_size(machine):
     Image.open(machine.home / "photos/broken/00.png").resize((1280, 720)).save(camera / "frame.jpg")
     machine.polyshare("run", "local/inspector@production", "--input", "camera/frame.jpg", "--output", "answers.csv")
     answers = pd.read_csv(machine.home / "answers.csv")
-    expected = answers["label"][0], pytest.approx(answers.filter(like="probabilities").iloc[0].tolist(), abs=0.05)
+    expected = answers["label"][0], pytest.approx(answers.filter(like="output").iloc[0].tolist(), abs=0.05)
     for command in (["node", "classify.mjs"], ["java", "-cp", download_jar(camera), "Classify.java"]):
         label, *shares = re.findall(r"[\w.-]+", subprocess.check_output([*command, "frame.jpg"], cwd=camera, text=True))
         assert (label, list(map(float, shares))) == expected

@@ -25,7 +25,7 @@ from torchvision.transforms import InterpolationMode as M, v2
 root = os.environ["SM_CHANNEL_TRAIN"]
 {loading}
 torch.manual_seed(0)
-net = nn.Sequential(nn.LazyConv2d(32, 3), nn.ReLU(), nn.AdaptiveAvgPool2d(2), nn.Flatten(), nn.Linear(128, 3))
+net = nn.Sequential(nn.LazyConv2d(32, 3), nn.ReLU(), nn.AdaptiveAvgPool2d(2), nn.Flatten(), nn.LazyLinear(3))
 net(next(iter(batches))[0]); optimizer = torch.optim.Adam(net.parameters(), 0.01)
 for x, y in list(batches) * 10:
     optimizer.zero_grad(); nn.functional.cross_entropy(net(x), y).backward(); optimizer.step()
@@ -126,7 +126,7 @@ def test_keras(trainings, tmp_path):
 @pytest.mark.exhaustive
 def test_a_smaller_classifier_has_the_file_and_its_loss_counts_labels(trainings, tmp_path):
     loading = FOLDER.format(transforms="T.Compose([T.Resize((32, 32)), T.ToTensor()])")
-    program = TORCH.format(loading=loading).replace("nn.Linear(128, 3)", "nn.Linear(128, 512), nn.Linear(512, 3)")
+    program = TORCH.format(loading=loading).replace("nn.LazyLinear(3)", "nn.Linear(128, 512), nn.Linear(512, 3)")
     _, made = trainings.translate(trainings.train("torch", program, tmp_path, write=writer()), dtype="int8")
     document = read_certificate(made.certificate)
     assert document.standalone.file, document.standalone.reason
@@ -136,7 +136,8 @@ def test_a_smaller_classifier_has_the_file_and_its_loss_counts_labels(trainings,
 
 
 def by_hand(pixels):
-    return TORCH.format(loading=BY_HAND.format(pixels=pixels))
+    """Its network takes any size."""
+    return TORCH.format(loading=BY_HAND.format(pixels=pixels)).replace("Pool2d(2)", "Pool2d(1)")
 
 
 HALVED = "np.array(image.resize((image.width // 2, image.height // 2)).convert('RGB')) / 255"

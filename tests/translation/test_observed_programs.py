@@ -58,7 +58,7 @@ def test_certificate_says_that_the_live_model_could_not_be_asked(trainings, tmp_
     _, made = trainings.translate(trainings.train("sklearn", program, tmp_path))
     answers = read_certificate(made.certificate).answers
     assert (answers.live, answers.live_failed) == (0, True)
-    assert answers.reason.endswith("asking the live model failed with TypeError")
+    assert "asking the live model failed with TypeError in " in answers.reason
 
 
 @pytest.mark.parametrize(("environment", "program", "takes"), PROGRAMS)

@@ -106,11 +106,11 @@ def test_a_small_training_is_one_pod_without_a_claim_or_a_token(cluster, cluster
     [
         (("--memory", "150M"), "used all of its memory; the limit is"),
         (("--time", "5s"), "longer than its limit of 5 s"),
-        (("--disk", "1M"), "with a higher --disk"),
+        (("--disk", "64M"), "with a higher --disk"),
     ],
 )
 def test_a_limit_has_its_message(cluster_stack, train, options, reason):
-    model, _ = train(*options, trees=20 if "--disk" in options else 2000)
+    model, _ = train(*options, trees=500 if "--disk" in options else 2000)
     assert reason in cluster_stack.until(model, "trained", "failed")["reason"]
 
 

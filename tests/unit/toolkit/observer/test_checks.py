@@ -200,8 +200,10 @@ def test_best_model_outlasts_any_number_of_checkpoints():
     assert len(saved) < 20
 
 
-def test_failure_is_recorded_without_its_message(monkeypatch):
-    monkeypatch.setattr(failures, "found", set())
+def test_the_public_sentence_of_a_failure_has_its_line_but_not_its_message(monkeypatch):
+    monkeypatch.setattr(failures, "found", {})
     with failures.noted("reading"):
         float("a private cell")
-    assert failures.found == {"reading failed with ValueError"}
+    ((sentence, message),) = failures.found.items()
+    assert sentence.rstrip("0123456789") == "reading failed with ValueError in test_checks.py, line "
+    assert "a private cell" in message

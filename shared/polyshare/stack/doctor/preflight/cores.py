@@ -13,7 +13,7 @@ from polyshare.stack.doctor.cluster_processors import is_reserved
 from polyshare.stack.doctor.machine import Finding
 
 _WHAT = "free cores"
-_NEEDED = Decimal("1.4")  # requested by small controllers, the servers, four functions and a training with its steps
+_NEEDED = Decimal("1.5")  # requested by small controllers, the servers, six functions and a training with its step
 _UNFINISHED = "status.phase!=Succeeded,status.phase!=Failed"
 
 
