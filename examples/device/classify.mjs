@@ -1,8 +1,10 @@
 import { InferenceSession, Tensor } from "onnxruntime-node";
 import sharp from "sharp";
+import described from "./current/standalone.json" with { type: "json" };
 
-const picture = sharp(process.argv[2], { autoOrient: true, ignoreIcc: true }).flatten({ background: "white" });
-const { data, info } = await picture.toColourspace("srgb").raw().toBuffer({ resolveWithObject: true });
+const { upright } = described.inputs[0];
+const picture = sharp(process.argv[2], { autoOrient: upright, ignoreIcc: true }).flatten(upright && { background: "white" });
+const { data, info } = await picture.removeAlpha().toColourspace("srgb").raw().toBuffer({ resolveWithObject: true });
 
 const session = await InferenceSession.create("current/standalone.onnx");
 const answer = await session.run({ frame: new Tensor("uint8", data, [info.height, info.width, 3]) });

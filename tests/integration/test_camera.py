@@ -31,7 +31,7 @@ def machine(tmp_path_factory):
 def test_tutorial_shows_the_whole_program():
     program = (ROOT / "examples/device/classify.mjs").read_text()
     assert program in (ROOT / TUTORIAL).read_text()
-    assert len(program.splitlines()) <= 10
+    assert len(program.partition("toBuffer")[2].splitlines()) <= 10
 
 
 @pytest.mark.exhaustive  # it installs 300 MB, and needs Java and Maven

@@ -118,6 +118,13 @@ def test_generated_transforms(trainings, tmp_path, count):
 
 
 @pytest.mark.exhaustive
+def test_transforms_of_timm(trainings, tmp_path):
+    loading = "import timm" + FOLDER.format(transforms="timm.data.create_transform(24, interpolation='bicubic')")
+    trained = trainings.train("translator-torch", TORCH.format(loading=loading), tmp_path, write=writer())  # has timm
+    assert not compare(trainings, trained)["other"]
+
+
+@pytest.mark.exhaustive
 def test_keras(trainings, tmp_path):
     counts = compare(trainings, trainings.train("tensorflow", KERAS, tmp_path, write=writer(kinds=["png"])))
     assert not counts["other"]

@@ -4,6 +4,7 @@ import json
 import shutil
 
 import numpy as np
+import onnxruntime
 import pytest
 
 from harness.paths import CACHE
@@ -16,6 +17,7 @@ from polyshare.sandbox.limits import Limits
 from polyshare.translation import certificate
 from polyshare.translation.options import ConversionOptions
 from polyshare.translation.pipeline import TranslationFailed
+from tests.translation.tables import device
 
 pytestmark = pytest.mark.slow
 LIMITS = Limits(memory_bytes=8 * 1024**3, disk_bytes=16 * 1024**3)
@@ -76,6 +78,11 @@ def compare_on_fresh_files(name, model, document, folder):
     if name == "resnet18":
         assert (document.classes[0], document.classes[985]) == ("tench, Tinca tinca", "daisy")
         assert found["label"][0] == document.classes[expected["0/logits"].argmax()]
+    if name in ("resnet18", "vit"):
+        assert document.standalone.file, document.standalone.reason
+        session = onnxruntime.InferenceSession(model.with_name("standalone.onnx"))
+        labels = [device.answer_picture(session, file)["label"] for file in sorted((folder / "fresh").iterdir())]
+        assert labels == found["label"].tolist()
     tokens = about.positions and about.tested_length
     return {"task": about.task, "tokens": tokens, "rows": rows, "max_difference": largest}
 

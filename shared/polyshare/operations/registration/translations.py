@@ -107,13 +107,15 @@ def translate(ports: Ports, caller: Caller, body: Translate) -> tuple[Registered
         partner = None if is_publisher else partner_of(connection, caller, model, now, Role.PUBLISHER)
     if body.dtype not in REDUCED and (is_publisher or partner is not None):
         _update_pin(ports, model.id)
-    for other in earlier:
-        if _is_usable(other, caller) and other.id not in recalled and _includes(read_request(other.request), request):
+    usable = [other for other in earlier if _is_usable(other, caller)]
+    for other in usable:
+        is_current = other.id not in recalled and not any(_supersedes(newer, other) for newer in usable)
+        if is_current and _includes(read_request(other.request), request):
             return progress(ports, other.id), False
     is_replacement = False
     if partner is None:
         organisation_of(caller, model.organisation)
-        has_exact = any(_is_usable(other, caller) and "reduced_to" not in other.fields for other in earlier)
+        has_exact = any("reduced_to" not in other.fields for other in usable)
         if body.dtype not in REDUCED or not has_exact:  # a reduced translation never replaces an exact one
             with ports.catalogue.reading() as connection:
                 is_replacement = check_replacement(connection, caller, model, now)
@@ -293,6 +295,15 @@ def _is_usable(translation: sa.Row[Any], caller: Caller) -> bool:
     if translation.state == State.FAILED or translation.erased or translation.revoked:
         return False
     return bool(translation.readable) and is_offered(translation.fields, caller)
+
+
+def _supersedes(newer: sa.Row[Any], older: sa.Row[Any]) -> bool:
+    """Whether the model's name has moved on to another description or file. Only a new translation brings it back."""
+    if newer.created <= older.created or ("reduced_to" in newer.fields) != ("reduced_to" in older.fields):
+        return False
+    if newer.request.get("own_outputs") or older.request.get("own_outputs"):
+        return False
+    return any(newer.request.get(choice) != older.request.get(choice) for choice in ("signature", "file"))
 
 
 def _declaration(

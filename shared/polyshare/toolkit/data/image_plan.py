@@ -20,6 +20,7 @@ class ImagePlan:
     steps: Sequence[Step]
     shape: Sequence[int | None]  # of one row of the input; None is any size
     is_upright: bool = False  # whether an image is turned as its file says, and put on white. torchvision does neither
+    takes_only_bytes: bool = False  # a range such as 0 to 4095 doesn't say which number of a 16-bit image is white
 
     @classmethod
     def of(cls, wanted: Mapping[str, Any], steps: Sequence[Step]) -> ImagePlan | None:
@@ -36,7 +37,8 @@ class ImagePlan:
         if bounds == (0, DEEP):
             return cls([{"bits": 16}, *resize], shape, is_upright=True)
         shift = [{"mean": [-low], "std": [1]}] if low else []
-        return cls([*resize, *order, {"divide": BYTE / (high - low)}, *shift], shape, is_upright=True)
+        scale = {"divide": BYTE / (high - low)}
+        return cls([*resize, *order, scale, *shift], shape, is_upright=True, takes_only_bytes=high > BYTE)
 
     @property
     def has_channels_first(self) -> bool:

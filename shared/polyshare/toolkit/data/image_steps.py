@@ -49,6 +49,9 @@ def _first_pixels(image: Image.Image, plan: ImagePlan) -> Pixels:
         if takes_deep:
             raise ValueError("the model takes only grey images of 16 bits")
         return image.convert("L") if plan.needs_grey else image
+    if plan.takes_only_bytes:
+        steps = '{"image": [{"bits": 16}]}'
+        raise ValueError(f"it has 16 bits. If the model takes its numbers as they are, describe that as {steps}")
     numbers = np.asarray(image, np.float32)
     grey = numbers if takes_deep else numbers / PER_BYTE
     return np.dstack([grey] * (1 if plan.needs_grey else 3))

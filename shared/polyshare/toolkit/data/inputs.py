@@ -30,6 +30,9 @@ class RulesWithInputs(Rules):
     inputs: Sequence[Input]
 
 
+_OTHER_IMAGES = (".bmp", ".gif", ".heic", ".pgm", ".ppm", ".tif", ".tiff", ".webp")
+
+
 @dataclass(frozen=True)
 class Reader:
     """Reads for one model. All methods raise Unreadable."""
@@ -105,6 +108,8 @@ class Reader:
         """The values in a file of arrays, of an image or of a sound; None if the file is a table."""
         if source.suffix in layout.IMAGES:
             return Values(self._image(source))
+        if source.suffix in _OTHER_IMAGES:
+            raise Unreadable(f"{source.name} is no JPEG or PNG image: convert it to PNG")
         if source.suffix in sounds.SUFFIXES:
             return Values(self._sound(source))
         if source.suffix in layout.ARRAYS:

@@ -55,7 +55,8 @@ def refusal(rules: Rules) -> str:
     page = "docs/recipes.md" + _SECTIONS.get(rules.get("framework", ""), "")
     return (
         f"this model takes prepared values, and not raw ones: {checked['reason']}. Put those steps into the model (see "
-        f"{_recipe(checked)}{page}). Or prepare the values as the training program does. Then"
+        f"{_recipe(checked)}{page}), or describe them (docs/reference/descriptions.md). "
+        "Or prepare the values as the training program does. Then"
     )
 
 

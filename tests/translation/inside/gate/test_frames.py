@@ -92,6 +92,15 @@ def test_a_16_bit_image_keeps_its_low_byte(tmp_path, rules, divisor):
             predictor.predict([Image.new("L", (8, 8))])
 
 
+def test_the_range_of_a_12_bit_sensor_does_not_scale_its_numbers(tmp_path):
+    Image.fromarray(np.full((4, 4), 1000, np.uint16)).save(tmp_path / "warm.png")
+    model, rules = echo(tmp_path, [1, 4, 4]), {"ranges": {"x": [0, 4095]}}
+    with pytest.raises(Refused, match="it has 16 bits"):
+        Predictor(model, rules).predict(tmp_path / "warm.png")
+    described = Predictor(model, rules | {"image": [{"bits": 16}]})
+    assert described.predict(tmp_path / "warm.png").outputs["pixels"].max() == 1000
+
+
 def test_the_range_and_the_order_of_an_input_decide_its_pixels(tmp_path):
     red = pictures.save(Image.new("RGB", (20, 20), (204, 51, 0)), tmp_path / "red", "png")
     rules = {"ranges": {"x": [-128, 127]}, "channel_order": "bgr"}

@@ -64,6 +64,17 @@ def test_repeated_translation_request_returns_the_same_asset(world: World) -> No
     assert world.post("translate", "/", {"model": model.id}, BOB).id == first.id
 
 
+def test_going_back_to_an_earlier_description_moves_the_name_back(world: World) -> None:
+    model = world.imported(metadata={"framework": "sklearn"})
+    world.settle()
+    ids = []
+    for target in "abaa":
+        ids.append(world.post("translate", "/", {"model": model.id, "signature": {"target": target}}).id)
+        world.settle(sweeps=1)
+        assert status(world.ports, ALICE, model.id).translation == ids[-1]
+    assert ids[2] == ids[3]
+
+
 def test_translation_that_the_caller_cannot_read_is_not_returned(world: World) -> None:
     model = world.imported(metadata={"framework": "sklearn"}, visibility="private")
     first = world.post("translate", "/", {"model": model.id}, ALICE)

@@ -202,6 +202,8 @@ def test_images_are_taken_as_objects_bytes_and_files(tmp_path):
     image = Image.new("RGB", (5, 4), (10, 20, 30))
     png = saved(image, "PNG")
     assert model.takes == "images"
+    with pytest.raises(Refused, match=r"frame\.bmp is no JPEG or PNG"):
+        model.predict_file("frame.bmp", saved(image, "BMP"))
     for answers in (model.predict(image), model.predict([png, image]), model.predict_file("body.png", png)):
         assert answers.outputs["X_out"][-1, :, 0, 0].tolist() == [10, 20, 30]
 

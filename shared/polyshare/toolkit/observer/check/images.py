@@ -46,7 +46,7 @@ def check(received: Received, notes: Notes, data: Registered) -> Outcome:
         for steps in candidates:
             sizes, absent = _search(rows, ImagePlan(steps, sample.shape), files, needs_sizes=not are_stated)
             if len(sizes) >= min(_MIN_FOUND, len(files)):
-                reason = f"{counted(len(sizes), 'registered image')} became inputs that the model received"
+                reason = f"a sample of {counted(len(sizes), 'registered image')} became inputs that the model received"
                 claimed = steps if are_stated else [*_limit_to(sizes, sample), *steps]
                 return _with_steps(Outcome.of("raw", reason), claimed, sample)
             are_absent |= absent * share >= min(_MIN_EXPECTED, total / 2)

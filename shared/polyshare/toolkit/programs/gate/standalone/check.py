@@ -36,6 +36,8 @@ Arrays = dict[str, np.ndarray]
 def make(session: Session, rules: Rules, data: Path | None, reading: dict[str, str]) -> Made:
     """Raises Impossible."""
     predictor = Predictor.of_session(session, rules)
+    if rules.get("sound"):
+        raise Impossible("the model takes sounds")
     if predictor.takes != "rows":
         raise Impossible("the model doesn't know its inputs as named columns")
     if any(tensor.shape[:1] != (None,) or not tensor.is_array for tensor in (*predictor.inputs, *predictor.outputs)):
