@@ -1,7 +1,8 @@
 """JPEG files of 1280 × 720 pixels through `run`, `load`, `serve`, an evaluation and the built-in trainer.
 
 The peer is bare_images.py: Pillow, ONNX Runtime and two threads, without any check. Both give the same scores. The
-networks are a ResNet-18 and a tiny one, and one file in 50 has another size. Each time is the best of several rounds.
+networks are a ResNet-18 for 64 × 64 pixels and a tiny one. One file in 50 has another size. Each time is the best of
+several rounds.
 
 `run` includes the command line and the sandbox, whose start decides its time for a few files. `load` is a model that is
 already open. The server's rate is per second of its CPU time. An evaluation and its peer have one core, as a job has,
@@ -36,7 +37,7 @@ from polyshare.toolkit.inference import Predictor
 from polyshare.translation.pipeline import Translated
 
 COUNTS, ROUNDS, EPOCHS = (10, 1000), 3, 3
-SIDES = {"ResNet-18": 224, "a tiny network": 32}
+SIDES = {"ResNet-18": 64, "a tiny network": 32}
 CLASSES = ["good", "rusty"]
 _BARE = bare_images.__file__
 _EXPORT = """
@@ -44,7 +45,7 @@ import sys, torch, torchvision
 from torch import nn
 side = int(sys.argv[2])
 tiny = nn.Sequential(nn.Conv2d(3, 8, 3), nn.ReLU(), nn.AdaptiveAvgPool2d(1), nn.Flatten(), nn.Linear(8, 2))
-net = torchvision.models.resnet18(num_classes=2) if side == 224 else tiny
+net = torchvision.models.resnet18(num_classes=2) if side == 64 else tiny
 example, rows = (torch.zeros(2, 3, side, side),), ({0: torch.export.Dim("rows")},)
 torch.onnx.export(net.eval(), example, sys.argv[1], input_names=["x"], dynamic_shapes=rows, external_data=False)
 """

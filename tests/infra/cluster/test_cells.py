@@ -110,7 +110,7 @@ def test_a_small_training_is_one_pod_without_a_claim_or_a_token(cluster, cluster
     ],
 )
 def test_a_limit_has_its_message(cluster_stack, train, options, reason):
-    model, _ = train(*options, trees=500 if "--disk" in options else 2000)
+    model, _ = train(*options, trees=1200 if "--disk" in options else 2000)
     assert reason in cluster_stack.until(model, "trained", "failed")["reason"]
 
 

@@ -22,6 +22,7 @@ PRELOADED = {
     "boosting": ("pandas", "xgboost", "lightgbm", "catboost"),
     "torch": ("torchvision", "torchvision.transforms.v2", "torch.onnx", "pandas", "sklearn.preprocessing"),
     "tensorflow": ("keras", "pandas"),
+    "translator-torch": ("timm",),
 }
 
 

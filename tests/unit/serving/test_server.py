@@ -194,7 +194,7 @@ def test_busy_server_refuses_more_requests_but_answers_its_probes(model):
 
 
 def test_image_is_a_body_or_a_binary_input(tmp_path):
-    model = as_model(Predictor(echo_model(tmp_path / "model.onnx", X=("float32", 3, 2, 2)), {}))
+    model = as_model(Predictor(echo_model(tmp_path / "model.onnx", X=("float32", 3, 2, 2)), {"ranges": {"X": [0, 1]}}))
     Image.new("RGB", (2, 2), "red").save(file := io.BytesIO(), "PNG")
     image, red = file.getvalue(), np.repeat([1.0, 0, 0], 4).tolist()
     (found,) = call(model, "/predict", content=image, headers={"content-type": "image/png"}).json()["predictions"]

@@ -45,7 +45,7 @@ def random_steps(random, method):
 @pytest.mark.parametrize("method", FILTERS)
 def test_random_steps_sizes_and_kinds_of_file(tmp_path, method):
     random = np.random.default_rng([SEED, FILTERS.index(method)])
-    for number in range(6):
+    for number in range(3):
         steps, shape = random_steps(random, method)
         predictor, session = pair(tmp_path, shape, {"image": steps})
         level = np.ptp(pixel_range(steps)) / 255

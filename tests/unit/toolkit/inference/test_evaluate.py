@@ -161,7 +161,7 @@ def test_unknown_labels_count_as_wrong(run):
 def test_warnings_about_single_files_leave_room_for_that_about_unknown_labels(run):
     files = {f"red/{at}.png": b"damaged" for at in range(20)}
     files |= {f"{name}/a.png": saved(Image.new("RGB", (5, 5), name), "PNG") for name in ("red", "pink")}
-    found = run(files, {"X": ("float32", 3, 1, 1)}, {"classes": ["red", "green", "blue"]})
+    found = run(files, {"X": ("float32", 3, 1, 1)}, {"classes": ["red", "green", "blue"], "ranges": {"X": [0, 1]}})
     assert found["warnings"][0].startswith("1 row of 2 with a label ('pink')")
 
 
@@ -242,7 +242,7 @@ def test_images_in_the_folders_of_their_classes(run, classes):
         for at in range(3)
     }
     files |= {f"Test/{colours[0]}/damaged.png": b"no image", f"train/{colours[0]}/0.png": files[min(files)]}
-    found = run(files, {"X": ("float32", 3, 1, 1)}, {"classes": classes})
+    found = run(files, {"X": ("float32", 3, 1, 1)}, {"classes": classes, "ranges": {"X": [0, 1]}})
     assert (found["rows"], accuracy(found)) == (9, 1)
     assert any(line.startswith("an image is left out") for line in found["warnings"])
 
