@@ -54,7 +54,8 @@ class ImageRegistry:
     def _upload(self, name: str, data: bytes) -> dict[str, Any]:
         digest = "sha256:" + hashlib.sha256(data).hexdigest()
         place = self._client.post(f"/v2/{name}/blobs/uploads/").headers["Location"]
-        answer = self._client.put(f"{place}{'&' if '?' in place else '?'}digest={digest}", content=data)
+        file = io.BytesIO(data)  # for bytes, httpx copies the whole rest after each write
+        answer = self._client.put(f"{place}{'&' if '?' in place else '?'}digest={digest}", content=file)
         answer.raise_for_status()
         return {"digest": digest, "size": len(data)}
 

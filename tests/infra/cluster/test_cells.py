@@ -69,7 +69,7 @@ def test_an_attack_is_contained(name, attacked):
 def train(cluster, cluster_stack):
     """Starts a built-in trainer that takes some seconds. Returns its model and its job."""
     push(cluster, "sklearn")
-    rows = "".join(f"{i},{i * i % 97},{i * 31 % 7}\n" for i in range(5000))
+    rows = "".join(f"{i},{i * i % 4999},{i * 31 % 7}\n" for i in range(5000))
     (cluster_stack.home / "noise.csv").write_text("a,b,kind\n" + rows)
     dataset = cluster_stack.json("dataset", "add", "noise.csv")["id"]
 
