@@ -15,6 +15,7 @@ from polyshare.api.page import *
 from polyshare.api.prove import *
 from polyshare.api.query_status import *
 from polyshare.api.register import *
+from polyshare.api.scorer import *
 from polyshare.api.storage import *
 from polyshare.api.translate import *
 from polyshare.api.webhooks import *

@@ -8,10 +8,11 @@ from msgspec import Meta, Struct
 
 from polyshare.api.common import Address, Id, Name, Organisation, Ref, Request, Shown, Size, Time
 from polyshare.api.govern import Column, EvaluationGrant, ReadingParameters
+from polyshare.api.scorer import Scorer
 from polyshare.domain.notebook_tables import table
-from polyshare.domain.scores import find_class, split_metric
+from polyshare.domain.scores import METRICS, find_class, split_metric
 
-EvaluationPart = Literal["evaluation", "model", "source", "dataset"]
+EvaluationPart = Literal["evaluation", "model", "source", "dataset", "program"]
 
 
 class Evaluate(Request, kw_only=True, omit_defaults=True):
@@ -26,6 +27,10 @@ class Evaluate(Request, kw_only=True, omit_defaults=True):
     """How to read the dataset, such as `target`, the column of the labels."""
     against: Ref | None = None
     """Another model or translation. Both are also scored on the rows that neither was trained on."""
+    scorer: Scorer | None = None
+    """Your own scoring program, instead of the built-in metrics."""
+    for_alias: Name | None = None
+    """Take `scorer` and `parameters` from the requirement that this alias of the model has on the dataset."""
     organisation: Organisation | None = None
     """Required for publishers of several organisations."""
     allow_revoked: bool = False
@@ -116,6 +121,9 @@ class Evaluation(Shown, kw_only=True):
     rounded: bool = False
     """The caller can't read the dataset, and gets only rounded scores, or an error from a fixed list."""
     scores: dict[str, Score] = {}
+    """By metric. A scoring program's have a label such as `map@3fa9c1d2e4b5`, with the beginning of its hash."""
+    scorer: Scorer | None = None
+    """The program that computed the scores, unless they are the built-in metrics."""
     positive: str | None = None
     """If there are two classes: the one that `recall`, `precision` and `average_precision` refer to."""
     classes: list[Group] = []
@@ -124,7 +132,7 @@ class Evaluation(Shown, kw_only=True):
     warnings: list[str] = []
     trained_on: str | None = None
     """If the model was trained on scored rows: `this dataset`, `a copy of this dataset`, `another version of this
-    dataset` or `rows of this dataset`."""
+    dataset` or `rows of this dataset`. The scores of a program are then void."""
     target: str | None = None
     rows: Size | None = None
     parameters: dict[str, str] = {}
@@ -145,7 +153,12 @@ class Evaluation(Shown, kw_only=True):
         return {name: value for name, value in used.items() if name not in ("target", "time", "group")}
 
     def score(self, metric: str) -> Score | None:
-        """The score of a metric such as `f1`, or of one class, such as `recall:fault`. None if there is none."""
+        """The score of a metric such as `f1`, or of one class, such as `recall:fault`. None if there is none.
+
+        A program's score is found by its label, and by its name unless a built-in metric has that name.
+        """
+        if self.scorer and metric not in METRICS:
+            return self.scores.get(metric) or self.scores.get(self.scorer.label(metric))
         name, label = split_metric(metric)
         if label is None:
             return self.scores.get(name)
@@ -189,6 +202,7 @@ class Ranking(Struct):
 
     metric: str
     places: list[Ranked]
+    lower_is_better: bool = False
 
     @property
     def columns(self) -> dict[str, Score]:
@@ -201,7 +215,7 @@ class Ranking(Struct):
 
 
 class Leaderboard(Struct):
-    """A dataset has several rankings if its evaluations used other labels or other rows."""
+    """A dataset has several rankings if its evaluations used other labels, other rows or other scoring programs."""
 
     dataset: str
     rankings: list[Ranking]

@@ -7,6 +7,7 @@ from typing import Annotated, Any, Literal, get_args
 from msgspec import Meta, Struct
 
 from polyshare.api.common import NAME, Address, Hex32, Id, Name, Organisation, Ref, Request, Size, Text, Time, Version
+from polyshare.api.scorer import Scorer
 from polyshare.domain.assets import Visibility
 from polyshare.domain.row_values import Reveal
 
@@ -86,6 +87,8 @@ class EvaluationTerms(Request, kw_only=True):
     """How the dataset is read, such as `target`. Only with `columns`, the partner sees those about columns."""
     columns: Annotated[dict[Column, Column], Meta(max_length=2000)] = {}
     """The names and types of the columns, if the partner may see them."""
+    scorer: Scorer | None = None
+    """The program that scores the partner's models. The partner gets only its named scores."""
 
 
 class Share(Request, omit_defaults=True):
@@ -213,6 +216,8 @@ class Require(Request, kw_only=True):
     """Metrics in which a version must be at least as good as the one that had the alias last."""
     parameters: ReadingParameters = {}
     """Only evaluations with exactly these parameters count."""
+    scorer: Scorer | None = None
+    """Only the scores of this program count. `where` and `no_worse` then use their names."""
     approval: bool = False
     """Let only an admin who didn't register a version by hand give it the alias. This holds until `unrequire`."""
 
@@ -238,6 +243,8 @@ class Requirement(Struct, kw_only=True):
     at: Time
     met_by: Id | None = None
     """The translation that the alias serves, if its evaluation meets this requirement."""
+    scorer: Scorer | None = None
+    """The program whose scores count."""
 
 
 class Retrain(Request, kw_only=True):

@@ -30,7 +30,7 @@ class ScoreBound:
 
 
 def read_bounds(text: str) -> list[ScoreBound]:
-    """Read bounds that are separated by commas. Raises Invalid."""
+    """Read bounds that are separated by commas, whatever their metrics are. Raises Invalid."""
     found, start = [], 0
     while start < len(text):
         match = _BOUND.match(text, start)
@@ -43,14 +43,18 @@ def read_bounds(text: str) -> list[ScoreBound]:
     return found
 
 
-def _checked(bound: ScoreBound) -> ScoreBound:
+def check_built_in(bound: ScoreBound) -> None:
+    """Raises Invalid unless a built-in metric can have this bound."""
     check_metric(bound.metric)
+    if bound.metric not in ERRORS and float(bound.value) > 1:
+        raise Invalid(f"{bound.metric} is at most 1: write 90% as 0.9")
+
+
+def _checked(bound: ScoreBound) -> ScoreBound:
     try:
         value = float(bound.value)
     except ValueError:
         value = math.nan
     if not math.isfinite(value):
         raise Invalid(f"{bound.metric} {bound.operator} needs a number, not {bound.value!r}")
-    if bound.metric not in ERRORS and value > 1:
-        raise Invalid(f"{bound.metric} is at most 1: write 90% as 0.9")
     return bound

@@ -111,12 +111,26 @@ class TranslationRequest(_CommonFields, TranslationOptions, TranslationChoices, 
     gate: str  # the gate's environment, pinned by its digest
 
 
+class ScorerRequest(TypedDict):
+    """A user's scoring program, as in api.Scorer. Its source and its packages are inputs of the evaluation."""
+
+    hash: str
+    program: str
+    image: str  # without a digest
+    parameters: dict[str, Scalar]
+    model_inputs: str
+    higher_is_better: list[str]
+    lower_is_better: list[str]
+
+
 class EvaluationRequest(_CommonFields):
     schema: Literal["polyshare/evaluation-request/1"]
     parameters: dict[str, str]  # how the dataset is read
     by: str | None  # the column whose groups are scored too
     least_rows: int  # of a score
     blind: bool  # for a partner who can't read the dataset
+    scorer: NotRequired[ScorerRequest]
+    scorer_environment: NotRequired[str]  # pinned by its digest
 
 
 JobRequest = TrainingRequest | TranslationRequest | EvaluationRequest

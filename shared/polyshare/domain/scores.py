@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import TypeVar
 
 import msgspec
 
+from polyshare.domain.program_scores import is_label, read_program_scores
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
 
@@ -86,21 +87,21 @@ def _folded(label: str) -> str:
     return re.sub(r"^(-?\d+)\.0*$", r"\1", label.strip().casefold())
 
 
-def merit(metric: str, value: float) -> float:
+def merit(metric: str, value: float, lower_is_better: Collection[str]) -> float:
     """A number that is larger for a better score."""
-    return -value if metric in ERRORS else value
+    return -value if metric in lower_is_better else value
 
 
 def rounded(metric: str, value: float) -> float:
-    """A score for somebody who can't read the data: two decimals, or two significant digits of an error."""
-    if metric in ERRORS:
+    """A score for somebody who can't read the data: two decimals, or two significant digits if it has any scale."""
+    if metric in ERRORS or is_label(metric):
         return float(f"{value:.2g}")
     return round(max(value, _LOWEST_ROUNDED_R2), 2)
 
 
 def read_scores(fields: Mapping[str, object]) -> dict[str, dict[str, float]]:
     """The parts of each score in a result's metadata. Huge numbers are stored as text."""
-    found = {}
+    found = {label: {"value": float(value)} for label, value in read_program_scores(fields).items()}
     for metric in METRICS:
         stored = {part: fields.get(field.format(metric)) for part, field in FIELDS.items()}
         if stored["value"] is not None:

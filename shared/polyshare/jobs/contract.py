@@ -17,7 +17,7 @@ from typing import Any
 
 import webencodings
 
-from polyshare.domain.channels import CODE, PACKAGES
+from polyshare.domain.channels import ANSWERS, CODE, PACKAGES, TEST
 from polyshare.domain.manifest import check_path
 from polyshare.domain.program import DEFAULT_PROGRAM
 from polyshare.errors import Invalid
@@ -124,6 +124,23 @@ def training(
         limits = replace(limits, disk_bytes=limits.disk_bytes + used.size, files=limits.files + used.files)
         return _of_source(replace(run, mounts=writable, limits=limits), layout, invocation)
     return with_packages(run, layout)
+
+
+def scoring(
+    environment: Prepared, layout: JobFolders, program: str, parameters: Mapping[str, Any], limits: Limits, log: Path
+) -> Run:
+    """The run of a scoring program. It gets the dataset and the model's answers, but no model. Raises Invalid."""
+    channels = [TEST, ANSWERS]
+    write_config(layout, parameters, channels)
+    variables = environ(parameters, channels, limits, program, code=True) | _OFFLINE
+    del variables["SM_MODEL_DIR"], variables["POLYSHARE_CHECKPOINT_DIR"]
+    found = (
+        Mount(layout.config, f"{ROOT}/input/config"),
+        *(Mount(layout.channel(name), f"{ROOT}/input/data/{name}") for name in channels),
+        Mount(layout.code, f"{ROOT}/code", writable=True),
+        Mount(layout.output, f"{ROOT}/output", writable=True),
+    )
+    return _launched(Run(environment, (), found, variables, limits, log), layout, "scorer", check_path(program))
 
 
 def with_packages(run: Run, layout: JobFolders, *, last: bool = False) -> Run:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -108,9 +108,12 @@ def keep_result(layout: JobFolders) -> dict[str, Scalar]:
         fields[COMMON] = _as_text(untrusted_files.decode(layout.output / _COMMON_FILE, MAX_BYTES, CommonScores))
     if scoring.unscored_files:
         fields[UNSCORED] = scoring.unscored_files
-    if scoring.warnings:
-        fields["warnings"] = "\n".join(map(_short, scoring.warnings[:_MOST_WARNINGS]))
-    return fields
+    return fields | warnings_field(scoring.warnings)
+
+
+def warnings_field(warnings: Sequence[str]) -> dict[str, Scalar]:
+    """The field of a result with the first warnings; no field if there are none."""
+    return {"warnings": "\n".join(map(_short, warnings[:_MOST_WARNINGS]))} if warnings else {}
 
 
 def _as_text(common: CommonScores) -> str:

@@ -45,7 +45,7 @@ def metadata(layout: JobFolders) -> dict[str, Any]:
 
     fields = _metrics(layout)
     with suppress(Invalid):  # a translation reports an invalid signature
-        signature = _object(layout.model, "signature.json", _MAX_SIGNATURE)
+        signature = json_object(layout.model, "signature.json", _MAX_SIGNATURE)
         for name in ("framework", "framework_version"):
             if isinstance(signature.get(name), str):
                 fields[name] = printable(signature[name][:100])
@@ -134,7 +134,7 @@ def _with_shadowed(layout: JobFolders, report: list[str], *, with_names: bool) -
 def _metrics(layout: JobFolders) -> dict[str, Scalar]:
     """A field for each number in metrics.json. The field metrics_left_out names the other values."""
     try:
-        document = _object(layout.output, METRICS)
+        document = json_object(layout.output, METRICS)
     except Invalid as error:
         return {"metrics_left_out": f"all: {error.message}"}
     fields: dict[str, Scalar] = {}
@@ -161,7 +161,7 @@ def _some(names: list[str]) -> str:
     return few([printable(name)[:50] for name in names], 15)
 
 
-def _object(folder: Path, name: str, most: int = _MAX_BYTES) -> dict[str, Any]:
+def json_object(folder: Path, name: str, most: int = _MAX_BYTES) -> dict[str, Any]:
     """The JSON object in a file; an empty one if there is no file. Raises Invalid."""
     data = outputs.read_small(folder, name, most + 1)
     if data is None:

@@ -3,6 +3,7 @@
 - `launcher python ARGUMENT…` becomes Python. With `python-packages-last`, the environment's own packages win.
 - `launcher unpack` only unpacks the packages, for the runner's cache.
 - `launcher source PROGRAM` becomes a program of the source, as in revision 2 of the contract.
+- `launcher scorer PROGRAM` becomes the scoring program of an evaluation.
 - `launcher plan FILE` runs a program of the source as its child, and then completes the model, since revision 3.
 """
 
@@ -35,6 +36,7 @@ _START_UNCOMPILED = """\
 import _polyshare_uncompiled
 _polyshare_import_hook.after_import(["torch"], _polyshare_uncompiled.watch)
 """
+_SOURCE_REVISIONS = {"source": 2, "scorer": 7}  # by mode: the rules by which a program gets its parameters
 
 
 def main(mode: str, *command: str) -> None:
@@ -47,7 +49,9 @@ def main(mode: str, *command: str) -> None:
     if mode == "plan":
         _train(Plan.read(Path(command[0])), installed, started)
         return
-    line = _source_command(command[0], installed, (), revision=2) if mode == "source" else [sys.executable, *command]
+    line = [sys.executable, *command]
+    if mode in _SOURCE_REVISIONS:
+        line = _source_command(command[0], installed, (), revision=_SOURCE_REVISIONS[mode])
     with _starting(line[0]):
         os.execv(line[0], line)  # noqa: S606
 

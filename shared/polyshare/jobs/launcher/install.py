@@ -88,8 +88,8 @@ def _check_environment() -> None:
         ("Python", lock["python"], ".".join(platform.python_version_tuple()[:2])),
         ("Linux on", lock["architecture"], platform.machine()),
     ]
-    is_training = "SM_MODEL_DIR" in os.environ  # a translation can use a training's packages, and needs only some
-    if is_training:
+    runs_source = "SM_HPS" in os.environ  # a translation can use a training's packages, and needs only some
+    if runs_source:
         for name, version in lock["provided"].items():
             compared.append((name, version, next((one.version for one in metadata.distributions(name=name)), "none")))
     for name, wanted, found in compared:

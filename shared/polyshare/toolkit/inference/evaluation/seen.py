@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -47,14 +47,7 @@ def find(
         return _in_same_files(scored, trained, rows)
 
     columns = [*inputs, *(labels.name for labels in rows.labels)] if inputs else []
-    orders = [one["order"] for one in request.rules.get("encoding") or [] if one.get("order")]
-    order = {"dates": orders[0]} if orders else {}
-    as_scored = Options.of({**order, **rows.inherited, **request.reading})
-    as_trained = Options.of({**order, **reading.get("parameters", {})}) if reading else as_scored
-    codes = (*(as_trained.missing or ()), *(as_scored.missing or ()))  # on both sides, they equal an empty cell
-    as_trained = replace(as_trained, missing=codes, charset=reading.get("parameters", {}).get("charset"))
-    known = [_trained_fingerprints(one, as_trained, as_scored.charset, columns) for one in trained if _is_table(one)]
-    own = [_fingerprints(one, replace(as_scored, missing=codes), columns) for one in scored]
+    own, known = _fingerprints_of_both(scored, trained, columns, request, rows.inherited)
     everything = np.concatenate(own)
     if len(everything) == len(rows.labels[0].is_present):
         everything = everything[rows.labels[0].is_present]
@@ -68,6 +61,47 @@ def find(
         return count, np.flatnonzero(~np.isin(everything, learnt))
     certainly_new = np.flatnonzero(~repeats.occur_once_in_both(everything, learnt))
     return 0, certainly_new if len(certainly_new) >= MIN_UNSEEN else np.arange(len(rows))
+
+
+def count_files(
+    files: Sequence[Source], datasets: Sequence[Path], inputs: Sequence[str], request: ScoringRequest
+) -> int:
+    """The number of a model's input files that its training has seen.
+
+    A table lacks the labels that the training had, so it counts if its `inputs` have the values of the training's rows.
+    """
+    reading = request.rules.get("reading") or {}
+    trained = [source for folder in datasets for source in _training_files(folder, reading)]
+    if not trained:
+        return 0
+    digests = set(map(_digest, trained))
+    others = [source for source in files if _digest(source) not in digests]
+    count = len(files) - len(others)
+    if tables := list(filter(_is_table, others)):
+        own, known = _fingerprints_of_both(tables, trained, inputs, request, {})
+        learnt = np.concatenate([own[0][:0], *known])
+        count += sum(repeats.among(rows, learnt) > 0 for rows in own)
+    return count
+
+
+def _fingerprints_of_both(
+    scored: Sequence[Source],
+    trained: Sequence[Source],
+    columns: Sequence[str],
+    request: ScoringRequest,
+    inherited: Mapping[str, str],
+) -> tuple[list[np.ndarray], list[np.ndarray]]:
+    """Those of the rows of each scored table, and of each table of the training."""
+    reading = request.rules.get("reading") or {}
+    orders = [one["order"] for one in request.rules.get("encoding") or [] if one.get("order")]
+    order = {"dates": orders[0]} if orders else {}
+    as_scored = Options.of({**order, **inherited, **request.reading})
+    as_trained = Options.of({**order, **reading.get("parameters", {})}) if reading else as_scored
+    codes = (*(as_trained.missing or ()), *(as_scored.missing or ()))  # on both sides, they equal an empty cell
+    as_trained = replace(as_trained, missing=codes, charset=reading.get("parameters", {}).get("charset"))
+    known = [_trained_fingerprints(one, as_trained, as_scored.charset, columns) for one in trained if _is_table(one)]
+    own = [_fingerprints(one, replace(as_scored, missing=codes), columns) for one in scored]
+    return own, known
 
 
 def _training_files(folder: Path, reading: ReadingRules) -> list[Source]:
