@@ -18,12 +18,13 @@ from polyshare.catalogue.skipped import SKIPPED
 from polyshare.catalogue.statements import in_list, one_of, opaque
 from polyshare.catalogue.tables import aliases, assets, field_values, grants, parents
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, Role, State, check_name
+from polyshare.domain.channels import CODE, TEST, TRANSLATION
 from polyshare.domain.migrated import FORMER_ADDRESS, is_address
 from polyshare.domain.recall import FETCH_ANYWAY
 from polyshare.domain.saved import RESUMED
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
 from polyshare.operations.evaluation_rule import GOVERNABLE_WITH_EVALUATIONS, READABLE_EVALUATION
-from polyshare.operations.rule import READABLE, caller_values, is_valid, models, models_of, reads_inputs, standing
+from polyshare.operations.rule import NOT_ERASED, READABLE, caller_values, is_valid, meets, models, models_of, reads_inputs, standing
 from polyshare.operations.usable import check_usable
 
 _Named: TypeAlias = tuple[tuple[sa.Select[Any], ...], dict[str, Any]]  # queries and their parameters
@@ -63,6 +64,12 @@ _BY_ALIAS = sa.select(assets).join(_MOVE, _MOVE.c.asset == assets.c.id).where(~_
 _PLAIN = (_NEWEST_USABLE, _NEWEST)  # for a name without a version, in this order
 _READABLE_AMONG = sa.select(assets.c.id).where(in_list(assets.c.id, "ids"), READABLE)
 _READS_INPUTS = sa.select(models.c.id).where(models.c.id == opaque("model"), reads_inputs(models.c.id))
+# A scoring program's log can quote the model's answers, the dataset and the program.
+_HIDDEN_FROM_LOG_READER = sa.select(parents.c.parent).where(
+    parents.c.asset == sa.bindparam("evaluation"),
+    one_of(parents.c.role, (TRANSLATION, TEST, CODE)),
+    ~meets(parents.c.parent, READABLE, NOT_ERASED),
+)
 _FIRST_PARTNER = sa.select(sa.func.min(grants.c.organisation)).where(
     in_list(grants.c.asset, "shared"), in_list(grants.c.organisation, "partners"), is_valid(grants)
 )
@@ -142,7 +149,10 @@ def is_work_reader(connection: sa.Connection, caller: Caller, model: Asset, now:
 
 
 def is_report_reader(connection: sa.Connection, caller: Caller, asset: Asset, now: float) -> bool:
-    """Whether a reader of this asset may read its job's log and report. Only a training's have fewer readers."""
+    """Whether a reader of this asset may read its job's log and report. Only users' programs have fewer readers."""
+    if "scorer" in (asset.evaluation_request or {}):
+        values = {"evaluation": asset.id, **caller_values(caller, now)}
+        return connection.scalar(_HIDDEN_FROM_LOG_READER, values) is None
     return asset.kind != Kind.MODEL or is_work_reader(connection, caller, asset, now)
 
 

@@ -17,6 +17,7 @@ from polyshare.domain.assets import Kind, reference_of
 from polyshare.domain.job import PLAIN_PROCESS
 from polyshare.domain.metadata import Metadata, Scalar
 from polyshare.domain.notebook_tables import table
+from polyshare.domain.program_scores import SCORER_HASH, SCORER_PROGRAM, SEEN_FILES, read_program_scores
 from polyshare.domain.scores import METRICS, OVERLAP, SEEN_ROWS
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid
@@ -339,6 +340,8 @@ def _agreement(report: Report, document: AssetDocument) -> Check:
 
 def _scores(document: AssetDocument) -> str:
     measured = _sealed(document.result)
+    if SCORER_HASH in measured:
+        return _program_scores(measured, _sealed(document).get(OVERLAP))
     values = {metric: measured.get(f"metric_{metric}") for metric in METRICS}
     scores = [f"{metric} {value:.4f}" for metric, value in values.items() if isinstance(value, int | float)]
     detail = f"{', '.join(scores)} on {measured.get('rows')} rows; the platform measured them"
@@ -347,6 +350,15 @@ def _scores(document: AssetDocument) -> str:
     elif overlap := _sealed(document).get(OVERLAP):
         detail += f"; the model was trained on {overlap}"
     return detail
+
+
+def _program_scores(measured: Mapping[str, Scalar], overlap: Scalar) -> str:
+    scores = ", ".join(f"{label} {value:.4f}" for label, value in read_program_scores(measured).items())
+    program = f"the scoring program {measured.get(SCORER_PROGRAM)} with the hash {measured[SCORER_HASH]}"
+    detail = f"{scores} on {measured.get('rows')} rows; the platform ran {program}"
+    if seen := measured.get(SEEN_FILES):
+        overlap = f"{seen} of its input files"
+    return f"void, because the model was trained on {overlap}: {detail}" if overlap else detail
 
 
 def _sealed(holder: AssetDocument | ResultDocument | None) -> Mapping[str, Scalar]:

@@ -9,14 +9,16 @@ from typing import Any, Literal
 import sqlalchemy as sa
 
 from polyshare.advice import shell
-from polyshare.api import Evaluate, Evaluation, Requirement
+from polyshare.api import Evaluate, Evaluation, Requirement, Scorer
 from polyshare.catalogue.assets import Asset, find_asset, find_assets, get_asset
 from polyshare.catalogue.tables import aliases, assets, parents
 from polyshare.domain.assets import Caller, State
 from polyshare.domain.bounds import ScoreBound, read_bounds
-from polyshare.domain.channels import RIVAL
+from polyshare.domain.channels import OF_SCORER, RIVAL
+from polyshare.domain.program_scores import SEEN_FILES
 from polyshare.domain.scores import (
     EQUAL_ROWS,
+    ERRORS,
     OF_POSITIVE,
     OVERLAP,
     POSITIVE,
@@ -31,7 +33,7 @@ from polyshare.operations.evaluation_rule import HAS_INPUT, READABLE_EVALUATION,
 from polyshare.operations.evaluations import pins
 from polyshare.operations.evaluations.missing_metric import why_missing
 from polyshare.operations.evaluations.requirements import guarding_names
-from polyshare.operations.evaluations.views import common_scores, result_of, view_of
+from polyshare.operations.evaluations.views import common_scores, result_of, scorer_of, view_of
 from polyshare.operations.rule import translates
 from polyshare.operations.usable import is_usable
 
@@ -124,8 +126,12 @@ def is_live(asset: Asset | None) -> bool:
 
 
 def counting_evaluation(connection: sa.Connection, requirement: Requirement, translation: Asset) -> Asset | None:
-    """The newest of those that found most seen rows. A caller who can't read the training data finds none."""
-    return max(_evaluations(connection, requirement, translation), key=seen_rows, default=None)
+    """The newest of those that found most seen rows or files. A caller who can't read the training data finds none."""
+
+    def seen(evaluation: Asset) -> int:
+        return seen_rows(evaluation) or int(result_of(evaluation).get(SEEN_FILES) or 0)
+
+    return max(_evaluations(connection, requirement, translation), key=seen, default=None)
 
 
 def seen_rows(evaluation: Asset) -> int:
@@ -148,6 +154,8 @@ def _check(
 ) -> None:
     if not is_live(get_asset(connection, requirement.dataset_id)):
         raise Shortfall("that dataset was revoked or erased, so an admin must change the requirement", "pending")
+    if requirement.scorer and not _has_live_files(connection, requirement.scorer):
+        raise Shortfall("its scoring program was revoked or erased, so an admin must change the requirement", "pending")
     challenger = _scored(connection, caller, requirement, candidate, now)
     has_other_rival = rival is not None and rival.model.id != candidate.model.id
     bounded = [bound.metric for bound in _bounds(requirement)]
@@ -169,10 +177,15 @@ def _check(
     if has_other_rival and (has_training_rows(challenger.evaluation) or has_training_rows(incumbent.evaluation)):
         pairs = _on_common_rows(connection, requirement, challenger, incumbent)
         rows = ", on the rows that neither has seen"
+    lower = requirement.scorer.lower_labels if requirement.scorer else ERRORS
     for metric, (own, other) in pairs.items():
-        if merit(metric, own) < merit(metric, other):
+        if merit(metric, own, lower) < merit(metric, other, lower):
             worse = f"{challenger.show(metric, own)} is worse than {incumbent.show(metric, other)}"
             raise Shortfall(worse + rows, "refuted")
+
+
+def _has_live_files(connection: sa.Connection, scorer: Scorer) -> bool:
+    return all(is_live(get_asset(connection, asset)) for asset in (scorer.source, scorer.packages) if asset)
 
 
 def _on_common_rows(
@@ -231,7 +244,8 @@ def _scored(
     view = view_of(connection, caller, found, now, for_partner=requirement.rounded_for is not None)
     metrics = [*(bound.metric for bound in _bounds(requirement)), *requirement.no_worse]
     _check_rows(view, model, metrics, is_shown=is_shown)
-    _check_target(connection, requirement, model, found)
+    if requirement.scorer is None:
+        _check_target(connection, requirement, model, found)
     result = result_of(found)
     scores = {}
     for metric in metrics:
@@ -254,6 +268,8 @@ def _flaw(evaluation: Asset, metrics: Sequence[str]) -> str:
     result = result_of(evaluation)
     if overlap := evaluation.fields.get(OVERLAP):
         return f"the model was trained on {overlap}, whose rows could not be compared. Require a dataset of new rows"
+    if result.get(SEEN_FILES):
+        return "the model was trained on some of its input files, so the scores are void. Require a dataset of new ones"
     if result.get(SEEN_ROWS) and not all(UNSEEN + metric in result for metric in metrics):
         return "the model was trained on scored rows, and the others give no score. Require a dataset of new rows"
     if result.get(UNSCORED) and "files" not in evaluation.parameters:
@@ -267,7 +283,8 @@ def _check_target(connection: sa.Connection, requirement: Requirement, model: As
     translations = connection.scalars(sa.select(assets.c.id).where(translates(versions)))
     query = sa.select(assets).where(HAS_INPUT, has_input(requirement.dataset_id), assets.c.state == State.EVALUATED)
     earlier = find_assets(connection, query.order_by(assets.c.created), {"inputs": list(translations)})
-    first = next((one for one in earlier if is_live(one) and one.parameters == evaluation.parameters), evaluation)
+    built_in = [one for one in earlier if is_live(one) and scorer_of(one) is None]
+    first = next((one for one in built_in if one.parameters == evaluation.parameters), evaluation)
     if "target" not in evaluation.parameters and result_of(first).get("target") != result_of(evaluation).get("target"):
         raise Shortfall(
             f"{model.reference} and an earlier version were scored on different columns of labels. An admin must add "
@@ -294,6 +311,8 @@ def _need_positive(metrics: Sequence[str]) -> bool:
 
 def _evaluate_command(requirement: Requirement, name: str) -> str:
     command = shell.join(["polyshare", "evaluate", name, "--dataset", requirement.dataset, "--wait"])
+    if requirement.scorer:
+        return f"{command} --for-alias {requirement.alias}"
     return f"{command} {_as_flags(requirement.parameters)}".rstrip()
 
 
@@ -306,13 +325,24 @@ def _evaluations(
 ) -> list[Asset]:
     """Those that count, newest first. Other parameters could choose easier labels or rows."""
     query = sa.select(assets).where(has_input(translation.id), has_input(requirement.dataset_id), *conditions)
-    query = query.where(assets.c.state == State.EVALUATED).order_by(assets.c.created.desc())
+    query = query.where(assets.c.state == State.EVALUATED, _is_scored_by(requirement.scorer))
+    query = query.order_by(assets.c.created.desc())
     if requirement.rounded_for is not None:
         found = find_assets(connection, query.where(requested_by(requirement.rounded_for)))
     else:
         found = find_assets(connection, query)
         found = [evaluation for evaluation in found if evaluation.parameters == requirement.parameters]
     return list(filter(is_live, found))
+
+
+def _is_scored_by(scorer: Scorer | None) -> sa.ColumnElement[bool]:
+    """An SQL condition: the evaluation has this program, whose files are not revoked, or else the built-in metrics."""
+    its_hash: sa.ColumnElement[str] = assets.c.request["scorer"]["hash"].as_string()
+    if scorer is None:
+        return its_hash.is_(None)
+    link, source = parents.alias(), assets.alias()
+    its_sources = link.c.asset == assets.c.id, link.c.role.in_(OF_SCORER), link.c.parent == source.c.id
+    return (its_hash == scorer.hash) & ~sa.exists().where(*its_sources, source.c.revoked.is_not(None))
 
 
 def _name_of(connection: sa.Connection, candidate: Candidate, now: float) -> str:

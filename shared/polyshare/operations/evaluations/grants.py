@@ -66,6 +66,7 @@ def grant_for_partner(grant: EvaluationGrant) -> EvaluationGrant:
             least_rows=terms.least_rows,
             columns=terms.columns,
             parameters={name: value for name, value in terms.parameters.items() if name in shown},
+            scorer=terms.scorer.for_partner() if terms.scorer else None,
         ),
     )
 

@@ -9,6 +9,8 @@ from polyshare.domain.selection import few
 
 def why_missing(found: Evaluation, metric: str, command: str = "polyshare evaluate") -> str:
     """The reason, from the fields that the caller may see. `command` evaluates the model again."""
+    if found.scorer:
+        return f"of its scoring program, use a named score: {', '.join(found.scorer.names)}"
     name, label = split_metric(metric)
     others = f"use one of {', '.join(found.scores)}"
     if "accuracy" not in found.scores or name not in (*OF_RANKING, *OF_CLASS):

@@ -8,25 +8,27 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any
 
+import msgspec
 import sqlalchemy as sa
 
-from polyshare.api import Require, Requirement, Unrequire
+from polyshare.api import Require, Requirement, Scorer, Unrequire
 from polyshare.catalogue.assets import Asset
 from polyshare.catalogue.moves import current_aliases
 from polyshare.catalogue.tables import requirements
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, State, alias_reference
-from polyshare.domain.bounds import read_bounds
+from polyshare.domain.bounds import ScoreBound, check_built_in, read_bounds
 from polyshare.domain.foreign_aliases import STAGE_PREFIX
 from polyshare.domain.scores import PARTNER_METRICS, check_metric
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.operations import journal
 from polyshare.operations.access import hold_source
 from polyshare.operations.audit import note
-from polyshare.operations.evaluations.grants import find_evaluable
+from polyshare.operations.evaluations.grants import find_evaluable, grant_for_partner
 from polyshare.operations.evaluations.required_classes import check_classes, scored_classes
 from polyshare.operations.journal.changes import RequirementSet
 
@@ -44,11 +46,11 @@ def require(
 ) -> None:
     """Set an alias's requirement on one dataset, or demand approvals. The model and its aliases must be locked.
 
-    `classes` are those of the model, if they are known. Raises Invalid.
+    `classes` are those of the model, if they are known. The request's scoring program must be pinned. Raises Invalid.
     """
     if body.dataset is not None:
         _require_scores(connection, ports, caller, model, body, classes)
-    elif body.where or body.no_worse or body.parameters or not body.approval:
+    elif body.where or body.no_worse or body.parameters or body.scorer or not body.approval:
         raise Invalid("a requirement needs the dataset of its scores, or must demand only an approval")
     if body.approval:
         _change(connection, ports, caller, model, body.alias, _APPROVAL, {})
@@ -61,8 +63,6 @@ def _require_scores(
     bounds = [bound for text in body.where for bound in read_bounds(text)]
     if not bounds and not body.no_worse:
         raise Invalid('a requirement needs a bound, such as --where "f1>=0.9", or a metric for --no-worse')
-    for metric in body.no_worse:
-        check_metric(metric)
     dataset, grant = find_evaluable(connection, caller, body.dataset, ports.clock.now(), model.organisation)
     if dataset.kind != Kind.DATASET:
         raise Invalid(f"{body.dataset} is {dataset.kind.with_article}, not a dataset")
@@ -71,19 +71,53 @@ def _require_scores(
     hold_source(connection, dataset.id)
     if grant and body.parameters:
         raise Invalid(f"the owner of {body.dataset} chooses how it is read: leave out the parameters")
-    metrics = {*(bound.metric for bound in bounds), *body.no_worse}
-    if grant and not metrics.issubset(PARTNER_METRICS):
-        raise Invalid(f"you can't read {body.dataset}, so you get only these metrics: {', '.join(PARTNER_METRICS)}")
-    labels = scored_classes(connection, caller, model, dataset, body.parameters, ports.clock.now())
-    check_classes(metrics, body.parameters, model, classes, dataset, labels)
-    terms = {
+    if grant and body.scorer:
+        raise Invalid(f"the owner of {body.dataset} chooses its scoring program: leave it out")
+    terms: dict[str, Any] = {
         "dataset": dataset.reference,
         "where": list(map(str, bounds)),
         "no_worse": body.no_worse,
         "parameters": body.parameters,
         "rounded_for": grant.organisation if grant else None,
     }
+    scorer = grant_for_partner(grant).terms.scorer if grant else body.scorer
+    if scorer:
+        terms |= _terms_of_scorer(scorer, bounds, body.no_worse)
+    else:
+        metrics = _built_in_metrics(bounds, body.no_worse)
+        if grant and not metrics.issubset(PARTNER_METRICS):
+            raise Invalid(f"you can't read {body.dataset}, so you get only these metrics: {', '.join(PARTNER_METRICS)}")
+        labels = scored_classes(connection, caller, model, dataset, body.parameters, ports.clock.now())
+        check_classes(metrics, body.parameters, model, classes, dataset, labels)
     _change(connection, ports, caller, model, body.alias, dataset.id, terms)
+
+
+def _built_in_metrics(bounds: Sequence[ScoreBound], no_worse: Sequence[str]) -> set[str]:
+    """Raises Invalid for any other."""
+    for bound in bounds:
+        check_built_in(bound)
+    for metric in no_worse:
+        check_metric(metric)
+    return {*(bound.metric for bound in bounds), *no_worse}
+
+
+def _terms_of_scorer(scorer: Scorer, bounds: Sequence[ScoreBound], no_worse: Sequence[str]) -> dict[str, Any]:
+    """The terms with the labels of a program's scores. Raises Invalid for a score that has no direction."""
+
+    def label(metric: str) -> str:
+        found = metric if metric in scorer.labels else scorer.label(metric)
+        if found not in scorer.labels:
+            raise Invalid(
+                f"the scoring program has the named scores {', '.join(scorer.names)}, but not {metric[:80]!r}. "
+                "Whoever chooses the program names them, with --higher-is-better or --lower-is-better"
+            )
+        return found
+
+    return {
+        "where": [str(replace(bound, metric=label(bound.metric))) for bound in bounds],
+        "no_worse": list(map(label, no_worse)),
+        "scorer": msgspec.to_builtins(scorer),
+    }
 
 
 def unrequire(connection: sa.Connection, ports: Ports, caller: Caller, model: Asset, body: Unrequire) -> None:

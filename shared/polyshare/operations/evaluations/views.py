@@ -5,23 +5,24 @@ A partner who can't read the dataset gets the fields that `_for_partner` lists. 
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
 import sqlalchemy as sa
 from msgspec.structs import replace
 
-from polyshare.api import Against, Evaluation, EvaluationPart, Evaluations, Group, Score
+from polyshare.api import Against, Evaluation, EvaluationPart, Evaluations, Group, Score, Scorer
 from polyshare.catalogue.assets import Asset, read_asset
 from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
 from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, State
-from polyshare.domain.channels import RIVAL, TEST, TRANSLATION
+from polyshare.domain.channels import CODE, OF_SCORER, PACKAGES, RIVAL, TEST, TRANSLATION
 from polyshare.domain.evaluation import PROBLEM
 from polyshare.domain.metadata import Metadata, Scalar
+from polyshare.domain.program_scores import INPUT_FILES, SEEN_FILES
 from polyshare.domain.scores import (
     CLASS,
     COMMON,
@@ -56,6 +57,7 @@ PARTNER_ERRORS = {  # by the problem that the job reports
     "task": "the model neither classifies nor predicts one quantity",
     "model": "the model failed",
     "limit": "the model exceeded the limit of time or memory",
+    "program": "the owner's scoring program failed on the model's answers",
 }
 OTHER_ERROR = "the evaluation could not be completed"
 
@@ -83,6 +85,7 @@ class _Inputs:
     readable: set[str]
     has_revoked_source: bool  # of the translation
     rival: Asset | None  # the model to compare with
+    of_scorer: dict[str, Asset]  # by role
 
 
 def evaluations(ports: Ports, caller: Caller, reference: str) -> Evaluations:
@@ -137,6 +140,18 @@ def result_of(asset: Asset) -> dict[str, Scalar]:
     return dict(Metadata.from_json(asset.result_metadata).values()) if asset.result_metadata else {}
 
 
+def scorer_of(asset: Asset) -> Scorer | None:
+    """An evaluation's scoring program without its source and packages; None for the built-in metrics."""
+    request = asset.evaluation_request
+    return Scorer(**request["scorer"]) if request and "scorer" in request else None
+
+
+def partner_metrics(asset: Asset) -> Sequence[str]:
+    """The scores of an evaluation that a partner gets."""
+    scorer = scorer_of(asset)
+    return scorer.labels if scorer else PARTNER_METRICS
+
+
 def common_scores(asset: Asset) -> CommonScores | None:
     """None unless the evaluation has a rival, and has succeeded."""
     stored = result_of(asset).get(COMMON)
@@ -154,7 +169,8 @@ def _scores_of(asset: Asset, *, are_rounded: bool) -> dict[str, Score]:
     """Empty unless the evaluation has succeeded."""
     found = read_scores(result_of(asset)) if asset.state == State.EVALUATED else {}
     if are_rounded:
-        return {metric: Score(rounded(metric, found[metric]["value"])) for metric in PARTNER_METRICS if metric in found}
+        shown = [metric for metric in partner_metrics(asset) if metric in found]
+        return {metric: Score(rounded(metric, found[metric]["value"])) for metric in shown}
     return {metric: Score(**parts) for metric, parts in found.items()}
 
 
@@ -168,7 +184,20 @@ def _for_partner(asset: Asset, inputs: _Inputs) -> Evaluation:
     error = None
     if asset.state == State.FAILED:
         error = PARTNER_ERRORS.get(str(result_of(asset).get(PROBLEM)), OTHER_ERROR)
-    return replace(_identity(asset, inputs), rounded=True, scores=_scores_of(asset, are_rounded=True), error=error)
+    scorer = scorer_of(asset)
+    return replace(
+        _identity(asset, inputs),
+        rounded=True,
+        scores=_scores_of(asset, are_rounded=True),
+        scorer=scorer.for_partner() if scorer else None,
+        error=error,
+    )
+
+
+def _scorer_for_reader(asset: Asset, inputs: _Inputs) -> Scorer | None:
+    scorer = scorer_of(asset)
+    readable = {role: one.id for role, one in inputs.of_scorer.items() if one.id in inputs.readable}
+    return replace(scorer, source=readable.get(CODE), packages=readable.get(PACKAGES)) if scorer else None
 
 
 def _for_reader(asset: Asset, inputs: _Inputs) -> Evaluation:
@@ -180,11 +209,16 @@ def _for_reader(asset: Asset, inputs: _Inputs) -> Evaluation:
         overlap = asset.fields.get(RELATED, "rows of this dataset")
         count = f"{seen_rows:,} of the {result['rows']:,} scored rows"
         warnings.insert(0, f"the model was trained on {overlap}: it has seen {count}, so its scores can be too high")
+    elif seen_files := result.get(SEEN_FILES):
+        overlap = asset.fields.get(RELATED, "rows of this dataset")
+        count = f"{seen_files:,} of its {result[INPUT_FILES]:,} input files"
+        warnings.insert(0, f"the scores are void, because the model was trained on {count}")
     elif overlap:
         warnings.insert(0, f"the model was trained on {overlap}, so its scores can be too high")
     return replace(
         _identity(asset, inputs),
         scores=_scores_of(asset, are_rounded=False),
+        scorer=_scorer_for_reader(asset, inputs),
         positive=result.get(POSITIVE),
         classes=_classes_of(result),
         error=asset.reason if asset.state == State.FAILED else None,
@@ -206,6 +240,8 @@ def _identity(asset: Asset, inputs: _Inputs) -> Evaluation:
     revoked = [name for name, part in parts.items() if part.revoked is not None]
     if inputs.has_revoked_source and "model" not in revoked:
         revoked.append("source")
+    if any(one.revoked is not None for one in inputs.of_scorer.values()):
+        revoked.append("program")
     return Evaluation(
         id=asset.id,
         state=asset.state,
@@ -230,6 +266,7 @@ def _inputs(connection: sa.Connection, caller: Caller, ids: list[str], now: floa
     models = models_of(connection, linked)
     models = dict(zip(models, standing(connection, caller, list(models.values())), strict=True))
     involved = {*models, *(model.id for model in models.values())}
+    involved |= {link.id for link in links if link.role in OF_SCORER}
     shown = readable_among(connection, caller, involved, now)
     recalled = with_revoked_source(connection, models)
     found = {}
@@ -243,5 +280,6 @@ def _inputs(connection: sa.Connection, caller: Caller, ids: list[str], now: floa
             readable=shown,
             has_revoked_source=translation.id in recalled,
             rival=models[rival.id] if rival else None,
+            of_scorer={role: by_role[one, role] for role in OF_SCORER if (one, role) in by_role},
         )
     return found

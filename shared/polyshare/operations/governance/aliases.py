@@ -23,6 +23,7 @@ from polyshare.operations.access import find_to_govern, organisation_of, readabl
 from polyshare.operations.audit import note
 from polyshare.operations.evaluations import admission, pins, requirements
 from polyshare.operations.evaluations.parameters import check_parameters
+from polyshare.operations.registration.scorers import pin_scorer
 from polyshare.operations.governance import certificates
 from polyshare.operations.governance.alias_history import history
 from polyshare.operations.governance.approval import approver_of, awaits_approval
@@ -148,6 +149,8 @@ def require(ports: Ports, caller: Caller, reference: str, body: Require) -> Alia
     with ports.catalogue.reading() as connection:
         named = find_to_govern(connection, caller, reference, ports.clock.now())
     classes = certificates.classes_of(ports, caller, named)  # this reads the store, so it must hold no lock
+    if body.scorer:
+        body = replace(body, scorer=pin_scorer(ports, caller, body.scorer))
     with ports.catalogue.transaction() as connection:
         now = ports.clock.now()
         model = administered(connection, caller, reference, now)

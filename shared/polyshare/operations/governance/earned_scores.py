@@ -12,9 +12,9 @@ from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import aliases, assets, parents
 from polyshare.domain.assets import Kind, reference_of
 from polyshare.domain.channels import TEST, TRANSLATION
-from polyshare.domain.scores import KEPT_SCORES, PARTNER_METRICS, UNSEEN, read_scores, rounded
+from polyshare.domain.scores import KEPT_SCORES, UNSEEN, read_scores, rounded
 from polyshare.operations.evaluation_rule import partner_of_evaluation
-from polyshare.operations.evaluations.views import result_of
+from polyshare.operations.evaluations.views import partner_metrics, result_of
 
 _DATASETS = (
     sa.select(parents.c.asset, *assets.c["id", "organisation", "name", "version"])
@@ -51,5 +51,6 @@ def _overall(evaluation: Asset) -> dict[str, float]:
         name: float(str(result.get(UNSEEN + name, parts["value"]))) for name, parts in read_scores(result).items()
     }
     if partner_of_evaluation(evaluation):
-        return {metric: rounded(metric, value) for metric, value in scores.items() if metric in PARTNER_METRICS}
+        shown = partner_metrics(evaluation)
+        return {metric: rounded(metric, value) for metric, value in scores.items() if metric in shown}
     return scores

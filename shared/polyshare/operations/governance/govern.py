@@ -24,6 +24,7 @@ from polyshare.operations.access import audited_organisation, find_to_audit, fin
 from polyshare.operations.audit import note
 from polyshare.operations.evaluations.grants import grants_of
 from polyshare.operations.evaluations.parameters import check_parameters
+from polyshare.operations.registration.scorers import pin_scorer
 from polyshare.operations.governance.confirmation import confirm, describe, findings_about, revealed_to
 from polyshare.operations.governance.following import pass_on, pass_on_grants, wider_translations
 from polyshare.operations.governance.moves import lock_aliases
@@ -47,12 +48,15 @@ def share(ports: Ports, caller: Caller, reference: str, body: Share) -> Grants:
     if body.expires is not None and body.expires <= now:
         raise Invalid("the expiry of a grant must be in the future")
     findings = findings_about(ports, caller, reference)
+    terms = body.evaluate_only
+    if terms and terms.scorer:
+        terms = replace(terms, scorer=pin_scorer(ports, caller, terms.scorer))
     with ports.catalogue.transaction() as connection:
         asset = with_own_readers(connection, caller, reference, now)
         grant = Shared(at=now, organisation=body.organisation, by=caller.subject, expires=body.expires)
         detail: dict[str, Any] = {"with": body.organisation, "expires": body.expires}
         alias, warnings = alias_in(reference), []
-        if terms := body.evaluate_only:
+        if terms:
             _check_hidden(asset, reference, body.organisation)
             check_parameters(terms.parameters)
             grant = SharedToEvaluate(terms=msgspec.to_builtins(terms), **asdict(grant))

@@ -23,7 +23,7 @@ from polyshare.catalogue.stages import PRUNED, add_stage_once
 from polyshare.catalogue.tables import aliases, assets, evaluation_grants, files, grants, jobs, parents, requirements
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, State, Visibility
-from polyshare.domain.channels import TEST
+from polyshare.domain.channels import OF_SCORER, TEST
 from polyshare.domain.foreign_aliases import STAGE_PREFIX
 from polyshare.errors import Forbidden, Invalid, NotFound
 from polyshare.operations.evaluations.evidence import rival_of
@@ -105,6 +105,7 @@ def _plan(
         needed = chain(
             _needed(connection, ids),
             _needed_by_jobs(connection, ids),
+            _scoring_programs(connection),
             _rivals(connection, get_asset(connection, versions[0].id), now),
             _newest_for_some(connection, ids, versions, now),
         )
@@ -180,7 +181,7 @@ def _needed(connection: sa.Connection, ids: sa.Select[str]) -> Iterator[tuple[st
     has_child = sa.select(link.c.asset).join(child, child.c.id == link.c.asset)
     has_child = has_child.where(link.c.role != "model", child.c.erased.is_(None), ~was_abandoned)
     # An evaluation also links the data of its model's training, which it needs only while it runs.
-    has_child = has_child.where((child.c.kind != Kind.EVALUATION) | (link.c.role == TEST))
+    has_child = has_child.where((child.c.kind != Kind.EVALUATION) | link.c.role.in_((TEST, *OF_SCORER)))
     for asset in connection.scalars(ids.where(has_child.where(link.c.parent == assets.c.id).exists())):
         yield asset, "source of another asset"
     for asset in connection.scalars(sa.select(requirements.c.dataset).where(requirements.c.dataset.in_(ids), HOLDS)):
@@ -198,6 +199,15 @@ def _needed_by_jobs(connection: sa.Connection, ids: sa.Select[str]) -> Iterator[
     translated = sa.select(link.c.parent).where(link.c.role == "model", link.c.asset.in_(job_inputs))
     for asset in connection.scalars(ids.where(assets.c.id.in_(job_inputs) | assets.c.id.in_(translated))):
         yield asset, "an unfinished job needs it"
+
+
+def _scoring_programs(connection: sa.Connection) -> Iterator[tuple[str, str]]:
+    """The sources and the packages of the programs that requirements and grants pin."""
+    for query in (sa.select(requirements.c.terms).where(HOLDS), sa.select(evaluation_grants.c.terms)):
+        for terms in connection.scalars(query).all():
+            scorer = terms.get("scorer") or {}
+            for asset in filter(None, (scorer.get("source"), scorer.get("packages"))):
+                yield asset, "a requirement or a grant has it as its scoring program"
 
 
 def _rivals(connection: sa.Connection, version: Asset, now: float) -> Iterator[tuple[str, str]]:

@@ -207,7 +207,7 @@ def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset
 def _own_runs(asset: Asset) -> dict[Role, str]:
     """See domain.job.Job."""
     request = asset.job_request
-    if request is None:
+    if request is None or "scorer" in request:
         return {}
     own = request["environment"]
     if request["schema"] == TRAINING_SCHEMA and trained_by(request) != "trainer":

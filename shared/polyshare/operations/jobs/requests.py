@@ -35,8 +35,8 @@ from polyshare.catalogue.stages import LONGEST_NAME, add_stage, has_reached, las
 from polyshare.catalogue.tables import assets, evaluation_grants, jobs, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import Action, Kind, State, Visibility
-from polyshare.domain.channels import CODE, EARLIER, EXAMPLES, INBOX, channel_files, shadowed
-from polyshare.domain.evaluation import OPTIONS
+from polyshare.domain.channels import CODE, EARLIER, EXAMPLES, INBOX, OF_SCORER, channel_files, shadowed
+from polyshare.domain.evaluation import OPTIONS, SCORER_OPTIONS
 from polyshare.domain.hashing import part_count
 from polyshare.domain.job_request import TRAINING_SCHEMA, TRANSLATION_SCHEMA, JobRequest, inputs_of
 from polyshare.domain.manifest import LIST, check_path
@@ -143,6 +143,7 @@ def _add_request(document: JobDocument, request: JobRequest) -> None:
     else:
         document.parameters = request["parameters"]
         document.evaluate = {name: request.get(name) for name in ("parameters", *OPTIONS)}
+        document.evaluate |= {name: request.get(name) for name in SCORER_OPTIONS if name in request}
 
 
 def sign_inputs(ports: Ports, job: str, token: str, body: AskInputUrls) -> list[SignedUrl]:
@@ -248,13 +249,15 @@ def readable_inputs(connection: sa.Connection, row: JobRow, asset: Asset, now: f
     Raises Erased if one was erased, Forbidden if the caller who registered the job lost access to one.
     """
     caller = requester(row, asset)
-    values = {"asset": asset.id, "partner": partner_of_evaluation(asset), **caller_values(caller, now)}
+    partner = partner_of_evaluation(asset)
+    values = {"asset": asset.id, "partner": partner, **caller_values(caller, now)}
     linked = connection.execute(_INPUTS, values).all()
     inputs = standing(connection, caller, [read_asset(link) for link in linked])
     for parent, link in zip(inputs, linked, strict=True):
         if parent.erased is not None:
             raise Erased(f"{parent.id}, an input of this job, was erased")
-        if not link.readable:
+        is_owners_program = partner is not None and link.role in OF_SCORER  # the grant of the dataset covers it
+        if not link.readable and not is_owners_program:
             raise Forbidden(f"{asset.owner} can no longer read {parent.id}, an input of this job")
     return [(parent, link.role) for parent, link in zip(inputs, linked, strict=True)]
 

@@ -6,15 +6,18 @@ import sqlalchemy as sa
 
 from polyshare.catalogue.assets import Asset
 from polyshare.domain.assets import Kind
+from polyshare.domain.channels import OF_SCORER
 from polyshare.domain.origin import is_own_code
 from polyshare.operations.reading.origin import has_foreign_code, inputs_by_role, origin_of
 
 
 def trust_in(connection: sa.Connection, asset: Asset, user: str) -> dict[str, str]:
     """The entries of `Job.requires` for an asset's job, on the personal registry of `user`."""
-    if asset.kind == Kind.EVALUATION:  # it runs only the gate
-        return {"trusted": "yes"}
     inputs = inputs_by_role(connection, asset)
+    if asset.kind == Kind.EVALUATION:  # besides the gate, it runs only its scoring program
+        authors = {inputs[role].owner for role in OF_SCORER if role in inputs}
+        is_trusted = not authors or {*authors, asset.owner} == {user}
+        return {"trusted": "yes"} if is_trusted else {}
     if not is_own_code(user, asset.owner, origin_of(connection, asset)) or has_foreign_code(connection, user, inputs):
         return {}
     imported = [role for role, parent in inputs.items() if parent.kind == Kind.IMPORTED_MODEL]

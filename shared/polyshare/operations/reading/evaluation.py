@@ -12,6 +12,7 @@ from polyshare.domain.evaluation import FILE, MAX_BYTES
 from polyshare.errors import NotFound
 from polyshare.operations.evaluations.views import seen_by_id
 from polyshare.operations.reading.fetch_asset import read_file
+from polyshare.operations.reading.status import status
 
 
 def evaluation(ports: Ports, caller: Caller, evaluation_id: str) -> Evaluation:
@@ -20,7 +21,11 @@ def evaluation(ports: Ports, caller: Caller, evaluation_id: str) -> Evaluation:
         found = seen_by_id(connection, caller, evaluation_id.lower(), ports.clock.now())
     if found is None:
         raise NotFound(f"there is no evaluation {evaluation_id[:200]!r} that you can read")
-    if found.rounded or not found.scores:
+    if found.rounded:
+        return found
+    if found.scorer and found.error:  # readers of the program's log get its last line too
+        return replace(found, error=status(ports, caller, found.id).reason)
+    if found.scorer or not found.scores:
         return found
     data = read_file(ports, caller, found.id, FILE, limit=MAX_BYTES)
     return replace(found, details=decoding.decode(data, Scoring))

@@ -34,7 +34,7 @@ from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Kind, Visibility, alias_in
 from polyshare.domain.hashing import part_count
 from polyshare.domain.listing import ListedFile
-from polyshare.errors import Invalid, NotFound
+from polyshare.errors import Forbidden, Invalid, NotFound
 from polyshare.operations.access import check_work_reader, find_content, is_report_reader, readable_among
 from polyshare.operations.audit import note_reader
 from polyshare.operations.reading.lineage import ancestry
@@ -159,6 +159,8 @@ def find_part(
     asset = find_content(connection, caller, reference, now, allow_revoked=allow_revoked)
     if _may_quote_inputs(asset, part):
         check_work_reader(connection, caller, asset, now)
+    elif part == REPORT and not is_report_reader(connection, caller, asset, now):
+        raise Forbidden("only readers of the model, the dataset and the scoring program can read that program's log")
     return asset
 
 

@@ -188,6 +188,7 @@ def _share_command(asset: Asset, grant: Shared, now: float) -> list[str]:
         words += ["--evaluate-only", str(terms.evaluations), "--least-rows", str(terms.least_rows)]
         words += [f"--param={name}={value}" for name, value in terms.parameters.items()]
         words += ["--show-columns"] if terms.columns else []
+        words += [f"--source=<the scoring program {terms.scorer.hash}>"] if terms.scorer else []
     return words
 
 

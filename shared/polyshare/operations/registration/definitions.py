@@ -22,7 +22,7 @@ from polyshare.errors import NotFound
 from polyshare.operations.access import find
 from polyshare.ports import Bucket
 
-_FIELDS = ("environment", "gate")  # of a job's request
+_FIELDS = ("environment", "gate", "scorer_environment")  # of a job's request
 
 
 def keep(ports: Ports, asset: Asset) -> None:

@@ -1,6 +1,7 @@
 """Requests for evaluations. An evaluation is a job whose inputs are a translation and a dataset.
 
-The job also gets the datasets of the model's training, to count the scored rows that the model has seen.
+The job also gets the datasets of the model's training, to count the scored rows that the model has seen. The source
+and the packages of a scoring program are inputs too.
 """
 
 from __future__ import annotations
@@ -12,29 +13,33 @@ from typing import Any
 
 import rfc8785
 import sqlalchemy as sa
+from msgspec.structs import replace
 
-from polyshare.api import Evaluate, EvaluationGrant, Registration
-from polyshare.catalogue.assets import Asset, find_assets
+from polyshare.api import Evaluate, EvaluationGrant, Registration, Scorer
+from polyshare.catalogue.assets import Asset, find_assets, get_asset
 from polyshare.catalogue.locks import lock
 from polyshare.catalogue.tables import assets
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, Action, Caller, Kind, Role, State
-from polyshare.domain.channels import RIVAL, RIVAL_TRAINED, TEST, TRAINED, TRANSLATION
-from polyshare.domain.job_request import EVALUATION_SCHEMA, EvaluationRequest
+from polyshare.domain.channels import CODE, PACKAGES, RIVAL, RIVAL_TRAINED, TEST, TRAINED, TRANSLATION
+from polyshare.domain.evaluation import SCORER_OPTIONS
+from polyshare.domain.job_request import EVALUATION_SCHEMA, EvaluationRequest, ScorerRequest
 from polyshare.domain.manifest import Manifest
 from polyshare.domain.scores import OVERLAP, RELATED
-from polyshare.errors import Conflict, Forbidden, Invalid
+from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
 from polyshare.operations.access import organisation_of
 from polyshare.operations.audit import note
 from polyshare.operations.evaluation_rule import READABLE_EVALUATION, has_input, requested_by
 from polyshare.operations.evaluations.grants import count_used, find_evaluable
 from polyshare.operations.evaluations.parameters import check_parameters
 from polyshare.operations.evaluations.pins import chosen_translation, newest_translation
+from polyshare.operations.evaluations.requirements import requirements_for
 from polyshare.operations.evaluations.training_data import training_data
 from polyshare.operations.registration import job_limits
 from polyshare.operations.registration.declare import Declaration, commitment_of, declare, usable_parent
 from polyshare.operations.registration.environments import check_published
-from polyshare.operations.rule import ACKNOWLEDGED, PARTNER, caller_values
+from polyshare.operations.registration.scorers import pin_scorer
+from polyshare.operations.rule import ACKNOWLEDGED, PARTNER, caller_values, models_of
 from polyshare.translation.translators import GATE
 
 _DECISIVE = ("schema", "environment", "inputs", "parameters", "by", "least_rows", "blind")  # fields of a request
@@ -50,13 +55,19 @@ def evaluate(ports: Ports, caller: Caller, body: Evaluate) -> tuple[str, bool]:
     with ports.catalogue.reading() as connection:
         translation = _translation(connection, caller, body.model, body.allow_revoked, now)
         dataset, grant = _dataset(connection, caller, body, now)
+        if body.for_alias is not None and grant is None:  # a grant's terms are the only choice
+            body = _as_required(connection, caller, body, body.for_alias, translation, dataset)
+    scorer = grant.terms.scorer if grant else _own_scorer(ports, caller, body)
+    with ports.catalogue.reading() as connection:
         trained = training_data(connection, caller, translation, dataset, now, compares=grant is None)
         inputs = {TRANSLATION: translation, TEST: dataset}
+        if scorer:
+            inputs |= _scorer_inputs(connection, scorer, is_of_grant=grant is not None)
         inputs |= {f"{TRAINED}{number}": one for number, one in enumerate(trained.compared, 1)}
         if body.against is not None:
             inputs |= _rival_inputs(connection, caller, body.against, inputs, body.allow_revoked, now)
         limits = job_limits.requested(connection, ports.settings, body, [one.id for one in inputs.values()])
-        request = _request(body, inputs, grant, limits)
+        request = _request(body, inputs, grant, limits, scorer)
         pair = assets.c.kind == Kind.EVALUATION, has_input(translation.id), has_input(dataset.id)
         # Counted first, so that an evaluation that is acknowledged meanwhile is found by its number or in `shown`.
         count = sa.select(sa.func.count()).select_from(assets).where(*pair, ACKNOWLEDGED)
@@ -69,6 +80,7 @@ def evaluate(ports: Ports, caller: Caller, body: Evaluate) -> tuple[str, bool]:
             return other.id, False
 
     check_published(ports.settings, request["environment"])
+    check_published(ports.settings, request.get("scorer_environment", ""))
     fields: dict[str, Any] = {"environment": request["environment"]}
     if trained.other_relation:
         fields[OVERLAP] = trained.other_relation
@@ -79,6 +91,7 @@ def evaluate(ports: Ports, caller: Caller, body: Evaluate) -> tuple[str, bool]:
     else:
         organisation = organisation_of(caller, body.organisation)
     choices: list[Any] = [translation.id, dataset.id, organisation, fields.get(PARTNER), *map(request.get, _DECISIVE)]
+    choices += [request.get(name) for name in SCORER_OPTIONS if name in request]
     declaration = Declaration(
         Kind.EVALUATION,
         Registration(organisation=organisation),
@@ -136,6 +149,8 @@ def _dataset(
     organisation_of(caller, grant.organisation, role=Role.PUBLISHER)
     if body.by is not None or body.parameters:
         raise Forbidden(f"only readers of {body.dataset} can group its rows, or choose how it is read")
+    if body.scorer is not None:
+        raise Forbidden(f"the owner of {body.dataset} chooses its scoring program: evaluate without one")
     if body.against is not None:
         raise Forbidden(f"only readers of {body.dataset} can compare two models on it")
     if dataset.revoked is not None:
@@ -143,14 +158,49 @@ def _dataset(
     return dataset, grant
 
 
+def _as_required(
+    connection: sa.Connection, caller: Caller, body: Evaluate, alias: str, translation: Asset, dataset: Asset
+) -> Evaluate:
+    """The request with the terms of an alias's requirement. Only members of the model's organisation see those."""
+    if body.parameters or body.scorer:
+        raise Invalid(f"the requirement of {alias} has the parameters and the scoring program: leave them out")
+    model = models_of(connection, [translation])[translation.id]
+    required = requirements_for(connection, model, alias) if caller.role(model.organisation) else []
+    for requirement in required:
+        if requirement.dataset_id == dataset.id and requirement.rounded_for is None:
+            return replace(body, parameters=requirement.parameters, scorer=requirement.scorer)
+    raise NotFound(f"the alias {alias} of {body.model} has no requirement on {dataset.reference}: see alias list")
+
+
+def _own_scorer(ports: Ports, caller: Caller, body: Evaluate) -> Scorer | None:
+    if body.scorer is None:
+        return None
+    if body.by is not None or body.against is not None:
+        raise Invalid("only the built-in metrics have --by and --against: leave them out with a scoring program")
+    return pin_scorer(ports, caller, body.scorer, allow_revoked=body.allow_revoked)
+
+
+def _scorer_inputs(connection: sa.Connection, scorer: Scorer, *, is_of_grant: bool) -> dict[str, Asset]:
+    """The source and the packages of a pinned program, by role."""
+    ids = {CODE: scorer.source, PACKAGES: scorer.packages}
+    found = {role: get_asset(connection, asset) for role, asset in ids.items() if asset}
+    if is_of_grant and any(asset.revoked or asset.erased for asset in found.values()):
+        raise Conflict("the dataset's scoring program is revoked or erased: ask its owner to share the dataset again")
+    return found
+
+
 def _request(
-    body: Evaluate, inputs: Mapping[str, Asset], grant: EvaluationGrant | None, limits: dict[str, float]
+    body: Evaluate,
+    inputs: Mapping[str, Asset],
+    grant: EvaluationGrant | None,
+    limits: dict[str, float],
+    scorer: Scorer | None,
 ) -> EvaluationRequest:
     """The job's request, to which the evaluation's record commits."""
     # Imported here because it loads httpx, which slows the start of a function.
     from polyshare.sandbox.environment import resolve
 
-    return {
+    request: EvaluationRequest = {
         "schema": EVALUATION_SCHEMA,
         "environment": resolve(GATE),
         "inputs": {role: commitment_of(one) for role, one in inputs.items()},
@@ -161,6 +211,23 @@ def _request(
         "limits": limits,
         "allow_revoked": body.allow_revoked,
     }
+    if scorer:
+        request["scorer"] = _scorer_request(scorer)
+        request["scorer_environment"] = resolve(scorer.image)
+    return request
+
+
+def _scorer_request(scorer: Scorer) -> ScorerRequest:
+    assert scorer.hash is not None
+    return {
+        "hash": scorer.hash,
+        "program": scorer.program,
+        "image": scorer.image,
+        "parameters": scorer.parameters,
+        "model_inputs": scorer.model_inputs,
+        "higher_is_better": scorer.higher_is_better,
+        "lower_is_better": scorer.lower_is_better,
+    }
 
 
 def _answers(earlier: Asset, request: EvaluationRequest) -> bool:
@@ -168,7 +235,8 @@ def _answers(earlier: Asset, request: EvaluationRequest) -> bool:
     if earlier.state == State.FAILED or earlier.erased or earlier.revoked:
         return False
     requested = earlier.evaluation_request
-    return requested is not None and all(requested.get(name) == request.get(name) for name in _DECISIVE)
+    decisive = (*_DECISIVE, *SCORER_OPTIONS)
+    return requested is not None and all(requested.get(name) == request.get(name) for name in decisive)
 
 
 def _use_grant(caller: Caller, dataset: Asset, grant: EvaluationGrant, now: float, connection: sa.Connection) -> None:

@@ -193,6 +193,8 @@ def _compare(ports: Ports, admin: Caller, model: Asset, translation: str, alias:
 
     def evaluation(scored: str, terms: Requirement, against: str | None = None) -> str:
         body = Evaluate(model=scored, dataset=terms.dataset_id, parameters=terms.parameters, against=against)
+        if terms.rounded_for is None:  # otherwise the grant has the program
+            body.scorer = terms.scorer
         return evaluate(ports, admin, replace(body, organisation=model.organisation))[0]
 
     now = ports.clock.now()

@@ -207,11 +207,21 @@ function migration(document) {
 
 function scores(document) {
   const measured = sealedValues(document.result)
+  if ('scorer_hash' in measured) return programScores(measured, sealedValues(document).trained_on)
   const found = METRICS.filter((metric) => typeof measured[`metric_${metric}`] === 'number')
   const listed = found.map((metric) => `${metric} ${measured[`metric_${metric}`].toFixed(4)}`).join(', ')
   const detail = `${listed} on ${measured.rows} rows; the platform measured them`
   const overlap = measured.seen_rows ? `${measured.seen_rows} of the rows` : sealedValues(document).trained_on
   return overlap ? `${detail}; the model was trained on ${overlap}` : detail
+}
+
+function programScores(measured, trainedOn) {
+  const fields = Object.keys(measured).filter((name) => name.startsWith('score_') && typeof measured[name] === 'number')
+  const listed = fields.sort().map((name) => `${name.slice('score_'.length)} ${measured[name].toFixed(4)}`).join(', ')
+  const program = `the scoring program ${measured.scorer_program} with the hash ${measured.scorer_hash}`
+  const detail = `${listed} on ${measured.rows} rows; the platform ran ${program}`
+  const overlap = measured.seen_files ? `${measured.seen_files} of its input files` : trainedOn
+  return overlap ? `void, because the model was trained on ${overlap}: ${detail}` : detail
 }
 
 function agreement(measured) {
