@@ -12,9 +12,11 @@ from polyshare.web.function import ApiFunction
 from polyshare.web.query import Query, documented
 from polyshare.web.route import Answer, Call, Route
 
+_SORTS = f"{METRIC_NAMES}, or a program's named score; default: accuracy, r2, or the first named score"
+
 
 class LeaderboardQuery(Query, frozen=True):
-    sort: Annotated[str, documented(f"the metric to rank by: {METRIC_NAMES}; default: accuracy, or r2")] = ""
+    sort: Annotated[str, documented(f"the metric to rank by: {_SORTS}")] = ""
 
 
 def post(call: Call[api.Evaluate]) -> Answer:

@@ -66,6 +66,7 @@ class AsyncClient:
     trial = _awaitable(Client.trial)
     edit = _awaitable(Client.edit)
     translate = _awaitable(Client.translate)
+    add_scorer = _awaitable(Client.add_scorer)
     evaluate = _awaitable(Client.evaluate)
     evaluation = _awaitable(Client.evaluation)
     evaluations = _awaitable(Client.evaluations)

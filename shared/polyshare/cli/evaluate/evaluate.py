@@ -7,6 +7,7 @@ from contextlib import contextmanager
 
 import click
 
+from polyshare.cli.evaluate.scorer import ScorerOptions, with_scorer
 from polyshare.cli.evaluate.scores import print_evaluation
 from polyshare.cli.options import ALLOW_REVOKED, reading_parameters
 from polyshare.cli.output import Output, with_json
@@ -22,6 +23,8 @@ from polyshare.errors import Conflict
 @click.option("--by", metavar="COLUMN", help="Also score the rows of each value of this column.")
 @click.option("--against", metavar="MODEL", help="Compare with this model, on the rows that neither was trained on.")
 @reading_parameters
+@click.option("--for-alias", metavar="ALIAS", help="Use the scoring program and the --param of this alias's requirement.")
+@with_scorer
 @click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
 @click.option("--memory", metavar="2G", help="Memory limit, such as 512M, 2GB or 2Gi.")
 @click.option("--organisation", metavar="ORG", help="The organisation that you act for.  [default: your own]")
@@ -35,6 +38,8 @@ def evaluate(
     by: str | None,
     against: str | None,
     parameters: dict[str, str],
+    for_alias: str | None,
+    scorer: ScorerOptions,
     limit: str | None,
     memory: str | None,
     organisation: str | None,
@@ -43,7 +48,8 @@ def evaluate(
 ) -> int:
     """Score a model on a dataset, and record the scores on the ledger.
 
-    The same request returns the same evaluation. Exit code 1: the evaluation failed.
+    With --source, your own program computes the scores. The same request returns the same evaluation.
+    Exit code 1: the evaluation failed.
     """
     with out.client() as client, _advising_wait():
         found = client.evaluate(
@@ -52,6 +58,8 @@ def evaluate(
             by=by,
             against=against,
             parameters=parameters,
+            scorer=scorer.register(out, client, dataset, organisation),
+            for_alias=for_alias,
             organisation=organisation,
             allow_revoked=allow_revoked,
             seconds=duration(limit),

@@ -6,14 +6,17 @@ from typing import Any
 
 import click
 
+from polyshare.domain.program_scores import SCORE_NAME, name_of
 from polyshare.domain.scores import METRICS, check_metric
 from polyshare.errors import Invalid
 
 
 class _Metric(click.Choice[str]):
-    """One of the choices, which a shell can complete, or a metric of a class, such as recall:fault."""
+    """One of the choices, which a shell can complete, a metric of a class, such as recall:fault, or a program's score."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
+        if SCORE_NAME.fullmatch(name_of(value)):  # only the registry knows the scores of programs
+            return str(value)
         try:
             check_metric(value)
         except Invalid as error:

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from polyshare.api import Against, Evaluation, Group, Score, Scoring
+from polyshare.cli.evaluate.scorer import describe
 from polyshare.cli.output import echo, fields, following, heading, style, table, warn
 from polyshare.domain.scores import METRICS, show_score
 
@@ -25,6 +26,7 @@ def print_evaluation(found: Evaluation) -> None:
             ("evaluation", found.id),
             ("model", model_of(found)),
             ("dataset", found.dataset),
+            ("scoring program", describe(found.scorer) if found.scorer else None),
             ("labels", found.target or None),
             ("rows", rows),
             ("read with", ", ".join(f"{name}={value}" for name, value in found.reading.items()) or None),
@@ -67,9 +69,10 @@ def interval(score: Score) -> str:
 
 
 def _print_scores(found: Evaluation) -> None:
-    if found.rounded:
+    if found.rounded or found.scorer:
         table(["METRIC", "SCORE"], [(metric, show_score(score.value)) for metric, score in found.scores.items()])
-        echo("The scores are rounded, because you can't read the dataset.")
+        if found.rounded:
+            echo("The scores are rounded, because you can't read the dataset.")
         return
     references = _references(list(found.scores.values()))
     rows = [(metric, *_cells(score, references)) for metric, score in found.scores.items()]

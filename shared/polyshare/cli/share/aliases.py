@@ -10,9 +10,11 @@ import click
 
 from polyshare.api import Aliases, AliasMove, Holding, RetrainingRound, RetrainingRule
 from polyshare.cli.evaluate.metric import METRIC
+from polyshare.cli.evaluate.scorer import ScorerOptions, describe, with_scorer
 from polyshare.cli.options import reading_parameters
 from polyshare.cli.output import Output, cut, echo, fields, heading, table, warn, when, with_json
 from polyshare.cli.units import moment
+from polyshare.domain.assets import Reference
 from polyshare.domain.scores import METRIC_NAMES, show_score
 
 if TYPE_CHECKING:
@@ -86,7 +88,7 @@ def list_(out: Output, ref: str, at: str | None) -> None:
 @click.argument("ref", metavar="ORG/NAME@ALIAS")
 @click.option("--dataset", metavar="REF", help="The dataset of the evaluation, in its current version.")
 @click.option(
-    "--where", multiple=True, metavar="'METRIC>=VALUE'", help=f"A bound of one of {METRIC_NAMES}; repeatable."
+    "--where", multiple=True, metavar="'METRIC>=VALUE'", help=f"A bound of one of {METRIC_NAMES}, or of a program's named score; repeatable."
 )
 @click.option(
     "--no-worse",
@@ -96,6 +98,7 @@ def list_(out: Output, ref: str, at: str | None) -> None:
     help="A version must be at least as good as the one that has the alias; repeatable.",
 )
 @reading_parameters
+@with_scorer
 @click.option("--approval", is_flag=True, help="Only an admin who didn't register a version can give it the alias.")
 @with_json
 def require(
@@ -105,11 +108,15 @@ def require(
     where: tuple[str, ...],
     no_worse: tuple[str, ...],
     parameters: dict[str, str],
+    scorer: ScorerOptions,
     approval: bool,
 ) -> None:
     """Let an alias move only to versions with good scores on a dataset, or with an approval. Only for admins."""
     with out.client() as client:
-        found = client.require(ref, dataset, where=where, no_worse=no_worse, parameters=parameters, approval=approval)
+        program = scorer.register(out, client, dataset, Reference.parse(ref).organisation)
+        found = client.require(
+            ref, dataset, where=where, no_worse=no_worse, parameters=parameters, scorer=program, approval=approval
+        )
     out.answer(found, lambda: _print(found))
 
 
@@ -176,6 +183,8 @@ def _print(found: Aliases) -> None:
         terms = [*one.where, *(f"no worse {metric}" for metric in one.no_worse)]
         read = "".join(f", read with {name}={value}" for name, value in one.parameters.items())
         echo(f"{one.alias} requires {' and '.join(terms)} on {one.dataset}{read}")
+        if one.scorer:
+            echo(f"  scoring program: {describe(one.scorer)}")
         if one.met_by:
             echo(f"  met by the translation {one.met_by}")
     for name in found.need_approval:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import click
 
 from polyshare.api import LEAST_ROWS, Audited, EvaluationGrant, Grant, Grants, SameFiles
+from polyshare.cli.evaluate.scorer import ScorerOptions, describe, with_scorer
 from polyshare.cli.options import REVEAL, SAME_FILES, reading_parameters
 from polyshare.cli.output import (
     Output,
@@ -54,6 +55,7 @@ _yes_option = click.option("--yes", is_flag=True, help="Confirm all kinds of row
 )
 @click.option("--show-columns", is_flag=True, help="With --evaluate-only: show the names and types of the columns.")
 @reading_parameters
+@with_scorer
 @REVEAL
 @_yes_option
 @with_json
@@ -66,13 +68,14 @@ def share(
     least_rows: int | None,
     show_columns: bool,
     parameters: dict[str, str],
+    scorer: ScorerOptions,
     reveal: list[Reveal],
     yes: bool,
 ) -> None:
     """Let another organisation read an asset or follow an alias, or only evaluate its models on a dataset."""
     expires = moment(until)
-    if count is None and (least_rows or show_columns or parameters):
-        raise click.UsageError("--least-rows, --show-columns and --param need --evaluate-only N")
+    if count is None and (least_rows or show_columns or parameters or scorer.keywords):
+        raise click.UsageError("--least-rows, --show-columns, --param and --source need --evaluate-only N")
     with out.client() as client:
         if count is None:
             found = _confirmed(out, partial(client.share, ref, organisation, expires=expires), reveal, yes)
@@ -84,6 +87,7 @@ def share(
                 least_rows=least_rows or LEAST_ROWS,
                 parameters=parameters,
                 show_columns=show_columns,
+                scorer=scorer.register(out, client, ref),
                 expires=expires,
             )
     _print_warnings(found)
@@ -225,5 +229,7 @@ def _expiry(expires: float | None) -> str:
 def _print_terms(grant: EvaluationGrant) -> None:
     if columns := ", ".join(f"{name} ({kind})" for name, kind in grant.terms.columns.items()):
         echo(f"{grant.organisation} sees the columns {columns}")
-    if "target" not in grant.terms.parameters:
+    if scorer := grant.terms.scorer:
+        echo(f"{grant.organisation} gets {', '.join(scorer.names)} from the scoring program {describe(scorer)}")
+    elif "target" not in grant.terms.parameters:
         echo(f"{grant.organisation} is scored on the default labels; to name their column, add --param target=COLUMN")

@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 
 from polyshare.api import AssetDocument
 from polyshare.domain.assets import Kind
-from polyshare.domain.channels import PACKAGES, channel_files
+from polyshare.domain.channels import CODE, PACKAGES, channel_files
 from polyshare.domain.job import PERSONAL_USER
 from polyshare.domain.manifest import LIST
 from polyshare.domain.origin import Origin, author_digest, is_own_code, is_own_source
@@ -90,7 +90,7 @@ class LocalJob:
         """Download and verify an asset, and move its files to its channels. `roles` are those of all inputs."""
         document = self._client.checked_document(ref, proven=False) if isinstance(ref, str) else ref
         folder = self.download(document, f"inputs/{self.layout.channel(role).name}")  # which checks the name
-        if role == PACKAGES or document.kind == Kind.MODEL.label:
+        if role in (CODE, PACKAGES) or document.kind == Kind.MODEL.label:
             self.note_code_of(document)
         elif document.kind == Kind.IMPORTED_MODEL.label and imported_code.in_folder(folder):
             self._is_trusted = False

@@ -8,7 +8,6 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from polyshare.api import RegisterModel
 from polyshare.client import queries
 from polyshare.client.connection import Connection
 from polyshare.client.files.download import open_listing
@@ -17,7 +16,6 @@ from polyshare.disk import folder
 from polyshare.disk.folder import LocalSource
 from polyshare.disk.progress import Progress
 from polyshare.disk.scan import scan
-from polyshare.domain.channels import PACKAGES
 from polyshare.domain.documents import utf8
 from polyshare.domain.gitignore import GitIgnore
 from polyshare.domain.program import check_program
@@ -29,16 +27,23 @@ _MOST_LISTED = 20  # paths in a note
 
 
 def select_source(
-    connection: Connection, request: RegisterModel, root: Path, chosen: Selection, progress: Progress, *, links: bool
+    connection: Connection,
+    root: Path,
+    program: str,
+    inputs: Sequence[str],
+    chosen: Selection,
+    progress: Progress,
+    *,
+    links: bool,
 ) -> list[LocalSource]:
-    """The hashed files for a request, without ignored files and copies of its inputs' files. Raises Invalid."""
-    selection = _with_gitignore(chosen, root, request.program)
+    """The hashed files of a program, without ignored files and copies of the files of its `inputs`. Raises Invalid."""
+    selection = _with_gitignore(chosen, root, program)
     found, left_out = scan(root, selection, links=links)
     paths = [path for path, _ in found]
-    check_program(request.program, paths)
+    check_program(program, paths)
     files = folder.hash_found(found, progress)
-    copies = _copies(connection, request, files)
-    unwanted = {path for path in copies if path != request.program and not selection.includes(path)}
+    copies = _copies(connection, inputs, files)
+    unwanted = {path for path in copies if path != program and not selection.includes(path)}
     notebooks = {file.path for file in files if _is_notebook(file)}
     ignored = {path for path in left_out if _is_only_ignored(selection, root, path)}
     for note in selection.notes(paths, [path for path in left_out if path not in ignored], copies | notebooks):
@@ -96,16 +101,15 @@ def _is_only_ignored(selection: Selection, root: Path, path: str) -> bool:
     return selection.ignores(f"{path}/" if (root / path).is_dir() else path)
 
 
-def _copies(connection: Connection, request: RegisterModel, files: Sequence[LocalSource]) -> set[str]:
+def _copies(connection: Connection, inputs: Sequence[str], files: Sequence[LocalSource]) -> set[str]:
     """The paths of the files that are not empty, and contain an input's file."""
     digests = {file.path: source_forms.digests_of(file) for file in files}
-    shared = set().union(*digests.values()).intersection(_input_digests(connection, request))
+    shared = set().union(*digests.values()).intersection(_input_digests(connection, inputs))
     return {path for path, own in digests.items() if own & shared}
 
 
-def _input_digests(connection: Connection, request: RegisterModel) -> Iterator[str]:
-    channels = [reference for channel, reference in request.inputs.items() if channel != PACKAGES]
-    for reference in dict.fromkeys(filter(None, [request.dataset, *channels, request.resume])):
+def _input_digests(connection: Connection, inputs: Sequence[str]) -> Iterator[str]:
+    for reference in dict.fromkeys(inputs):
         document = queries.document(connection, reference)
         for file in open_listing(connection.endpoint, document, cache=connection.cache):
             yield file.sha256

@@ -89,7 +89,10 @@ def plan(connection: Connection, training: Training, progress: Progress) -> Trai
     sources = []
     if training.source is not None:
         root, selection = Path(training.source), Selection(training.include, training.exclude)
-        sources = select_source(connection, request, root, selection, progress, links=training.follow_links)
+        channels = [reference for channel, reference in request.inputs.items() if channel != PACKAGES]
+        inputs = list(filter(None, [request.dataset, *channels, request.resume]))
+        links = training.follow_links
+        sources = select_source(connection, root, request.program, inputs, selection, progress, links=links)
         sources = training_packages.without_passwords(sources, requirements, progress)
     has_source = bool(sources or request.source)
     check_arguments(request.arguments or [], request.image, has_source=has_source)

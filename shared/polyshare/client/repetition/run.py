@@ -16,13 +16,15 @@ from polyshare.client.repetition.stamps import Stamps
 from polyshare.domain.assets import Kind
 from polyshare.domain.channels import COMPARED
 from polyshare.domain.job_request import TRAINING_SCHEMA, EvaluationRequest, TrainingRequest
+from polyshare.domain.log_tail import with_cause
 from polyshare.domain.saved import RESUMED, spare_checkpoints
 from polyshare.errors import Conflict
 from polyshare.jobs import contract, evaluation, outputs
 from polyshare.jobs.launcher.plan import Registered
+from polyshare.jobs.scorer import ScorerRuns, ScoringFailed
 from polyshare.sandbox.environment import prepare
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Finished
+from polyshare.sandbox.run import Finished, Prepared, Run
 from polyshare.verify.document import files_of, inputs_of
 
 if TYPE_CHECKING:
@@ -114,11 +116,26 @@ class Recorded:
             if _has_failed(finished):
                 raise Conflict(f"the training fails here: {finished.reason}")
             return
+        if "scorer_environment" in request:
+            self._run_scorer(job, prepared, prepare(request["scorer_environment"], self.cache, self.say))
+            return
         run = evaluation.run_of(prepared, job.layout, request, self.limits, job.log)
         finished = job.execute(replace(run, cores=some_cores(self.cores)))
         if _has_failed(finished):
             raise Conflict(f"the evaluation fails here: {evaluation.failure_of(job.layout, finished).message}")
         evaluation.keep_result(job.layout)
+
+    def _run_scorer(self, job: LocalJob, gate: Prepared, environment: Prepared) -> None:
+        def execute(run: Run) -> Finished:
+            finished = job.execute(replace(run, cores=some_cores(self.cores)))
+            if finished.status == "cancelled":
+                raise KeyboardInterrupt
+            return finished
+
+        try:
+            ScorerRuns(job.layout, self.request, self.limits, job.log, execute).score(gate, environment)
+        except ScoringFailed as failure:
+            raise Conflict(f"the evaluation fails here: {with_cause(failure.message, failure.cause)}") from failure
 
     def _registered(self) -> Registered:
         """The launcher takes these files from the working folder, so it needs no rules of earlier releases."""

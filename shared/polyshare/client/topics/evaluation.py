@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import tempfile
 from collections.abc import Mapping, Sequence
+from os import PathLike
 from pathlib import Path
 
 from polyshare import api
 from polyshare.client.endpoint import Endpoint, segment
-from polyshare.client.plain_values import parameter_texts
+from polyshare.client.notebook import default_progress
+from polyshare.client.plain_values import parameter_texts, plain_values
 from polyshare.client.topics.reading import Reading
 from polyshare.client.topics.translation import Translation
+from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Kind, Reference, State, reference_of
+from polyshare.domain.values import flat_parameters
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.waiting import FOREVER, polls
 
@@ -29,6 +33,8 @@ class Evaluation(Translation, Reading):
         by: str | None = None,
         against: str | None = None,
         parameters: Mapping[str, object] | None = None,
+        scorer: api.Scorer | None = None,
+        for_alias: str | None = None,
         organisation: str | None = None,
         allow_revoked: bool = False,
         seconds: int | None = None,
@@ -47,6 +53,8 @@ class Evaluation(Translation, Reading):
             by: A column. The rows of each of its values get scores too.
             against: Another model. The answer's `against` compares both on the rows that neither was trained on.
             parameters: How to read the dataset, such as `{"target": "late"}`.
+            scorer: Your own scoring program, from `add_scorer`, instead of the built-in metrics.
+            for_alias: An alias of the model. Its requirement on the dataset supplies `scorer` and `parameters`.
             wait: Wait for the training, the translation and the scores. A model without a translation gets one.
         """
         if wait:
@@ -57,6 +65,8 @@ class Evaluation(Translation, Reading):
             dataset=dataset,
             by=by,
             against=against,
+            scorer=scorer,
+            for_alias=for_alias,
             parameters=parameter_texts(parameters),
             organisation=organisation or self.profile.organisation,
             allow_revoked=allow_revoked,
@@ -65,6 +75,49 @@ class Evaluation(Translation, Reading):
         )
         found = self._endpoint.call("POST", "evaluate", "/", api.Evaluation, body)
         return wait_for_scores(self._endpoint, found) if wait else found
+
+    def add_scorer(
+        self,
+        source: str | PathLike[str],
+        dataset: str,
+        *,
+        model_inputs: str,
+        higher_is_better: Sequence[str] = (),
+        lower_is_better: Sequence[str] = (),
+        program: str = api.DEFAULT_SCORER,
+        image: str = api.DEFAULT_SCORER_IMAGE,
+        requirements: str | PathLike[str] | None = None,
+        parameters: Mapping[str, object] | None = None,
+        organisation: str | None = None,
+        progress: Progress | None = None,
+    ) -> api.Scorer:
+        """Register the files of a scoring program, for `evaluate`, `require` and `share_to_evaluate`.
+
+        Example: `client.add_scorer("scoring", "acme/street", model_inputs="images", higher_is_better=["map"])`
+
+        Args:
+            source: The program's folder or file. Files that its .gitignore files list are left out.
+            dataset: The dataset that it will score. Copies of its files are left out. If it is private, so is the program.
+            model_inputs: The file, folder or pattern of the dataset that the model gets. Keep the labels out of it.
+            higher_is_better: Scores that the program must write. Name at least one, here or in the next argument.
+            lower_is_better: Likewise, such as costs and errors.
+            program: The file of the source that runs.
+            image: Its `uv:` environment.
+            requirements: A file with packages to install. Default: `requirements.txt` in `source`.
+            parameters: The program gets them as a training does.
+        """
+        from polyshare.client.registration.scorer import ScorerFiles, add_scorer
+
+        scorer = api.Scorer(
+            program=program,
+            image=image,
+            parameters=flat_parameters(plain_values(parameters or {})),
+            model_inputs=model_inputs,
+            higher_is_better=as_list(higher_is_better),
+            lower_is_better=as_list(lower_is_better),
+        )
+        files = ScorerFiles(Path(source), requirements, organisation or self.profile.organisation)
+        return add_scorer(self._connection, scorer, files, dataset, progress or default_progress())
 
     def evaluation(self, evaluation: str) -> api.Evaluation:
         """An evaluation's state and scores, according to the registry. To prove them, use `fetch` and `verify`.
@@ -83,7 +136,8 @@ class Evaluation(Translation, Reading):
 
         Args:
             dataset: A reference to the dataset.
-            sort: The metric to rank by, such as `roc_auc` or `recall:fault`. Default: `accuracy`, or `r2`.
+            sort: The metric to rank by, such as `roc_auc`, `recall:fault` or a program's named score. Default:
+                `accuracy`, `r2`, or the program's first named score.
         """
         path = segment(dataset) + "/leaderboard"
         return self._endpoint.call("GET", "evaluate", path, api.Leaderboard, query={"sort": sort})
@@ -97,6 +151,7 @@ class Evaluation(Translation, Reading):
         least_rows: int = api.LEAST_ROWS,
         parameters: Mapping[str, object] | None = None,
         show_columns: bool = False,
+        scorer: api.Scorer | None = None,
         expires: float | None = None,
     ) -> api.Grants:
         """Let another organisation evaluate models on a dataset without reading it. This replaces its earlier grant.
@@ -107,9 +162,12 @@ class Evaluation(Translation, Reading):
             least_rows: An evaluation fails if the dataset has fewer labelled rows.
             parameters: How the dataset is read, such as `{"target": "diagnosis"}`. The partner sees these.
             show_columns: Show the partner the names and types of the columns. Needs the extra `tables`.
+            scorer: A scoring program from `add_scorer`. The partner gets only its named scores.
             expires: The end of the grant, in Unix seconds. Default: never.
         """
-        terms = api.EvaluationTerms(evaluations=count, least_rows=least_rows, parameters=parameter_texts(parameters))
+        terms = api.EvaluationTerms(
+            evaluations=count, least_rows=least_rows, parameters=parameter_texts(parameters), scorer=scorer
+        )
         if show_columns:
             terms.columns = _columns_of(self, ref, terms.parameters)
         body = api.Share(organisation=organisation, expires=expires, evaluate_only=terms)
@@ -123,6 +181,7 @@ class Evaluation(Translation, Reading):
         where: Sequence[str] = (),
         no_worse: Sequence[str] = (),
         parameters: Mapping[str, object] | None = None,
+        scorer: api.Scorer | None = None,
         approval: bool = False,
     ) -> api.Aliases:
         """Let an alias move only to versions with good scores, or with an approval. Only for admins.
@@ -137,6 +196,7 @@ class Evaluation(Translation, Reading):
             where: Bounds of metrics.
             no_worse: Metrics in which a version must be at least as good as the one that had the alias last.
             parameters: Only evaluations with exactly these parameters count.
+            scorer: A scoring program from `add_scorer`. `where` and `no_worse` then use its named scores.
             approval: Let only an admin who didn't register a version by hand give it the alias. This needs no dataset.
         """
         name, alias = _split_alias(ref)
@@ -145,6 +205,7 @@ class Evaluation(Translation, Reading):
             dataset=dataset,
             where=as_list(where),
             no_worse=as_list(no_worse),
+            scorer=scorer,
             approval=approval,
             parameters=parameter_texts(parameters),
         )

@@ -97,7 +97,8 @@ def reproduce(
     build = document.result.run["predicate"]["buildDefinition"]["internalParameters"]
     recorded = Recorded(client, document, request, build, cache, say, allow_revoked)
     recorded.check_gpus()
-    environments.provide(client._connection, document, request["environment"], cache, trusted=trust_environment)
+    for reference in filter(None, (request["environment"], request.get("scorer_environment"))):
+        environments.provide(client._connection, document, str(reference), cache, trusted=trust_environment)
     with recorded.repeated() as repeated:
         found = _by_bytes(recorded, repeated)
         if found.outcome == MATCH or request["schema"] != TRAINING_SCHEMA:

@@ -100,6 +100,8 @@ def _places(comparable: list[Evaluation], metric: str) -> list[Ranked]:
         if ranked_score := evaluation.score(metric):
             scores = evaluation.scores | {metric: ranked_score}
             columns = {name: score for name, score in scores.items() if has_one_positive or name not in OF_POSITIVE}
+            if evaluation.scorer:
+                columns = {label: scores[label] for label in evaluation.scorer.labels}
             places.append(Ranked(None, replace(evaluation, scores=scores), scores=columns))
     return places
 

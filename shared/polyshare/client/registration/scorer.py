@@ -1,0 +1,86 @@
+"""Registers the source and the packages of a scoring program, each as a dataset without a name."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from os import PathLike
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from polyshare import api
+from polyshare.client import queries
+from polyshare.client.connection import Connection
+from polyshare.client.registration import next_metadata, training_packages
+from polyshare.client.registration.package_dataset import register_packages
+from polyshare.client.registration.request import declared_files, submit
+from polyshare.client.registration.source import select_source
+from polyshare.disk import folder
+from polyshare.disk.folder import LocalSource
+from polyshare.disk.progress import Progress
+from polyshare.domain.assets import Kind, State, Visibility
+from polyshare.domain.selection import Selection
+from polyshare.errors import Invalid
+from polyshare.jobs import requirements
+
+
+@dataclass(frozen=True, slots=True)
+class ScorerFiles:
+    """A program's files on this machine, and the organisation that registers them."""
+
+    source: Path
+    requirements: str | PathLike[str] | None
+    organisation: str | None
+
+
+def add_scorer(
+    connection: Connection, scorer: api.Scorer, files: ScorerFiles, dataset: str, progress: Progress
+) -> api.Scorer:
+    """See `Client.add_scorer`. A program can tell much about its dataset, so it is private if that is."""
+    is_private = queries.status(connection, dataset).visibility == Visibility.PRIVATE
+    visibility = Visibility.PRIVATE if is_private else Visibility.ORGANISATION
+    required = training_packages.find(files.requirements, files.source, (), progress)
+    sources = select_source(connection, files.source, scorer.program, [dataset], Selection(), progress, links=False)
+    sources = training_packages.without_passwords(sources, required, progress)
+    request = api.RegisterDataset(
+        organisation=files.organisation,
+        metadata={"description": f"scoring program: {scorer.program}"},
+        visibility=visibility,
+    )
+    packages = _register_packages(connection, required, scorer.image, request, progress) if required else None
+    return replace(scorer, source=_register_source(connection, sources, request, progress), packages=packages)
+
+
+def _register_packages(
+    connection: Connection, file: Path, image: str, of_source: api.RegisterDataset, progress: Progress
+) -> str | None:
+    """Unlike a training, a scoring program never runs without its packages, because it would get another hash."""
+    progress.note(f"resolving {file}")
+    try:
+        found = requirements.read(file)
+        for note in found.notes:
+            progress.note(note)
+        return register_packages(
+            connection,
+            found.lines,
+            image,
+            organisation=of_source.organisation,
+            visibility=of_source.visibility or Visibility.PRIVATE,
+            base=file.parent,
+            progress=progress,
+        )
+    except Invalid as error:
+        raise Invalid(f"{file} can't be installed: {error.message}") from error
+
+
+def _register_source(
+    connection: Connection, sources: list[LocalSource], request: api.RegisterDataset, progress: Progress
+) -> str:
+    """An equal dataset is reused, so that the same request returns the same evaluation."""
+    for one in queries.by_content(connection, next_metadata.root(sources)).assets:
+        is_usable = one.state == State.REGISTERED and not one.revoked and not one.erased
+        has_same_readers = one.visibility == request.visibility and request.organisation in (None, one.organisation)
+        if one.kind == Kind.DATASET.label and one.name is None and is_usable and has_same_readers:
+            return one.id
+    packed = folder.pack(sources)
+    return submit(connection, "register_dataset", "/", replace(request, files=declared_files(packed)), packed, progress).id
