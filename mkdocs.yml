@@ -40,6 +40,7 @@ nav:
       - docs/recipes.md
       - docs/scores.md
       - docs/evaluations.md
+      - docs/scoring-programs.md
       - docs/retraining.md
       - docs/translation.md
       - docs/pretrained.md

@@ -7,8 +7,10 @@ import pytest
 
 from harness.paths import ROOT
 from harness.proofs.verdicts import in_javascript
-from harness.samples.parcels import text, write
+from harness.samples import costs, wheels
+from harness.samples.parcels import parcels, text, write
 from harness.translation.workshop import run
+from harness.worlds.scored_models import ROWS
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
@@ -46,6 +48,14 @@ hostile (float[N, 2] X) => (float[N, 1] y) {{
   y = Add(echoed, zero)
 }}'''), sys.argv[1])
 """
+SEARCH_FOR_MODELS = """
+import argparse, greeting, pathlib
+parser = argparse.ArgumentParser()
+parser.add_argument("--missed")
+print("greeting", greeting.VERSION, "and", parser.parse_args().missed)
+assert not list(pathlib.Path("/opt/ml").rglob("*.onnx"))
+"""
+FAIL = f"raise KeyError({MARKER})"
 
 
 def test_scores_are_proven_offline_and_in_the_browser_and_can_be_repeated(stack, tmp_path):
@@ -79,6 +89,32 @@ def test_scores_are_proven_offline_and_in_the_browser_and_can_be_repeated(stack,
     assert [one["verdict"] for one in (honest, *forged)] == ["verified", "mismatch", "mismatch"]
     (folder / "evaluation.json").write_text(better)
     assert stack.json("verify", str(folder), "--offline", expect=1)["verdict"] == "mismatch"
+
+
+def test_a_scoring_program_gets_its_packages_and_no_model_and_can_be_repeated(stack, tmp_path):
+    training = write(tmp_path / "training", {"rows.csv": text(parcels(200, 1))})
+    stack.polyshare("dataset", "add", str(training), "--name", "costly-parcels")
+    stack.polyshare("model", "add", "--dataset", "local/costly-parcels", "--image", "uv:sklearn", "--name", "costly")
+    stack.polyshare("dataset", "add", str(write(tmp_path / "holdout", costs.holdout(ROWS))), "--name", "costly-holdout")
+    files = {"score.py": SEARCH_FOR_MODELS + costs.PROGRAM, "hang.py": "while True: pass", "fail.py": FAIL}
+    source = write(tmp_path / "costs", files)
+    requirements = write(tmp_path / "more", {"requirements.txt": str(wheels.make(tmp_path, "greeting"))})
+    command = ("evaluate", "local/costly", "--dataset", "local/costly-holdout", "--source", str(source), "--wait")
+    command += ("--model-inputs", "parcels.csv", "--lower-is-better", "cost")
+
+    found = stack.json(
+        *command, "--requirements", str(requirements / "requirements.txt"), "--program-param", "missed=9"
+    )
+    assert found["scores"][f"cost@{found['scorer']['hash'][:12]}"] == {"value": costs.cost_of_rule(ROWS, 9)}
+    assert "greeting 1.0 and 9" in stack.polyshare("logs", found["id"]).stdout
+    assert "MATCH" in stack.polyshare("reproduce", found["id"]).stdout
+
+    failed = stack.json(*command, "--program", "fail.py", expect=1)
+    assert re.fullmatch(f"the scoring program failed: .*KeyError: {MARKER}", failed["error"])
+    listed = stack.polyshare("evaluations", "local/costly", "--json").stdout
+    assert ("its log says why" in listed, MARKER in listed) == (True, False)
+    stopped = stack.json(*command, "--program", "hang.py", "--time", "10s", expect=1)
+    assert re.match(r"the scoring program was stopped \(time\).*--time", stopped["error"])
 
 
 def test_a_partners_model_that_echoes_fails_or_stalls_reveals_no_marker(stack, tmp_path):

@@ -25,8 +25,9 @@ from harness.cluster.kube_stub import serving as serving_kube
 from harness.cluster.world import manifests
 from harness.machines.machine import wait_until
 from harness.paths import CACHE
-from harness.samples import wheels
+from harness.samples import costs, wheels
 from harness.servers.job_platform import Platform
+from harness.worlds.scored_models import ROWS, translation
 from polyshare.domain.job import NO_ROOM as GIVES_UP_TURN
 from polyshare.domain.job import Job
 from polyshare.domain.saved import LOST_ATTEMPT, RESUMED
@@ -730,6 +731,29 @@ def test_each_run_of_a_translation_is_a_job_with_only_its_own_folders(
     for run_job in map(json.dumps, kube.of("jobs")):
         assert ("python-packages" in run_job) == ("r/translator-sklearn" in run_job)
     assert '"name": "greeting"' in json.dumps(completion["run"])
+
+
+def test_the_model_and_a_scoring_program_get_closed_pods_with_only_their_own_files(kube, platform, tmp_path):
+    gate, own = environment.resolve("uv:gate"), environment.resolve("uv:sklearn")
+    scorer = {"hash": "0" * 64, "program": "score.py", "parameters": {}, "model_inputs": "parcels.csv"}
+    scorer |= {"higher_is_better": [], "lower_is_better": ["cost"]}
+    options = {"parameters": {}, "by": None, "least_rows": 1, "blind": False}
+    channels = {"translation": translation(), "test": costs.holdout(ROWS), "code": {"score.py": costs.PROGRAM.encode()}}
+    options |= {"scorer": scorer, "scorer_environment": own}
+    job = platform.add("evaluate", channels, environment=gate, evaluate=options, wall=300)
+    images = {str(EnvironmentImage.of(pinned, "r/")): pinned for pinned in (gate, own)}
+    with kubelet.serving(kube, tmp_path / "claim", CACHE, images):
+        Workflow(kube, job, tmp_path, images="r/", patience=300).step().perform()
+    assert json.loads(platform.result(job)["evaluation.json"])["scores"]["cost"] == costs.cost_of_rule(ROWS)
+
+    seen = {}
+    for run in kube.of("jobs"):
+        assert run["metadata"]["labels"]["polyshare.network"] == "none"
+        (container,) = run["spec"]["template"]["spec"]["containers"]
+        folders = [tmp_path / "claim" / one["subPath"] for one in container["volumeMounts"] if "subPath" in one]
+        names = {file.name for folder in folders for file in folder.rglob("*")}
+        seen[images[container["image"]]] = names & {"model.onnx", "parcels.csv", "late.txt", "score.py"}
+    assert seen == {gate: {"model.onnx", "parcels.csv"}, own: {"parcels.csv", "late.txt", "score.py"}}
 
 
 def test_training_installs_its_packages_in_its_own_pod(kube: Kube, platform: Platform, tmp_path: Path) -> None:

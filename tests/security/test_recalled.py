@@ -84,7 +84,19 @@ OPEN_METHODS = {  # each takes only a reference
 }
 OTHER_METHODS = {
     "trial",  # a door: the last test opens it with `model add --trial`
-    *("verify", "add_dataset", "diff", "follow", "list", "by_content", "log_piece", "work_files", "prove", "records"),
+    *(
+        "verify",
+        "add_dataset",
+        "add_scorer",
+        "diff",
+        "follow",
+        "list",
+        "by_content",
+        "log_piece",
+        "work_files",
+        "prove",
+        "records",
+    ),
     *("evaluation", "leaderboard", "attest", "conform", "audit", "usage", "queue"),
     *("cancel", "revoke", "erase", "prune", "remove_alias", "require", "unrequire", "retrain"),
     "resume_retraining",

@@ -24,7 +24,17 @@ from polyshare.domain.recall import FETCH_ANYWAY
 from polyshare.domain.saved import RESUMED
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
 from polyshare.operations.evaluation_rule import GOVERNABLE_WITH_EVALUATIONS, READABLE_EVALUATION
-from polyshare.operations.rule import NOT_ERASED, READABLE, caller_values, is_valid, meets, models, models_of, reads_inputs, standing
+from polyshare.operations.rule import (
+    NOT_ERASED,
+    READABLE,
+    caller_values,
+    is_valid,
+    meets,
+    models,
+    models_of,
+    reads_inputs,
+    standing,
+)
 from polyshare.operations.usable import check_usable
 
 _Named: TypeAlias = tuple[tuple[sa.Select[Any], ...], dict[str, Any]]  # queries and their parameters

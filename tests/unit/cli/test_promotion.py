@@ -1,5 +1,6 @@
 """Approvals, comparisons and skipped versions in the terminal, and in the proofs that it checks."""
 
+import json
 import re
 import shlex
 import time
@@ -7,8 +8,10 @@ import time
 import pytest
 
 from harness.proofs.verdicts import in_javascript
+from harness.samples.costs import PROGRAM, cost_of_rule, holdout
+from harness.samples.parcels import write
 from harness.worlds.retrained import NAME, PARAMETERS, night, prepare, upload
-from harness.worlds.scored_models import ROWS
+from harness.worlds.scored_models import ROWS, add_model
 from harness.worlds.vouched_registry import vouched_registry
 from harness.worlds.world import ADMIN
 from polyshare.cli import main
@@ -82,3 +85,32 @@ def test_a_paused_rule_is_resumed_with_its_data_and_its_training(registry, polys
     assert "the rule is paused" in polyshare("alias list acme/late")
     polyshare("alias retrain acme/late@production --resume")
     assert night(registry.world).outcome == "promoted"
+
+
+def test_a_scoring_program_reaches_requirements_rankings_and_both_verifiers(registry, polyshare, tmp_path):
+    add_model(registry.world)
+    files = holdout(ROWS)
+    registry.world.dataset(files, ADMIN, name="march", visibility="private")
+    registry.world.settle()
+    write(tmp_path / "costs", {"score.py": PROGRAM, "copy.txt": files["late.txt"]})
+    program = "--source costs --model-inputs parcels.csv --lower-is-better cost --program-param missed=2.5"
+    shown = polyshare(f"alias require acme/late@production --dataset acme/march {program} --no-worse cost")
+    label, full_hash = re.search(r"no worse (cost@\w{12}) on .*missed=2.5 \(hash (\w{64})", shown, re.DOTALL).groups()
+
+    found = json.loads(polyshare("evaluate acme/late --dataset acme/march --for-alias production --wait --json"))
+    assert found["scores"][label] == {"value": cost_of_rule(ROWS, 2.5)}
+    assert found["id"] in polyshare(f"evaluate acme/late --dataset acme/march {program}")
+    source = json.loads(polyshare(f"status {found['scorer']['source']} --json"))
+    assert (source["visibility"], "copy.txt" in polyshare(f"show {source['id']} --files")) == ("private", False)
+    assert re.search(rf"lower is better\n.*{label}\s+1 +acme/late@1", polyshare("leaderboard acme/march --sort cost"))
+    assert "met by" in polyshare("alias set acme/late@1 production")
+    assert "partner gets cost from" in polyshare(f"share acme/march partner --evaluate-only 2 {program}")
+    assert main(shlex.split("evaluate acme/late --dataset acme/march --source costs")) != 0
+
+    polyshare(f"fetch {found['id']} -o scores")
+    (claim,) = (one for one in json.loads(polyshare("verify scores --json"))["claims"] if one["name"] == "scores")
+    assert f"{label} {cost_of_rule(ROWS, 2.5):.4f}" in claim["detail"]
+    assert claim["detail"].endswith(f"the scoring program score.py with the hash {full_hash}")
+    document, result = ((tmp_path / "scores" / name).read_text() for name in ("polyshare.json", "evaluation.json"))
+    case = {"trust": registry.trust, "document": json.loads(document), "files": {"evaluation.json": result}}
+    assert ["scores", "proven", claim["detail"]] in in_javascript([case])[0]["claims"]

@@ -23,7 +23,9 @@ from polyshare.errors import Conflict
 @click.option("--by", metavar="COLUMN", help="Also score the rows of each value of this column.")
 @click.option("--against", metavar="MODEL", help="Compare with this model, on the rows that neither was trained on.")
 @reading_parameters
-@click.option("--for-alias", metavar="ALIAS", help="Use the scoring program and the --param of this alias's requirement.")
+@click.option(
+    "--for-alias", metavar="ALIAS", help="Use the scoring program and the --param of this alias's requirement."
+)
 @with_scorer
 @click.option("--time", "limit", metavar="30m", help="Time limit, such as 90s, 30min or 1h30m.")
 @click.option("--memory", metavar="2G", help="Memory limit, such as 512M, 2GB or 2Gi.")

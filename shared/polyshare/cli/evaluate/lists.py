@@ -34,7 +34,12 @@ def evaluations(out: Output, ref: str) -> None:
 
 @click.command()
 @click.argument("dataset")
-@click.option("--sort", type=METRIC, metavar="METRIC", help=f"One of {METRIC_NAMES}; or a program's named score.  [default: accuracy, r2, or the first named score]")
+@click.option(
+    "--sort",
+    type=METRIC,
+    metavar="METRIC",
+    help=f"One of {METRIC_NAMES}; or a program's named score.  [default: accuracy, r2, or the first named score]",
+)
 @with_json
 def leaderboard(out: Output, dataset: str, sort: str | None) -> None:
     """Rank the models that you can read by their scores on one dataset."""

@@ -22,7 +22,9 @@ _PATH = click.Path(exists=True, path_type=Path)
 _OPTIONS = (
     click.option("--source", type=_PATH, help="Folder or file with your own scoring program."),
     click.option("--program", metavar="FILE", help=f"The file of the source that runs.  [default: {DEFAULT_SCORER}]"),
-    click.option("--model-inputs", metavar="PATTERN", help="With --source: the files that the model gets, without labels."),
+    click.option(
+        "--model-inputs", metavar="PATTERN", help="With --source: the files that the model gets, without labels."
+    ),
     click.option("--higher-is-better", multiple=True, metavar="SCORE", help="A score of the program; repeatable."),
     click.option("--lower-is-better", multiple=True, metavar="SCORE", help="Likewise, such as a cost; repeatable."),
     click.option(
@@ -55,7 +57,9 @@ class ScorerOptions:
 
     keywords: dict[str, Any]
 
-    def register(self, out: Output, client: Client, dataset: str | None, organisation: str | None = None) -> Scorer | None:
+    def register(
+        self, out: Output, client: Client, dataset: str | None, organisation: str | None = None
+    ) -> Scorer | None:
         if not self.keywords:
             return None
         if dataset is None:

@@ -88,7 +88,10 @@ def list_(out: Output, ref: str, at: str | None) -> None:
 @click.argument("ref", metavar="ORG/NAME@ALIAS")
 @click.option("--dataset", metavar="REF", help="The dataset of the evaluation, in its current version.")
 @click.option(
-    "--where", multiple=True, metavar="'METRIC>=VALUE'", help=f"A bound of one of {METRIC_NAMES}, or of a program's named score; repeatable."
+    "--where",
+    multiple=True,
+    metavar="'METRIC>=VALUE'",
+    help=f"A bound of one of {METRIC_NAMES}, or of a program's named score; repeatable.",
 )
 @click.option(
     "--no-worse",

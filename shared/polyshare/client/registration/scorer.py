@@ -83,4 +83,6 @@ def _register_source(
         if one.kind == Kind.DATASET.label and one.name is None and is_usable and has_same_readers:
             return one.id
     packed = folder.pack(sources)
-    return submit(connection, "register_dataset", "/", replace(request, files=declared_files(packed)), packed, progress).id
+    return submit(
+        connection, "register_dataset", "/", replace(request, files=declared_files(packed)), packed, progress
+    ).id

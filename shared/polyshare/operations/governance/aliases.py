@@ -23,7 +23,6 @@ from polyshare.operations.access import find_to_govern, organisation_of, readabl
 from polyshare.operations.audit import note
 from polyshare.operations.evaluations import admission, pins, requirements
 from polyshare.operations.evaluations.parameters import check_parameters
-from polyshare.operations.registration.scorers import pin_scorer
 from polyshare.operations.governance import certificates
 from polyshare.operations.governance.alias_history import history
 from polyshare.operations.governance.approval import approver_of, awaits_approval
@@ -33,6 +32,7 @@ from polyshare.operations.governance.moves import lock_aliases, seal
 from polyshare.operations.governance.succession import Succession, give_readers
 from polyshare.operations.journal.changes import AliasMoved, Change, Shared
 from polyshare.operations.readers import Audience, audiences_of
+from polyshare.operations.registration.scorers import pin_scorer
 from polyshare.operations.usable import check_answers, check_usable
 from polyshare.operations.webhooks.queue import announce
 

@@ -24,13 +24,13 @@ from polyshare.operations.access import audited_organisation, find_to_audit, fin
 from polyshare.operations.audit import note
 from polyshare.operations.evaluations.grants import grants_of
 from polyshare.operations.evaluations.parameters import check_parameters
-from polyshare.operations.registration.scorers import pin_scorer
 from polyshare.operations.governance.confirmation import confirm, describe, findings_about, revealed_to
 from polyshare.operations.governance.following import pass_on, pass_on_grants, wider_translations
 from polyshare.operations.governance.moves import lock_aliases
 from polyshare.operations.governance.narrowing import narrow_descendants
 from polyshare.operations.journal.changes import Change, Shared, SharedToEvaluate, Unshared
 from polyshare.operations.readers import Audience, read_grants
+from polyshare.operations.registration.scorers import pin_scorer
 from polyshare.operations.rule import models_of, standing
 from polyshare.operations.same_files import twins_of
 

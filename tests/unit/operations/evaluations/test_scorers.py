@@ -8,6 +8,7 @@ from harness.clients.page_requests import tab
 from harness.samples.costs import PROGRAM, cost_of_rule, holdout
 from harness.samples.parcels import parcels
 from harness.worlds import retrained
+from harness.worlds.http_world import HttpWorld
 from harness.worlds.scored_models import GOOD_ACCURACY, ROWS, add_bad_model, add_model, add_rows, evaluate
 from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, rebuilt
 from polyshare.api import Score
@@ -110,11 +111,11 @@ def test_each_program_has_a_ranking_of_its_own(world):
         rankings("missed")
     with pytest.raises(Invalid, match="unknown metric"):
         rankings("price")
-    page = tab(world, dataset.id, "leaderboard")
+    page = tab(HttpWorld(world), dataset.id, "leaderboard")
     assert page.count("the scoring program") == 2
     assert "Baseline" not in page
     for asset in (found.id, good.id):
-        assert found.scorer.label("cost") in tab(world, asset, "scores")
+        assert found.scorer.label("cost") in tab(HttpWorld(world), asset, "scores")
 
 
 def test_a_revoked_program_proves_nothing_and_a_required_one_is_not_pruned(world):
@@ -224,7 +225,9 @@ def test_a_partner_gets_only_the_rounded_scores_that_the_owner_has_named(world):
     partner = replace(CAROL, organisations={"other": ADMIN.organisations["acme"]})
     (required,) = require(world, dataset, partner, "other%2Flate", where=[f"cost<={exact * 2}"]).requirements
     assert required.scorer == found.scorer
-    assert promote(world, model, partner).moves[0].scores[0].scores == {found.scorer.label("cost"): float(f"{exact:.2g}")}
+    assert promote(world, model, partner).moves[0].scores[0].scores == {
+        found.scorer.label("cost"): float(f"{exact:.2g}")
+    }
 
     share(scorer(world, "raise SystemExit('secret')"))
     assert evaluate(world, model, dataset, CAROL).error == "the owner's scoring program failed on the model's answers"
@@ -234,13 +237,13 @@ def test_a_partner_gets_only_the_rounded_scores_that_the_owner_has_named(world):
 
 def test_the_log_needs_the_model_and_the_dataset(world):
     dataset = add_holdout(world, visibility="public")
-    found = evaluate(world, add_model(world, CAROL), dataset, CAROL, scorer=scorer(world, caller=CAROL))
+    model = add_model(world, CAROL)
+    found = evaluate(world, model, dataset, CAROL, scorer=scorer(world, caller=CAROL))
     seen_by_owner = world.get("evaluate", f"/{found.id}")
     assert (seen_by_owner.scores, seen_by_owner.scorer.source) == (found.scores, None)
     assert log_piece(world.ports, CAROL, found.id, 0).size == 0
 
-    own_program = scorer(world, registration={"visibility": "public"})
-    found = evaluate(world, add_model(world, CAROL), dataset, CAROL, scorer=own_program)
+    found = evaluate(world, model, dataset, CAROL, scorer=scorer(world, registration={"visibility": "public"}))
     with pytest.raises(Forbidden, match="only readers of the model"):
         log_piece(world.ports, ALICE, found.id, 0)
 
