@@ -12,7 +12,7 @@ from polyshare.errors import Invalid
 
 
 class _Metric(click.Choice[str]):
-    """One of the choices, which a shell can complete, a metric of a class, such as recall:fault, or a program's score."""
+    """One of the choices, which a shell can complete; a metric of a class, as in recall:fault; or a program's."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
         if SCORE_NAME.fullmatch(name_of(value)):  # only the registry knows the scores of programs

@@ -38,17 +38,13 @@ _OPTIONS = (
     click.option(
         "--requirements", type=_PATH, metavar="FILE", help="The program's packages.  [default: its requirements.txt]"
     ),
+    click.option("--include", multiple=True, metavar="PATTERN", help="Keep these files of the source; repeatable."),
+    click.option("--exclude", multiple=True, metavar="PATTERN", help="Leave these files of the source out."),
+    click.option("--follow-links", is_flag=True, help="Keep the content of links that leave the source."),
 )
-_KEYWORDS = {  # of Client.add_scorer, by the name of the option
-    "source": "source",
-    "program": "program",
-    "model_inputs": "model_inputs",
-    "higher_is_better": "higher_is_better",
-    "lower_is_better": "lower_is_better",
-    "program_param": "parameters",
-    "image": "image",
-    "requirements": "requirements",
-}
+# The options that have the name of their keyword in Client.add_scorer.
+_KEYWORDS = ("source", "program", "model_inputs", "higher_is_better", "lower_is_better", "image", "requirements")
+_KEYWORDS_OF_FILES = ("include", "exclude", "follow_links")
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,7 +68,8 @@ def with_scorer(command: Callable[..., Any]) -> Callable[..., Any]:
 
     @functools.wraps(command)
     def call(*arguments: Any, **options: Any) -> Any:
-        values = {keyword: options.pop(name) for name, keyword in _KEYWORDS.items()}
+        values = {name: options.pop(name) for name in (*_KEYWORDS, *_KEYWORDS_OF_FILES)}
+        values["parameters"] = options.pop("program_param")
         keywords = {keyword: value for keyword, value in values.items() if value}
         has_score = "higher_is_better" in keywords or "lower_is_better" in keywords
         if keywords and not (has_score and keywords.keys() >= {"source", "model_inputs"}):

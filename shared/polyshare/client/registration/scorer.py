@@ -30,6 +30,8 @@ class ScorerFiles:
 
     source: Path
     requirements: str | PathLike[str] | None
+    selection: Selection
+    follow_links: bool
     organisation: str | None
 
 
@@ -40,12 +42,15 @@ def add_scorer(
     is_private = queries.status(connection, dataset).visibility == Visibility.PRIVATE
     visibility = Visibility.PRIVATE if is_private else Visibility.ORGANISATION
     required = training_packages.find(files.requirements, files.source, (), progress)
-    sources = select_source(connection, files.source, scorer.program, [dataset], Selection(), progress, links=False)
+    sources = select_source(
+        connection, files.source, scorer.program, [dataset], files.selection, progress, links=files.follow_links
+    )
     sources = training_packages.without_passwords(sources, required, progress)
     request = api.RegisterDataset(
         organisation=files.organisation,
         metadata={"description": f"scoring program: {scorer.program}"},
         visibility=visibility,
+        files=[],
     )
     packages = _register_packages(connection, required, scorer.image, request, progress) if required else None
     return replace(scorer, source=_register_source(connection, sources, request, progress), packages=packages)

@@ -15,6 +15,7 @@ from polyshare.client.topics.reading import Reading
 from polyshare.client.topics.translation import Translation
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Kind, Reference, State, reference_of
+from polyshare.domain.selection import Selection
 from polyshare.domain.values import flat_parameters
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.waiting import FOREVER, polls
@@ -88,6 +89,9 @@ class Evaluation(Translation, Reading):
         image: str = api.DEFAULT_SCORER_IMAGE,
         requirements: str | PathLike[str] | None = None,
         parameters: Mapping[str, object] | None = None,
+        include: Sequence[str] = (),
+        exclude: Sequence[str] = (),
+        follow_links: bool = False,
         organisation: str | None = None,
         progress: Progress | None = None,
     ) -> api.Scorer:
@@ -97,7 +101,7 @@ class Evaluation(Translation, Reading):
 
         Args:
             source: The program's folder or file. Files that its .gitignore files list are left out.
-            dataset: The dataset that it will score. Copies of its files are left out. If it is private, so is the program.
+            dataset: The dataset to score. Copies of its files are left out. If it is private, so is the program.
             model_inputs: The file, folder or pattern of the dataset that the model gets. Keep the labels out of it.
             higher_is_better: Scores that the program must write. Name at least one, here or in the next argument.
             lower_is_better: Likewise, such as costs and errors.
@@ -116,7 +120,8 @@ class Evaluation(Translation, Reading):
             higher_is_better=as_list(higher_is_better),
             lower_is_better=as_list(lower_is_better),
         )
-        files = ScorerFiles(Path(source), requirements, organisation or self.profile.organisation)
+        organisation = organisation or self.profile.organisation
+        files = ScorerFiles(Path(source), requirements, Selection(include, exclude), follow_links, organisation)
         return add_scorer(self._connection, scorer, files, dataset, progress or default_progress())
 
     def evaluation(self, evaluation: str) -> api.Evaluation:

@@ -23,8 +23,8 @@ def add_holdout(world, caller=ALICE, rows=ROWS, **more):
     return world.dataset(holdout(rows), caller, name="march", **more)
 
 
-def scorer(world, program=PROGRAM, caller=ALICE, registration={}, **changes):
-    source = world.dataset({"score.py": program.encode()}, caller, **{"name": None, **registration})
+def scorer(world, program=PROGRAM, caller=ALICE, registration=None, **changes):
+    source = world.dataset({"score.py": program.encode()}, caller, **registration or {})
     return {"source": source.id, "model_inputs": "*.csv", "lower_is_better": ["cost"], **changes}
 
 
@@ -93,7 +93,9 @@ def test_a_requirement_counts_only_its_own_program_in_its_own_direction(world):
         evaluate(world, equal, dataset, for_alias="staging")
 
 
-def test_each_program_has_a_ranking_of_its_own(world):
+def test_each_program_has_a_ranking_of_its_own(tmp_path):
+    http = HttpWorld(tmp_path)
+    world = http.world
     bad, good, dataset, costs = add_bad_model(world), add_model(world), add_holdout(world), scorer(world)
     costs["higher_is_better"] = ["accuracy"]
     for model in (bad, good):
@@ -111,11 +113,11 @@ def test_each_program_has_a_ranking_of_its_own(world):
         rankings("missed")
     with pytest.raises(Invalid, match="unknown metric"):
         rankings("price")
-    page = tab(HttpWorld(world), dataset.id, "leaderboard")
+    page = tab(http, dataset.id, "leaderboard")
     assert page.count("the scoring program") == 2
     assert "Baseline" not in page
     for asset in (found.id, good.id):
-        assert found.scorer.label("cost") in tab(HttpWorld(world), asset, "scores")
+        assert found.scorer.label("cost") in tab(http, asset, "scores")
 
 
 def test_a_revoked_program_proves_nothing_and_a_required_one_is_not_pruned(world):

@@ -7,11 +7,12 @@ import sys
 from pathlib import Path
 
 import numpy as np
-import onnx.parser
 import pytest
 from PIL import Image
 
 from harness.paths import CACHE, ROOT
+from harness.samples.echo_model import naming_model, weighted_model
+from harness.samples.parcels import write
 from polyshare.sandbox import environment
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.inference.answers import Batch
@@ -20,10 +21,6 @@ from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest
 
 COLOURS = {"red": (200, 9, 9), "green": (9, 200, 9), "blue": (9, 9, 200)}
-STRONGEST_COLOUR = """
-<ir_version: 9, opset_import: ["" : 17]>
-colour (float[N, 3, 8, 8] x) => (float[N, 3] means) { means = ReduceMean<axes = [2, 3], keepdims = 0>(x) }
-"""
 
 
 def ragged(*arrays):
@@ -39,7 +36,8 @@ def saved(folder, name, **outputs):
 def test_each_image_has_its_own_answer_and_counts_if_the_training_had_it(tmp_path):
     for folder in ("model", "data/images", "trained/train", "trained/test", "out"):
         (tmp_path / folder).mkdir(parents=True)
-    onnx.save(onnx.parser.parse_model(STRONGEST_COLOUR), tmp_path / "model/model.onnx")
+    means = [np.broadcast_to(channel[:, None, None], (3, 8, 8)) / 64 for channel in np.eye(3, dtype=np.float32)]
+    weighted_model(tmp_path / "model/model.onnx", "x", *means)
     for name, colour in COLOURS.items():
         Image.new("RGB", (8, 8), colour).save(tmp_path / f"data/images/{name}.png")
     (tmp_path / "trained/train/renamed.png").hardlink_to(tmp_path / "data/images/red.png")
@@ -52,7 +50,15 @@ def test_each_image_has_its_own_answer_and_counts_if_the_training_had_it(tmp_pat
     assert (index["classes"], index["files"]) == (list(COLOURS), [f"images/{name}.png" for name in sorted(COLOURS)])
     for name, colour in COLOURS.items():
         with np.load(tmp_path / f"out/images/{name}.png.npz") as arrays:
-            assert (arrays["label"], arrays["means"] * 255) == (name, pytest.approx(colour, abs=0.01))
+            assert (arrays["label"], arrays["logits"] * 255) == (name, pytest.approx(colour, abs=0.01))
+
+
+def test_each_answer_of_a_table_has_its_line_whatever_the_model_calls_its_outputs(tmp_path):
+    naming_model(tmp_path / "model.onnx", line=("float64", 1))
+    data = write(tmp_path / "data", {"rows.csv": "line_in\n70\n80\n90\n"})
+    assert answer(tmp_path, data, ScoringRequest({}, {}, None, 1, blind=False), [], tmp_path / "out")["rows"] == 3
+    with np.load(tmp_path / "out/rows.csv.npz") as arrays:
+        assert (arrays["line"].tolist(), arrays["line_"].tolist()) == ([2, 3, 4], [[70], [80], [90]])
 
 
 def test_outputs_of_different_shapes_need_no_pickle(tmp_path):

@@ -68,7 +68,9 @@ def save_answers(file: Source, batches: Sequence[Batch], out: Path) -> int:
         rows = 1
         outputs = {name: output[0] if output.shape[:1] == (1,) else output for name, output in outputs.items()}
     if lines := [batch.table.lines for batch in batches if batch.table is not None]:
-        outputs = {**outputs, unused_name("line", outputs): np.concatenate(lines)}
+        renamed = unused_name("line", outputs)  # a model must not choose the rows to which its answers belong
+        outputs = {renamed if name == "line" else name: output for name, output in outputs.items()}
+        outputs["line"] = np.concatenate(lines)
     _save(out / f"{file.name}.npz", _plain_arrays(outputs))
     return rows
 
