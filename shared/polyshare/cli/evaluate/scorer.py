@@ -79,7 +79,7 @@ def with_scorer(command: Callable[..., Any]) -> Callable[..., Any]:
         return command(*arguments, scorer=ScorerOptions(keywords), **options)
 
     for option in reversed(_OPTIONS):
-        call = option(call)  # type: ignore[assignment]
+        call = option(call)
     return call
 
 
