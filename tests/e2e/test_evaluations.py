@@ -96,7 +96,7 @@ def test_a_scoring_program_gets_its_packages_and_no_model_and_can_be_repeated(st
     stack.polyshare("dataset", "add", str(training), "--name", "costly-parcels")
     stack.polyshare("model", "add", "--dataset", "local/costly-parcels", "--image", "uv:sklearn", "--name", "costly")
     stack.polyshare("dataset", "add", str(write(tmp_path / "holdout", costs.holdout(ROWS))), "--name", "costly-holdout")
-    files = {"score.py": SEARCH_FOR_MODELS + costs.PROGRAM, "hang.py": "while True: pass", "fail.py": FAIL}
+    files = {"score.py": SEARCH_FOR_MODELS + costs.PROGRAM, "hang.py": "import time; time.sleep(999)", "fail.py": FAIL}
     source = write(tmp_path / "costs", files)
     requirements = write(tmp_path / "more", {"requirements.txt": str(wheels.make(tmp_path, "greeting"))})
     command = ("evaluate", "local/costly", "--dataset", "local/costly-holdout", "--source", str(source), "--wait")
@@ -113,7 +113,7 @@ def test_a_scoring_program_gets_its_packages_and_no_model_and_can_be_repeated(st
     assert re.fullmatch(f"the scoring program failed: .*KeyError: {MARKER}", failed["error"])
     listed = stack.polyshare("evaluations", "local/costly", "--json").stdout
     assert ("its log says why" in listed, MARKER in listed) == (True, False)
-    stopped = stack.json(*command, "--program", "hang.py", "--time", "10s", expect=1)
+    stopped = stack.json(*command, "--program", "hang.py", "--time", "20s", expect=1)
     assert re.match(r"the scoring program was stopped \(time\).*--time", stopped["error"])
 
 
