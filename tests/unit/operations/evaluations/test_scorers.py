@@ -10,7 +10,7 @@ from harness.samples.parcels import parcels
 from harness.worlds import retrained
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.scored_models import GOOD_ACCURACY, ROWS, add_bad_model, add_model, add_rows, evaluate
-from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, rebuilt
+from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, World, rebuilt
 from polyshare.api import Score
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
 from polyshare.operations.reading.log import log_piece
@@ -69,7 +69,8 @@ def test_the_hash_covers_all_that_can_change_a_score(world):
         hash_of(first | {"hash": "0" * 64})
 
 
-def test_a_requirement_counts_only_its_own_program_in_its_own_direction(world):
+def test_a_requirement_counts_only_its_own_program_in_its_own_direction(database):
+    world = World(settings={"database": database})
     good, bad, dataset = add_model(world), add_bad_model(world), add_holdout(world)
     promote(world, good)
     require(world, dataset, scorer=scorer(world), where=["cost<=100000"], no_worse=["cost"])
@@ -237,7 +238,8 @@ def test_a_partner_gets_only_the_rounded_scores_that_the_owner_has_named(world):
     assert "fewer labelled rows" in evaluate(world, model, dataset, CAROL).error
 
 
-def test_the_log_needs_the_model_and_the_dataset(world):
+def test_the_log_needs_the_model_and_the_dataset(database):
+    world = World(settings={"database": database})
     dataset = add_holdout(world, visibility="public")
     model = add_model(world, CAROL)
     found = evaluate(world, model, dataset, CAROL, scorer=scorer(world, caller=CAROL))
