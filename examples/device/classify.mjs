@@ -3,7 +3,8 @@ import sharp from "sharp";
 import described from "./current/standalone.json" with { type: "json" };
 
 const { upright } = described.inputs[0];
-const picture = sharp(process.argv[2], { autoOrient: upright, ignoreIcc: true }).flatten(upright && { background: "white" });
+const photo = sharp(process.argv[2], { autoOrient: upright, ignoreIcc: true });
+const picture = photo.flatten(upright && { background: "white" });
 const { data, info } = await picture.removeAlpha().toColourspace("srgb").raw().toBuffer({ resolveWithObject: true });
 
 const session = await InferenceSession.create("current/standalone.onnx");

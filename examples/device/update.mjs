@@ -53,7 +53,8 @@ function madeUp({ name, kind, dtype }, { inputs, shape }) {
   const values = inputs[name];
   if (kind !== "frame") return new Tensor(kind === "number" ? "float64" : "string", values);
   const length = shape.reduce((product, size) => product * size);
-  return new Tensor(dtype, Array.from({ length }, (_, at) => values[at % values.length]), shape);
+  const pixels = Array.from({ length }, (_, at) => values[at % values.length]);
+  return new Tensor(dtype, pixels, shape);
 }
 
 /** Throws unless this machine's runtime gives the expected answers to the made-up inputs. */
