@@ -8,10 +8,10 @@ import pandas as pd
 import pytest
 from PIL import Image
 
+from harness.documentation.devices import download_jar, shell
 from harness.documentation.manual import blocks
 from harness.machines.machine import Machine, wait_until
 from harness.paths import ROOT
-from tests.integration.test_device import download_jar, shell
 
 pytestmark = pytest.mark.timeout(1800)
 
