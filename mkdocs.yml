@@ -26,6 +26,7 @@ nav:
       - docs/tutorials/bucket-to-fleet.md
       - docs/tutorials/model-to-device.md
       - docs/tutorials/photos-to-camera.md
+      - docs/tutorials/detector-to-device.md
       - docs/tutorials/join-a-team.md
       - docs/install.md
       - docs/concepts.md
@@ -37,6 +38,7 @@ nav:
       - docs/preprocessing.md
       - docs/answers.md
       - docs/series.md
+      - docs/detectors.md
       - docs/recipes.md
       - docs/scores.md
       - docs/evaluations.md

@@ -98,6 +98,8 @@ def conform(
         raise Mismatch(f"{folder / DATA} is not the file of its certificate ({known.onnx.data.digest})")
     found, digest = _compared(model, model, known, target, data, cache, limits, progress)
     verdict, reasons = agreement.judge(found.measured, known.most_affected)
+    if verdict == "untested":
+        raise Invalid("the detector finds no object in the images that you can read, so no box can be compared")
     return Conformance(
         outcome="MISMATCH" if verdict == "disagrees" else "MATCH",
         reasons=[_of_two_providers(reason, target.provider.execution) for reason in reasons],

@@ -8,12 +8,14 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
+from zipfile import BadZipFile, ZipFile
 
 import msgspec
 
 from polyshare.errors import Invalid
 from polyshare.hardware.model_folder import companions, rules_of
 from polyshare.hardware.providers import Target
+from polyshare.hardware.workbench import NotRun
 from polyshare.hardware.workbench import Workbench as Workbench  # programs import it from here
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import ignore_log
@@ -80,19 +82,21 @@ def run(
     output: Path | None = None,
     parameters: Mapping[str, str] = {},
     keep: Sequence[str] = (),
+    pictures: Path | None = None,
     limits: Limits = LIMITS,
     progress: Callable[[str], None] = ignore_log,
 ) -> RunResult:
     """Run `model` and save its outputs to `output`, if given, in one of the FORMATS. Raises NotRun.
 
     `parameters` say how to read the inputs (docs/data.md), and `keep` which of their columns the table gets too.
+    The new folder `pictures` gets the images with their boxes or masks.
     """
     from polyshare.sandbox import environment  # late, like `choose`: Windows can't import these
 
     prepared = environment.prepare(environment.resolve(target.provider.environment), cache, progress)
     with Workbench(prepared, limits, target) as bench:
         files = [(one, bench.add(one.path, f"{number}{one.path.suffix}")) for number, one in enumerate(inputs)]
-        asked = request(model, files, output, parameters, keep)
+        asked = request(model, files, output, parameters, keep, pictures)
         progress(f"running on {target.provider.execution}")
         out = bench.run(
             "run.py",
@@ -102,6 +106,8 @@ def run(
         ran = bench.read(out / "ran.json", RunResult)
         if output is not None:
             deliver(bench.collect(out, [asked["output"]]) / asked["output"], output)
+        if pictures is not None:
+            deliver_pictures(bench.collect(out, [asked["pictures"]]) / asked["pictures"], pictures)
     return ran
 
 
@@ -111,6 +117,7 @@ def request(
     output: Path | None,
     parameters: Mapping[str, str],
     keep: Sequence[str],
+    pictures: Path | None,
 ) -> dict[str, Any]:
     """The request to polyshare.toolkit.inference.running. `files` are the inputs, with the paths that it can open."""
     saved = ""
@@ -125,6 +132,7 @@ def request(
         "parameters": dict(parameters),
         "keep": list(keep),
         "output": saved,
+        "pictures": "pictures.zip" if pictures else "",
     }
 
 
@@ -132,6 +140,19 @@ def deliver(file: Path, output: Path) -> None:
     """Move a file to another file system, where it appears whole or not at all."""
     with tempfile.TemporaryDirectory(prefix=".polyshare-", dir=output.absolute().parent) as beside:
         Path(shutil.move(file, beside)).replace(output)
+
+
+def deliver_pictures(archive: Path, folder: Path) -> None:
+    """Unpack an untrusted archive as a new folder, which appears whole or not at all. Raises NotRun."""
+    with tempfile.TemporaryDirectory(prefix=".polyshare-", dir=folder.absolute().parent) as beside:
+        try:
+            with ZipFile(archive) as pictures:
+                if sum(one.file_size for one in pictures.infolist()) > archive.stat().st_size:
+                    raise BadZipFile("it is compressed")
+                pictures.extractall(Path(beside, "pictures"))
+        except BadZipFile as error:
+            raise NotRun(f"the run left no usable pictures: {error}") from error
+        Path(beside, "pictures").rename(folder)
 
 
 def limits_for(model: Path) -> Limits:

@@ -12,7 +12,7 @@ from polyshare.advice.installing import install_extra
 from polyshare.domain import decoding
 from polyshare.errors import Unavailable
 from polyshare.hardware.providers import Target
-from polyshare.hardware.run import InputPath, RunResult, deliver, request
+from polyshare.hardware.run import InputPath, RunResult, deliver, deliver_pictures, request
 from polyshare.hardware.workbench import NotRun
 from polyshare.sandbox.run import Overloaded
 
@@ -43,13 +43,14 @@ def run(
     output: Path | None = None,
     parameters: Mapping[str, str] = {},
     keep: Sequence[str] = (),
+    pictures: Path | None = None,
 ) -> RunResult:
     """Like hardware.run.run, with this Python's own ONNX Runtime and without limits. Raises NotRun."""
     if missing := [name for name in ("numpy", "pyarrow", "onnxruntime") if importlib.util.find_spec(name) is None]:
         raise Unavailable(f"without a sandbox, run needs {', '.join(missing)}: {install_extra('predict')}")
     from polyshare.toolkit.inference import Refused, running, session
 
-    asked = request(model, [(one, str(one.path)) for one in inputs], output, parameters, keep)
+    asked = request(model, [(one, str(one.path)) for one in inputs], output, parameters, keep, pictures)
     where = session.ProviderChoice(target.provider.execution, target.options, target.allow_cpu)
     # After an error, ONNX Runtime still has its empty profile open, which Windows then can't delete.
     with tempfile.TemporaryDirectory(prefix="polyshare-run-", ignore_cleanup_errors=True) as name:
@@ -59,4 +60,6 @@ def run(
             raise NotRun(str(error)) from error
         if output is not None:
             deliver(Path(name, asked["output"]), output)
+        if pictures is not None:
+            deliver_pictures(Path(name, asked["pictures"]), pictures)
     return decoding.convert(found, RunResult)

@@ -105,7 +105,7 @@ class Workbench:
     def collect(self, out: Path, names: Sequence[str]) -> Path:
         """Copy output files of a program to a trusted folder."""
         collected = self._work / f"collected-{out.name}"
-        collected.mkdir()
+        collected.mkdir(exist_ok=True)
         for name in names:
             try:
                 untrusted_files.copy(out / name, collected / name, MAX_ARRAYS)

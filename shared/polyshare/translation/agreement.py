@@ -13,11 +13,13 @@ from polyshare.errors import Invalid
 
 # `agrees_on_generated_inputs`: nothing is known of the values that the model is used on.
 # `approximates`: a model in float16 or int8, whose loss is measured.
-Verdict = Literal["agrees", "agrees_except", "agrees_on_generated_inputs", "approximates", "disagrees"]
+# `untested`: a detector that found no object in a real image.
+Verdict = Literal["agrees", "agrees_except", "agrees_on_generated_inputs", "approximates", "untested", "disagrees"]
 
 JUDGED = (
     "test",
     "file",
+    "resized",
     "random",
     "edge",
     "branch",
@@ -54,6 +56,8 @@ TOLERANCES: Mapping[str, Tolerance] = {
 SPECTRUM_TOLERANCES: Mapping[str, Tolerance] = {**TOLERANCES, "float32": Tolerance(absolute=2e-3, relative=1e-4)}
 REPEATED = "when they are repeated: it depends on chance, the time or earlier calls"
 REGROUPED = "in a larger batch: it depends on the number of rows, or on other rows"
+_ONE_SIZE = 'State its only size in a --signature such as {"image": [{"size": [480, 640]}, {"divide": 255}]}'
+_WITH_OBJECTS = "Translate again with --example FOLDER, whose images contain objects"
 MOST_TIED = 0.1  # share of test and random rows whose label differs because the native scores are tied
 MAX_AFFECTED = 0.001  # share of inputs where a discontinuous model may land on the other side of a jump
 
@@ -134,7 +138,7 @@ class Loss(msgspec.Struct, frozen=True):
 
     output: str
     rows: int
-    labels: int  # one for each row or token; 0 if the output has no classes
+    labels: int  # one for each row, token or pixel; 0 if the output has no classes
     labels_changed: int
     relative_error: float | None  # |onnx − native| / |native| in the Euclidean norm, over all rows
     cosine: float | None  # the mean over the rows
@@ -149,6 +153,14 @@ class Loss(msgspec.Struct, frozen=True):
         return f"the relative error of {self.output!r} on {self.rows} real rows; cosine {self.cosine or 0:.4f}"
 
 
+class ComparedBoxes(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The boxes of both models together (polyshare.toolkit.programs.box_sets)."""
+
+    same: int
+    tied: int
+    other: int
+
+
 class Measured(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The gate's measures over all rounds of inputs."""
 
@@ -160,6 +172,7 @@ class Measured(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     stability: Stability = Stability(0, 0, 0)
     differing: list[str] = []  # some inputs without agreement, by their place
     losses: list[Loss] = []
+    boxes: dict[str, ComparedBoxes] | None = None  # of a detector, by origin
 
 
 class Bound(msgspec.Struct, frozen=True):
@@ -175,6 +188,8 @@ class Bound(msgspec.Struct, frozen=True):
 
 def judge(measured: Measured, most_affected: float) -> tuple[Verdict, list[str]]:
     """The verdict, and the reasons for it if the translation does not agree everywhere."""
+    if measured.boxes is not None:
+        return _judge_boxes(measured, measured.boxes)
     reasons = _unanswered(measured)
     excepted: list[str] = []
     continuous_scores = any(output.has_continuous_scores for output in measured.outputs)
@@ -220,7 +235,27 @@ def judge_loss(measured: Measured, max_loss: float | None) -> tuple[Verdict, lis
     return "approximates", [f"the loss is {worst.share:.3g} ({worst})"]
 
 
-def _unanswered(measured: Measured) -> list[str]:
+def _judge_boxes(measured: Measured, boxes: Mapping[str, ComparedBoxes]) -> tuple[Verdict, list[str]]:
+    reasons = _unanswered(measured, least=1)
+    by_origin = measured.outputs[0].by_origin
+    wrong = {origin: one for origin, one in by_origin.items() if one.rows_outside}
+    if wrong and "test" in by_origin.keys() - wrong.keys():
+        reasons.append(f"the boxes differ on {_rows_outside(wrong)} of other sizes than the registered. {_ONE_SIZE}")
+    elif wrong:
+        reasons.append(f"the boxes differ on {_rows_outside(by_origin)}")
+    if reasons:
+        return "disagrees", reasons
+    real = [boxes[origin] for origin in ("test", "resized") if origin in boxes]
+    if not real or not all(one.same for one in real):
+        tied = ", apart from boxes with equal scores" if any(one.tied for one in real) else ""
+        return "untested", [f"no object was found in real images{tied}, so no box was compared. {_WITH_OBJECTS}"]
+    if different := sum(one.tied + one.other for one in boxes.values()):
+        total = different + sum(one.same for one in boxes.values())
+        return "agrees_except", [f"{different} of {total} boxes differ, where scores are nearly equal"]
+    return "agrees", []
+
+
+def _unanswered(measured: Measured, least: int = MIN_ROWS) -> list[str]:
     reasons: list[str] = []
     compared = 0
     for origin, one in measured.answered.items():
@@ -230,8 +265,8 @@ def _unanswered(measured: Measured) -> list[str]:
                 reasons.append(f"ONNX Runtime failed on {one.onnx_failed} of {one.rows} {origin} rows")
             if one.native_refused and origin in ("test", "file", "random", "edge", "again"):
                 reasons.append(f"the native model refused {one.native_refused} of {one.rows} {origin} rows")
-    if compared < MIN_ROWS:
-        reasons.append(f"only {compared} rows were answered by both: at least {MIN_ROWS} are needed")
+    if compared < least:
+        reasons.append(f"only {compared} rows were answered by both: at least {least} are needed")
     return reasons
 
 

@@ -12,7 +12,7 @@ from polyshare.domain import decoding
 from polyshare.domain.notebook_tables import table
 from polyshare.domain.sizes import show_bytes
 from polyshare.toolkit.rules import Rules
-from polyshare.translation.agreement import Answered, Bound, Loss, Output, Tolerance, Verdict
+from polyshare.translation.agreement import Answered, Bound, ComparedBoxes, Loss, Output, Tolerance, Verdict
 
 # The limits that every certificate states. docs/agreement.md explains them.
 LIMITS = (
@@ -29,6 +29,8 @@ UNTESTED = "Some comparisons in the graph had the same outcome on all inputs, so
 SHARED_SCALE = "The loss is measured one row at a time. Rows of a batch share their scales, which changes the answers."
 WIDENED = "The model uses {}. It was widened, so both models computed in float32."
 BATCHWISE = "The model's answer to a row depends on the rest of its batch; so does the translation's."
+
+Schema = Literal["polyshare/agreement/3", "polyshare/agreement/4", "polyshare/agreement/5"]
 
 
 class File(msgspec.Struct, frozen=True):
@@ -204,6 +206,7 @@ class ImageStep(msgspec.Struct, frozen=True, omit_defaults=True, forbid_unknown_
     resize: Annotated[list[_Side], msgspec.Meta(max_length=2)] = []  # height and width, or the shorter side
     # Of `resize`: a filter of Pillow, or `linear`, which is bilinear without antialiasing.
     filter: Literal["bilinear", "bicubic", "nearest", "lanczos", "box", "hamming", "linear"] = "bilinear"
+    letterbox: tuple[_Side, _Side] | None = None  # the height and width of a grey image, into which it is fitted
     crop: tuple[_Side, _Side] | None = None  # the height and width of the centre
     pad: tuple[_Border, _Border, _Border, _Border] | None = None  # black: left, top, right and bottom
     grey: Literal[1, 3] | None = None  # the number of channels
@@ -262,6 +265,29 @@ class Alarm(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     error: Literal["mse", "rmse", "sse", "norm", "mae", "sae", "max"]  # see polyshare.toolkit.programs.reconstruction
     threshold: _Positive
+
+
+class Boxes(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """How a detector's outputs become boxes (polyshare.toolkit.programs.translators.networks.box_steps)."""
+
+    layout: Literal["torchvision", "yolov5", "yolov8", "yolov10"] = "torchvision"
+    min_score: Annotated[float, msgspec.Meta(ge=0, lt=1)] | None = None  # null: the layout's usual one
+    max_overlap: Annotated[float, msgspec.Meta(gt=0, le=1)] | None = None  # likewise; intersection over union
+
+    def __post_init__(self) -> None:
+        if self.max_overlap and self.layout not in ("yolov5", "yolov8"):
+            raise ValueError(f'a model with the layout {self.layout} suppresses overlaps itself: remove "max_overlap"')
+
+
+class Mask(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """How a segmenter's first output, which covers its whole input, becomes a class for each pixel of a frame."""
+
+    rule: Literal["argmax", "above", "values"]  # the highest score, 1 above the threshold, or the output's own numbers
+    threshold: float | None = None  # in the units of the output: 0 for logits is the same as 0.5 for probabilities
+
+    def __post_init__(self) -> None:
+        if (self.rule == "above") != (self.threshold is not None):
+            raise ValueError('the rule "above", and only that, needs a "threshold"')
 
 
 class Rounding(msgspec.Struct, frozen=True):
@@ -393,8 +419,8 @@ class Certificate(msgspec.Struct, frozen=True):
     reasons: list[str]
     limits: list[str]
     first_disagreement: Disagreement | None = None  # if it could be located
-    # Only a model of windows has schema 4, so that clients which can't cut windows refuse it.
-    schema: Literal["polyshare/agreement/3", "polyshare/agreement/4"] = "polyshare/agreement/3"
+    # Only a model of windows has schema 4, and one of boxes or a mask 5, so that clients without those steps refuse it.
+    schema: Schema = "polyshare/agreement/3"
     classes: list[str | int | float] = []  # in the order of the model's scores
     processing: Processing | None = None
     reduction: Reduction | None = None
@@ -403,6 +429,9 @@ class Certificate(msgspec.Struct, frozen=True):
     answers: Answers | UnsetType = UNSET  # earlier releases did not state it
     standalone: Standalone | UnsetType = UNSET  # likewise
     alarm: Alarm | UnsetType = UNSET
+    boxes: Boxes | UnsetType = UNSET
+    compared_boxes: dict[str, ComparedBoxes] | UnsetType = UNSET  # by the origin of the images
+    mask: Mask | UnsetType = UNSET
 
     def rules(self) -> Rules:
         """How files become the model's inputs (polyshare.toolkit.data.inputs), and what its scores stand for."""
@@ -426,6 +455,8 @@ class Certificate(msgspec.Struct, frozen=True):
             "refuses_nan": self.inputs.needs_values(),
             "classes": self._typed_classes(),
             "has_alarm": bool(self.alarm),
+            "boxes": msgspec.to_builtins(self.boxes or None),
+            "mask": msgspec.to_builtins(self.mask or None),
             "positive_class": self.positive_class or None,
             "processing": msgspec.to_builtins(self.processing),
             "preprocessing": msgspec.to_builtins(self.preprocessing),

@@ -47,6 +47,7 @@ def description_of(document: Certificate) -> dict[str, Any]:
         "series": inputs.series,
         "image": inputs.image,
         "sound": inputs.sound,
+        "mask": document.mask,
     }
     if inputs.window:
         stated |= {"window": inputs.window, "columns": [feature.column for feature in inputs.encoding]}

@@ -113,13 +113,22 @@ def certificate_of(
         reasons=reasons,
         limits=[*_limits(facts, measured), *_own_limits(converted)],
         first_disagreement=results.first,
-        schema="polyshare/agreement/4" if results.native.signature.window else "polyshare/agreement/3",
+        schema=_schema(results.native),
         classes=list(converted.classes),
         processing=converted.processing,
         reduction=reduction,
         positive_class=msgspec.UNSET if positive is None else str(positive),
         alarm=results.native.signature.alarm or (certified.alarm if certified else msgspec.UNSET),
+        boxes=results.native.boxes or msgspec.UNSET,
+        compared_boxes=measured.boxes or msgspec.UNSET,
+        mask=results.native.signature.mask or msgspec.UNSET,
     )
+
+
+def _schema(native: model_search.NativeModel) -> certificate.Schema:
+    if native.boxes or native.signature.mask:
+        return "polyshare/agreement/5"
+    return "polyshare/agreement/4" if native.signature.window else "polyshare/agreement/3"
 
 
 def _final_verdict(judged: tuple[agreement.Verdict, list[str]], facts: Facts) -> tuple[agreement.Verdict, list[str]]:
@@ -127,7 +136,7 @@ def _final_verdict(judged: tuple[agreement.Verdict, list[str]], facts: Facts) ->
     verdict, reasons = judged
     if not facts.canonical_again:
         return "disagrees", ["the canonical form of the file is not stable: please report it", *reasons]
-    if verdict != "disagrees" and facts.basis == "none":
+    if verdict not in ("disagrees", "untested") and facts.basis == "none":
         return "agrees_on_generated_inputs", reasons
     return judged
 

@@ -72,6 +72,9 @@ class Evidence:
             return Answers("target", "in the target's units; not checked on examples", live=live)
         if self.native.signature.alarm:
             return Answers("own", "the described error and alarm; not checked on examples", live=live)
+        if self.native.boxes or self.native.signature.mask:
+            found = "boxes" if self.native.boxes else "a mask"
+            return Answers("own", f"{found} in the image's pixels; not checked on examples", live=live)
         return Answers("own", "the model's own outputs; not checked on examples", live=live)
 
     def missing_steps(self) -> list[str]:

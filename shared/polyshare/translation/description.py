@@ -10,17 +10,19 @@ from typing import Annotated, Any, Literal, get_args, get_type_hints
 import msgspec
 
 from polyshare.domain import decoding
-from polyshare.translation.certificate import Alarm, Feature, ImageStep, Reading, Series, Sound, Window
+from polyshare.translation.certificate import Alarm, Boxes, Feature, ImageStep, Mask, Reading, Series, Sound, Window
 
 OF_TABLES = ("key", "columns", "steps", "sparse", "labels")  # the fields that the translators of tables rely on
 # Only some translators read these, so older descriptions can have them in any form.
 _OPTIONAL = (
     *OF_TABLES, "classes", "outputs", "source", "class", "arguments", "function", "parameters", "config", "skeleton",
-    "framework_version", "network", "rounds", "missing", "threshold", "alarm", "sound",
+    "framework_version", "network", "rounds", "missing", "threshold", "alarm", "sound", "boxes", "mask",
 )  # fmt: skip
 
-AFTER_THE_MODEL = ("labels", "classes", "answer_scale", "threshold", "alarm")  # lead from its outputs to the answers
-_ONLY_VALID = ("rounds", "missing", "threshold", "alarm")  # a translator gets them only if they are valid
+# These lead from a model's outputs to the answers.
+AFTER_THE_MODEL = ("labels", "classes", "answer_scale", "threshold", "alarm", "boxes", "mask")
+_ONLY_VALID = ("rounds", "missing", "threshold", "alarm", "boxes", "mask")  # a translator gets only valid ones
+_EXAMPLES = {"sound": '{"rate": 16000, "pad": true}', "boxes": '{"layout": "yolov8"}', "mask": '{"rule": "argmax"}'}
 ALARM = '{"error": "mse", "threshold": 0.25}'  # for messages
 _ERRORS = get_args(get_type_hints(Alarm)["error"])
 _MISSPELT = 0.8  # the least similarity of an unknown field to a known one
@@ -104,6 +106,8 @@ class Description(msgspec.Struct, frozen=True):
     answer_scale: Scale | None = None
     threshold: Annotated[float, msgspec.Meta(gt=0, lt=1)] | None = None  # the least probability of the second class
     alarm: Alarm | None = None
+    boxes: Boxes | None = None
+    mask: Mask | None = None
     sparse: bool | None = None
     rounds: _Size | None = None  # with which XGBoost answers
     missing: float | None = None  # the number that XGBoost takes for a missing value
@@ -130,6 +134,8 @@ class Description(msgspec.Struct, frozen=True):
                 'an "alarm" has its own threshold, and compares the model\'s own outputs with its inputs: remove '
                 '"threshold" and "answer_scale"'
             )
+        if sum(map(bool, (self.boxes, self.mask, self.threshold, self.alarm))) > 1:
+            raise ValueError('a model has only one of "boxes", "mask", "threshold" and "alarm"')
         kinds = set(map(type, self.labels or ()))
         if len(kinds) > 1 and kinds != {int, float}:
             raise ValueError('"labels" must be only texts, only numbers or only booleans')
@@ -170,6 +176,8 @@ class Signature(Description, frozen=True):
         """The document. A translator takes a window for one row, whose values have no names."""
         ignored = {"window", *self.problems.keys() & _ONLY_VALID}
         stated = {name: value for name, value in self.stated.items() if name not in ignored}
+        if self.boxes:
+            stated["boxes"] = msgspec.to_builtins(self.boxes)  # with its layout
         if self.window:
             del stated["columns"]
             stated["window_values"] = self.window.rows * len(self.column_names)
@@ -209,8 +217,8 @@ class Signature(Description, frozen=True):
         invalid = ['"threshold" must be a probability between 0 and 1'] if "threshold" in self.problems else []
         if "alarm" in self.problems:
             invalid.append(f'"alarm" must be like {ALARM}, with an error among {", ".join(_ERRORS)}')
-        if "sound" in self.problems:
-            invalid.append(f'"sound" must be like {{"rate": 16000, "pad": true}}: {self.problems["sound"]}')
+        for field in sorted(_EXAMPLES.keys() & self.problems.keys()):
+            invalid.append(f'"{field}" must be like {_EXAMPLES[field]}: {self.problems[field]}')
         return [*_unknown(misspelt, Description), *invalid]
 
 

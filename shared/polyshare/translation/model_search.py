@@ -22,7 +22,7 @@ from polyshare.toolkit.model_files import content, formats
 from polyshare.toolkit.model_files.thresholds import SET_ASIDE, thresholds_in
 from polyshare.toolkit.pickled import versions
 from polyshare.translation import certified_folder, description, mlmodel, observed
-from polyshare.translation.certificate import Certificate
+from polyshare.translation.certificate import Boxes, Certificate
 from polyshare.translation.description import AFTER_THE_MODEL, Signature
 from polyshare.translation.observed import ObservedModel
 from polyshare.translation.recognition import pretrained, sklearn
@@ -49,6 +49,11 @@ class NativeModel:
     is_checkpoint: bool = False  # whether the user chose another state of the default model
     is_key_stated: bool = False  # whether the user chose among the models in the file
     certified: Certificate | None = None  # if the model is an imported translation
+
+    @property
+    def boxes(self) -> Boxes | None:
+        """An imported translation has its steps in its file already, so only its certificate states them."""
+        return self.signature.boxes or (self.certified and self.certified.boxes) or None
 
     @property
     def framework(self) -> str:
@@ -114,6 +119,8 @@ def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | N
 def with_own_outputs(native: NativeModel) -> NativeModel:
     """A model without any step after it."""
     stated = {name: value for name, value in native.signature.stated.items() if name not in AFTER_THE_MODEL}
+    if native.signature.boxes and native.signature.boxes.layout == "torchvision":  # its own outputs are boxes
+        stated["boxes"] = {"layout": "torchvision"}
     own = native.observed and msgspec.structs.replace(native.observed, target=None)
     return replace(native, signature=checked(stated, native.signature.origin), observed=own)
 

@@ -24,6 +24,7 @@ from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Prepared
 from polyshare.toolkit.model_files import content, formats
 from polyshare.toolkit.reports import Topic, counted
+from polyshare.toolkit.rules import takes_images
 from polyshare.translation import (
     agreement,
     answers,
@@ -90,6 +91,8 @@ def translate(
     native = find(model, options.file, options.signature)
     if options.own_outputs:
         native = model_search.with_own_outputs(native)
+    if native.boxes and options.reduced:
+        raise Invalid(f"the loss of a detector in {options.reduced} can't be measured: translate without --dtype")
     if not options.example and not preprocessing.takes_registered_rows(native):
         data = None
     environments = prepare(native.translator.environment), prepare(translators.GATE)
@@ -195,7 +198,7 @@ def _with_checked_answers(
 
     rules = runs.write("rules.json", document.rules() | {"preprocessing": None})  # the rows count as declared
     stated = described.for_translator()
-    steps = json.dumps({name: stated.get(name) for name in ("answer_scale", "threshold", "alarm")})
+    steps = json.dumps({name: stated.get(name) for name in ("answer_scale", "threshold", "alarm", "boxes")})
     charset = options.charset if has_users_examples else None  # a program writes its examples in Unicode
     paths = {"model": result, "rules": rules, "examples": examples, "live": live}
     found = runs.check_answers(paths, {"charset": charset, "steps": steps}, answers.Results)
@@ -306,6 +309,8 @@ def _convert(runs: Runs, options: ConversionOptions, dtype: str | None, attempt:
 def _described(converted: certify.Converted, runs: Runs) -> certify.Converted:
     """A converter's signature, with the parts of the model's description that are the same for all frameworks."""
     described = runs.native.signature
+    if (described.boxes or described.mask) and (converted.processing or not takes_images(converted.inputs)):
+        raise TranslationFailed('"boxes" and "mask" need a network of your own whose only input is a batch of images')
     if converted.processing:
         files = sorted(path.name for path in runs.processor.iterdir())
         length = min(converted.processing.max_length, described.max_length or converted.processing.max_length)
@@ -354,6 +359,8 @@ def _pass(
     document["targets"] = described.targets
     document["encoding"] = converted.encoding(runs.native)
     document["image"] = described.image
+    document["boxes"] = runs.native.boxes
+    document["mask"] = described.mask
     document["sound"] = described.sound
     document["window"] = described.window
     document["series"] = described.series

@@ -65,6 +65,8 @@ def _by_name(certificate: Certificate) -> dict[str, _Needed]:
 
 
 def _outputs(certificate: Certificate) -> list[str]:
+    if certificate.mask:
+        return ["mask"]
     return [*(output.name for output in certificate.outputs), *certificate.inputs.targets]
 
 

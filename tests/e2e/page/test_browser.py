@@ -14,12 +14,13 @@ from urllib.parse import urljoin
 import numpy as np
 import pandas as pd
 import pytest
+from PIL import Image
 from playwright.sync_api import Browser, Page, expect
 
 from harness.machines.machine import Machine
 from harness.paths import ROOT
 from harness.predictions.models import Readings, certify
-from harness.samples import pictures
+from harness.samples import finders, pictures
 from harness.samples.echo_model import weighted_model
 from harness.samples.measurements import csv, meter, notes
 from harness.samples.parcels import from_german_excel, parcels, text
@@ -549,6 +550,33 @@ def test_a_picture_gets_the_answer_of_run(machine: Machine, page: Page) -> None:
         assert shown == pytest.approx(expected["logits"][0], abs=0.005)
         expect(page.get_by_role("table", name="probabilities")).to_be_visible()
         page.reload()
+
+
+@pytest.mark.in_ci("yolov8")
+@pytest.mark.parametrize(
+    ("kind", "step", "row"),
+    [
+        pytest.param(
+            "yolov8", {"boxes": {"layout": "yolov8", "min_score": 0.9}}, "blue 1.000 16, 64, 64, 112", id="yolov8"
+        ),
+        pytest.param("halved", {"mask": {"rule": "argmax"}, "classes": ["r", "g", "b"]}, "b 2", id="mask"),
+    ],
+)
+def test_boxes_and_masks_are_drawn(machine: Machine, page: Page, kind, step, row) -> None:
+    finders.save(machine.home / kind, kind, {"image": finders.LETTERBOX, **step})
+    machine.polyshare("model", "import", kind, "--name", kind)
+    machine.polyshare("translate", f"local/{kind}", "--wait")
+    photo = Image.new("RGB", (64, 128), (128, 127, 127))
+    photo.paste("blue", (16, 64, 64, 112))
+    photo.save(machine.home / "square.png")
+    open_asset(page, f"local/{kind}")
+    page.get_by_role("link", name="Try it in this browser").click()
+    page.get_by_label("Image", exact=True).set_input_files(machine.home / "square.png")
+    expect(page.get_by_role("row", name=row)).to_be_visible()
+    read = "(canvas, [x, y]) => [...canvas.getContext('2d').getImageData(x, y, 1, 1).data.slice(0, 3)]"
+    canvas = page.get_by_role("img", name="The image with the model's answer")
+    assert canvas.evaluate(read, [40, 111]) != [0, 0, 255]
+    assert canvas.evaluate(read, [40, 20]) == [128, 127, 127]
 
 
 @pytest.mark.exhaustive

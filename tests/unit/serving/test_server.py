@@ -207,6 +207,21 @@ def test_image_is_a_body_or_a_binary_input(tmp_path):
     assert answer.json()["outputs"][0]["data"] == red
 
 
+def test_a_mask_has_the_size_of_its_image_in_both_protocols(tmp_path):
+    rules = {"image": [{"resize": [2, 2]}], "mask": {"rule": "argmax"}}
+    model = as_model(Predictor(echo_model(tmp_path / "model.onnx", X=("float32", 3, 2, 2)), rules))
+    Image.new("RGB", (3, 1), "blue").save(file := io.BytesIO(), "PNG")
+    image = file.getvalue()
+    answer = call(model, "/predict", content=image, headers={"content-type": "image/png"})
+    assert answer.json()["predictions"] == [{"mask": [[2, 2, 2]]}]
+
+    binary = len(image).to_bytes(4, "little") + image
+    tensor = {"name": "image", "datatype": "BYTES", "shape": [1], "parameters": {"binary_data_size": len(binary)}}
+    header = json.dumps({"inputs": [tensor]}).encode()
+    answer = call(model, INFER, content=header + binary, headers={"inference-header-content-length": str(len(header))})
+    assert answer.json()["outputs"] == [{"name": "mask", "datatype": "INT32", "shape": [1, 1, 3], "data": [2, 2, 2]}]
+
+
 def test_too_many_rows_are_refused_before_any_is_read(tmp_path):
     model = as_model(Predictor(echo_model(tmp_path / "model.onnx", heat=("float64", 1)), {}))
     cells = ["1"] * MOST_ROWS

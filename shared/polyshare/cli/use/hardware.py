@@ -112,6 +112,12 @@ def _on_hardware(command: Callable[..., int | None]) -> Callable[..., int | None
     help="Save the outputs as a table (.csv, .json, .jsonl, .parquet) or as arrays (.npz).",
 )
 @click.option("--keep", multiple=True, metavar="COLUMNS", help="Copy these columns of the input, such as id,name.")
+@click.option(
+    "--pictures",
+    type=click.Path(path_type=Path),
+    metavar="FOLDER",
+    help="Save the images with their boxes or masks drawn on them in this new folder.",
+)
 @click.option("--nodes", is_flag=True, help="Show where the nodes ran, and the device.")
 @ALLOW_REVOKED
 @with_json
@@ -123,6 +129,7 @@ def run(
     parameters: tuple[str, ...],
     output: Path | None,
     keep: tuple[str, ...],
+    pictures: Path | None,
     nodes: bool,
     allow_revoked: bool,
     target: Target,
@@ -139,10 +146,8 @@ def run(
     from polyshare.hardware.run import run as run_model
 
     files = [_input_file(text) for text in inputs]
-    if output is not None and output.exists():
-        raise Invalid(f"{output} exists: name another file for --output, or remove it")
-    if output is not None and not output.absolute().parent.is_dir():
-        raise Invalid(f"there is no folder {output.parent} for --output")
+    _check_new(output, "file", "--output")
+    _check_new(pictures, "folder", "--pictures")
     if output is not None and output.suffix.lower() not in FORMATS:
         raise Invalid(f"--output can't write the format of {output.name}: use {', '.join(FORMATS)}")
     stated = {name.strip(): value for name, _, value in (text.partition("=") for text in parameters)}
@@ -154,7 +159,9 @@ def run(
     with _onnx(out, model, allow_revoked, no_sandbox) as path:
         if no_sandbox:
             echo(f"there is no sandbox ({no_sandbox}): the translation runs in this process, without limits", err=True)
-            ran = unsandboxed.run(path, files, target, output=output, parameters=stated, keep=columns)
+            ran = unsandboxed.run(
+                path, files, target, output=output, parameters=stated, keep=columns, pictures=pictures
+            )
         else:
             with out.steps() as report:
                 ran = run_model(
@@ -165,6 +172,7 @@ def run(
                     output=output,
                     parameters=stated,
                     keep=columns,
+                    pictures=pictures,
                     limits=limits(path),
                     progress=report,
                 )
@@ -173,8 +181,8 @@ def run(
     def print_text() -> None:
         _print_predictions(ran, is_saved=output is not None)
         _print_hardware(ran, target, hardware, nodes=nodes)
-        if output is not None:
-            echo(f"{style('saved', fg='green', bold=True)} {output}")
+        for saved in filter(None, (output, pictures)):
+            echo(f"{style('saved', fg='green', bold=True)} {saved}")
 
     out.answer({"provider": target.provider.execution, "hardware": hardware, "ran": ran}, print_text)
 
@@ -229,6 +237,13 @@ def conform(
 
     out.answer({"found": found, "statement": statement, "attestation": made}, print_text)
     return 0 if found.outcome == "MATCH" else 1
+
+
+def _check_new(path: Path | None, kind: str, option: str) -> None:
+    if path is not None and path.exists():
+        raise Invalid(f"{path} exists: name another {kind} for {option}, or remove it")
+    if path is not None and not path.absolute().parent.is_dir():
+        raise Invalid(f"there is no folder {path.parent} for {option}")
 
 
 def _runnable(client: Client, ref: str) -> AssetDocument:

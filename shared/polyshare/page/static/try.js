@@ -1,5 +1,6 @@
 // Runs an ONNX model in the browser, on a row of a table, a picture, or values that somebody types.
 import { formOf, make, readNumber } from "./fields.js";
+import { showObjects } from "./objects.js";
 import * as ort from "./onnxruntime.mjs";
 
 const root = document.getElementById("trial");
@@ -240,9 +241,11 @@ const show = (own, output) => {
 
 let session, entry;
 const answer = async () => {
-  const answers = await session.run(await entry.feeds());
+  const feeds = await entry.feeds();
+  const answers = await session.run(feeds);
   if (standalone && answers[standalone.refused].data[0]) throw new Error(await entry.refusal());
   if (Object.values(answers).some(({ data }) => data.some(Number.isNaN))) throw new Error("The model answers with NaN: a value is missing or too large.");
+  if (standalone?.finds) return showObjects(feeds.frame, answers, standalone);
   return session.outputNames.filter((name) => name !== standalone?.refused).map((name) => show(name, answers[name]));
 };
 

@@ -18,7 +18,7 @@ from polyshare.errors import Invalid, NotFound, PolyshareError
 from polyshare.serving.model import Model
 from polyshare.serving.server import tensors
 from polyshare.serving.server.call import ModelCall, as_json, for_http, read_json, sent_columns, stated_charset
-from polyshare.toolkit.inference import Tensor, decode_text
+from polyshare.toolkit.inference import Refused, Tensor, decode_text
 from polyshare.toolkit.rules import PARAMETERS
 from polyshare.web.problems import retry_headers
 
@@ -79,7 +79,11 @@ def infer(call: ModelCall) -> Response:
     parameters = {"contract": model.contract, "translation": model.translation}
     if answers.notices:
         parameters["notices"] = "\n".join(map(for_http, answers.notices))
-    outputs = [tensors.write(one, answers.outputs[one]) for one in dict.fromkeys(wanted)]
+    try:
+        found = answers.tensors()
+    except Refused as error:
+        raise Invalid(str(error)) from error
+    outputs = [tensors.write(one, found[one]) for one in dict.fromkeys(wanted)]
     identity = {"model_name": name, "model_version": version, "id": asked.id or ""}
     return as_json({**identity, "parameters": parameters, "outputs": outputs})
 

@@ -16,6 +16,7 @@ from polyshare.toolkit.data import encoding, text_inputs
 from polyshare.toolkit.data.cells import numbers
 from polyshare.toolkit.data.converters import Reading
 from polyshare.toolkit.data.encoding import Encoder
+from polyshare.toolkit.data.frames import Frame
 from polyshare.toolkit.data.names import is_placeholder
 from polyshare.toolkit.data.object_rows import ObjectRows, Rows
 from polyshare.toolkit.data.options import ALL, Options
@@ -41,6 +42,7 @@ class Values:
     arrays: dict[str, np.ndarray]
     table: Rows | None = None
     columns: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    frame: Frame | None = None  # if they are the pixels of one image file
 
     def gap(self, row: int, file: str) -> str | None:
         """The place of a row's first value that is missing or infinite."""

@@ -28,7 +28,8 @@ class ImagePlan:
         shape = [size if isinstance(size, int) else None for size in wanted["shape"][1:]]
         order = [{"order": "bgr"}] if wanted.get("order") == "bgr" and not any("order" in one for one in steps) else []
         if steps:
-            return cls([*order, *steps], shape)
+            is_upright = any("letterbox" in step for step in steps)  # YOLO reads with OpenCV, which turns images
+            return cls([*order, *steps], shape, is_upright)
         if (bounds := _range_of(wanted)) is None:
             return None
         low, high = bounds

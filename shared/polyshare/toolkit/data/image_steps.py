@@ -7,24 +7,27 @@ from collections.abc import Sequence
 import numpy as np
 from PIL import Image
 
-from polyshare.toolkit.data import image_plan
+from polyshare.toolkit.data import frames, image_plan
 from polyshare.toolkit.data.files import images
 from polyshare.toolkit.data.files.sources import Source, naming
+from polyshare.toolkit.data.frames import Frame
 from polyshare.toolkit.data.image_plan import ImagePlan, Step
 from polyshare.toolkit.data.report import Unreadable
 
 MAX_PIXELS = 50_000_000  # after a step; a thin image grows when its short side is resized
 LUMA = np.array([0.2989, 0.587, 0.114], np.float32)  # of floats; Pillow has its own for bytes
 PER_BYTE = np.float32(image_plan.DEEP / image_plan.BYTE)
+LETTERBOX_GREY = 114
 _STATE = 'If your program treats all sizes alike, state its steps in the field "image" of a description'
 
 # Copying a large image into an array takes as long as resizing it, so it stays in Pillow until a step needs numpy.
 Pixels = Image.Image | np.ndarray  # an array is (height, width, channels), in uint8 or float32
 
 
-def read(source: Source, plan: ImagePlan) -> np.ndarray:
-    """An image as one row of the input. Raises Unreadable."""
-    return prepared(images.read(source, as_stored=not plan.is_upright), source.name, plan)
+def read(source: Source, plan: ImagePlan) -> tuple[np.ndarray, Frame]:
+    """An image as one row of the input, and its place in that row. Raises Unreadable."""
+    image = images.read(source, as_stored=not plan.is_upright)
+    return prepared(image, source.name, plan), Frame.after(plan, _size(image), source)
 
 
 def prepared(image: Image.Image, name: str, plan: ImagePlan) -> np.ndarray:
@@ -60,6 +63,8 @@ def _first_pixels(image: Image.Image, plan: ImagePlan) -> Pixels:
 def _applied(step: Step, pixels: Pixels) -> Pixels:
     if "resize" in step:
         return _resized(pixels, step["resize"], step.get("filter", "bilinear"))
+    if "letterbox" in step:
+        return _letterboxed(pixels, step["letterbox"])
     if "size" in step or "proportions" in step:
         _check_size(step, *_size(pixels))
         return pixels
@@ -100,9 +105,7 @@ def _check_size(step: Step, height: int, width: int) -> None:
 
 
 def _resized(pixels: Pixels, size: Sequence[int], method: str) -> Pixels:
-    if len(size) == 1:
-        size = [int(size[0] * side / min(_size(pixels))) for side in _size(pixels)]
-    height, width = size
+    height, width = frames.resized_size(_size(pixels), size).tolist()
     if height * width > MAX_PIXELS:
         raise ValueError(f"it would have {width} × {height} pixels after resizing")
     if method == "linear":
@@ -112,6 +115,14 @@ def _resized(pixels: Pixels, size: Sequence[int], method: str) -> Pixels:
         return pixels.resize((width, height), resampling)
     bands = pixels.transpose(2, 0, 1)
     return np.dstack([_array(Image.fromarray(band).resize((width, height), resampling)) for band in bands])
+
+
+def _letterboxed(pixels: Pixels, box: Sequence[int]) -> np.ndarray:
+    """The image in the middle of a grey one, as YOLO takes it."""
+    inner = frames.inner_size(_size(pixels), box)
+    resized = np.rint(_array(_resized(pixels, inner.tolist(), "linear")))  # OpenCV keeps bytes
+    borders = [(spare // 2, (spare + 1) // 2) for spare in box - inner]
+    return np.pad(resized, [*borders, (0, 0)], constant_values=LETTERBOX_GREY)
 
 
 def _interpolated(pixels: np.ndarray, axis: int, size: int) -> np.ndarray:
@@ -128,7 +139,7 @@ def _cropped(pixels: np.ndarray, size: Sequence[int]) -> np.ndarray:
     lacking = np.maximum(np.subtract(size, pixels.shape[:2]), 0)
     if lacking.any():
         pixels = np.pad(pixels, [*((count // 2, (count + 1) // 2) for count in lacking), (0, 0)])
-    top, left = (round((own - wanted) / 2) for own, wanted in zip(pixels.shape[:2], size, strict=True))
+    top, left = frames.crop_start(_size(pixels), size)
     return pixels[top : top + size[0], left : left + size[1]]
 
 

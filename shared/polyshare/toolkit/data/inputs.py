@@ -107,7 +107,7 @@ class Reader:
     def arrays(self, source: Source) -> Values | None:
         """The values in a file of arrays, of an image or of a sound; None if the file is a table."""
         if source.suffix in layout.IMAGES:
-            return Values(self._image(source))
+            return self._image(source)
         if source.suffix in _OTHER_IMAGES:
             raise Unreadable(f"{source.name} is no JPEG or PNG image: convert it to PNG")
         if source.suffix in sounds.SUFFIXES:
@@ -233,7 +233,7 @@ class Reader:
         """None unless the model takes images, and their preparation is known."""
         return ImagePlan.of(self.inputs[0], self.image) if takes_images(self.inputs) else None
 
-    def _image(self, source: Source) -> dict[str, np.ndarray]:
+    def _image(self, source: Source) -> Values:
         from polyshare.toolkit.data import image_steps  # late: only the models of images need Pillow
 
         one = only(self.inputs, source.name)
@@ -245,9 +245,9 @@ class Reader:
                 f'--signature such as {{"inputs": [{{"name": "{one["name"]}", "range": [0, 1]}}]}}, or state the steps '
                 'in "image" (docs/reference/descriptions.md)'
             )
-        pixels = image_steps.read(source, self.image_plan)
+        pixels, frame = image_steps.read(source, self.image_plan)
         is_rounded = "int" in one["dtype"] and pixels.dtype.kind == "f"
-        return {one["name"]: (np.rint(pixels) if is_rounded else pixels)[np.newaxis]}
+        return Values({one["name"]: (np.rint(pixels) if is_rounded else pixels)[np.newaxis]}, frame=frame)
 
 
 def first_nan(arrays: Iterable[np.ndarray]) -> int | None:

@@ -77,6 +77,13 @@ class SoundRules(TypedDict):
     cut: NotRequired[bool]
 
 
+class MaskRules(TypedDict):
+    """How a segmenter's first output becomes a class for each pixel."""
+
+    rule: Literal["argmax", "above", "values"]
+    threshold: float
+
+
 class ObservedColumn(TypedDict, total=False):
     name: str
     bounds: list[float]
@@ -119,6 +126,8 @@ class Rules(TypedDict, total=False):
     refuses_nan: bool
     classes: list[str | int | float | bool]  # in the order of the model's scores
     has_alarm: bool  # whether it answers with the `error` and the `alarm` of an autoencoder
+    boxes: dict[str, Any] | None  # of a detector, whose ONNX file gives `boxes`, `labels` and `scores` for one image
+    mask: MaskRules | None
     positive_class: str | None  # that of the training's scores
     processing: ProcessingRules | None
     preprocessing: PreprocessingRules | None

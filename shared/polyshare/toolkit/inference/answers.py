@@ -10,10 +10,12 @@ from typing import Any
 
 import numpy as np
 
+from polyshare.toolkit.data.frames import Frame
 from polyshare.toolkit.data.report import Refused
 from polyshare.toolkit.data.table import Table
 
 MAX_COLUMNS = 16_384  # as in spreadsheets
+_CORNERS = ("x1", "y1", "x2", "y2")
 
 
 @dataclass(frozen=True, eq=False)
@@ -26,6 +28,7 @@ class Answers:
     index: Any = field(default=None, repr=False)  # the caller's labels of the rows, such as the index of a frame
     targets: Sequence[str] = ()  # of a model that predicts several
     far_values: Mapping[str, int] = field(default_factory=dict)  # by column: far outside the training's bounds
+    has_objects: bool = False  # whether each output has an array for each image: its boxes, or its mask
 
     def __len__(self) -> int:
         """The number of rows. Outputs that don't have the same rows count as one."""
@@ -52,6 +55,8 @@ class Answers:
 
     def columns(self) -> dict[str, np.ndarray]:
         """Flat columns, such as label, probabilities_no and probabilities_yes. Raises Refused if there is no table."""
+        if self.has_objects:
+            return self._box_columns()
         width = sum(math.prod(array.shape[1:]) for array in self.outputs.values())
         if not self.has_rows or width > MAX_COLUMNS:
             shapes = ", ".join(f"{name} {list(array.shape)}" for name, array in self.outputs.items())
@@ -66,7 +71,34 @@ class Answers:
         """`columns` as a frame. It has the row labels of the input, if that had some."""
         import pandas  # late: it is optional
 
-        return pandas.DataFrame(self.columns(), index=self.index)
+        if not self.has_objects:
+            return pandas.DataFrame(self.columns(), index=self.index)
+        columns = self._box_columns()
+        images = pandas.RangeIndex(len(self)) if self.index is None else pandas.Index(self.index)
+        return pandas.DataFrame(columns, index=images[self.images_of_boxes()])
+
+    def images_of_boxes(self) -> np.ndarray:
+        """The position of the image in each row of `columns`. An image without an object has one row too."""
+        return np.repeat(np.arange(len(self)), [max(1, len(scores)) for scores in self.outputs["scores"]])
+
+    def tensors(self) -> dict[str, np.ndarray]:
+        """The outputs, for a protocol that has only tensors. Raises Refused if the images' arrays differ in size."""
+        if not self.has_objects:
+            return self.outputs
+        if any(len({array.shape for array in arrays}) != 1 for arrays in self.outputs.values()):
+            raise Refused("the images have answers of different sizes, which fit in no tensor: pass one at a time")
+        return {name: np.stack(list(arrays)) for name, arrays in self.outputs.items()}
+
+    def _box_columns(self) -> dict[str, np.ndarray]:
+        if "mask" in self.outputs:
+            raise Refused("a mask doesn't fit in a table: use the arrays, or save them as .npz")
+        images = self.images_of_boxes()
+        has_box = np.array([len(scores) > 0 for scores in self.outputs["scores"]])[images]
+        labels = np.full(len(images), "", object)
+        labels[has_box] = np.concatenate(self.outputs["labels"])
+        numbers = np.full((len(images), 1 + len(_CORNERS)), np.nan, np.float32)
+        numbers[has_box] = np.column_stack([np.concatenate(self.outputs[name]) for name in ("scores", "boxes")])
+        return {"label": labels.astype(str), **dict(zip(("score", *_CORNERS), numbers.T, strict=True))}
 
     def _names(self) -> Iterable[str]:
         """The label comes first."""
@@ -79,6 +111,8 @@ class Answers:
 
     def _cells(self, output: np.ndarray) -> list[Any]:
         """The JSON value of an output in each row."""
+        if self.has_objects:
+            return list(map(_json_values, output))
         if output.shape[1:] == (1,):
             output = output[:, 0]
         rows: list[Any] = _json_values(output)
@@ -110,6 +144,7 @@ class Batch:
         None  # of windows: the position of each one's last row in its file. `table` has these rows
     )
     keys: Sequence[str] = ()  # of windows: the table's columns of the machine and the time
+    frame: Frame | None = None  # of boxes or a mask, if they are those of an image file
 
 
 def joined(parts: Sequence[dict[str, np.ndarray]]) -> dict[str, np.ndarray]:

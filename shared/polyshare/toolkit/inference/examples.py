@@ -97,6 +97,7 @@ def compare(
 
 def against(answers: Answers, expected: np.ndarray, places: Sequence[str], margin: float = 0) -> Comparison:
     """The comparison with the part of the answers that fits best. Raises Refused if no part has the expected form."""
+    answers = replace(answers, outputs=answers.tensors())
     found = []
     for name, own in _parts(answers, expected).items():
         are_numbers = own.dtype.kind == "f" and expected.dtype.kind in "fiub" and name != "label"

@@ -24,6 +24,7 @@ from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.data.table import Table
 from polyshare.toolkit.inference.answers import Batch, joined
 from polyshare.toolkit.inference.files import Given
+from polyshare.toolkit.inference.objects import Objects, finds_objects
 from polyshare.toolkit.inference.received import Allowed, Received, Tie
 from polyshare.toolkit.inference.session import RunFailed, Session
 from polyshare.toolkit.inference.tensors import Tensor, describe, first_misfit, fitted
@@ -48,6 +49,9 @@ class Network:
         if self._adds_label([one.shape for one in session.outputs]):
             dtype = "string" if self._classes.dtype.kind == "U" else str(self._classes.dtype)
             self.outputs += (Tensor("label", dtype, (None,)),)
+        self.objects = Objects(rules, session.inputs[0]) if finds_objects(rules) else None
+        if self.objects:
+            self.outputs = self.objects.outputs
         has_one_score = len(session.outputs) == 2 and all(one.width == 1 for one in session.outputs)
         is_detector = has_one_score and "label" in self._names and not len(self._classes)
         self._finds_outliers = is_detector or rules.get("has_alarm")
@@ -138,8 +142,9 @@ class Network:
         for name in self._rules.get("needed", ()):
             if (row := first_nan([feed[name]])) is not None:
                 raise Refused(f"{_place(parts, name, row, 0)} has no value, and this model needs one")
+        frame = parts[0][1].frame if self.objects else None
         begun = time.perf_counter()
-        outputs = self.run(feed)
+        outputs = self.objects.answer(feed, frame, self.run) if self.objects else self.run(feed)
         seconds = time.perf_counter() - begun
         table = parts[0][1].table if parts else None
         if (row := first_nan(outputs.values())) is not None:
@@ -148,7 +153,7 @@ class Network:
             raise RunFailed(f"the model answers {place} with NaN{cause}")
         if (row := self.tie.first_affected(feed, outputs, self.run)) is not None:
             raise Refused(f"{parts[0][0] if table is None else table.where(row)} has a new value: {self.tie.message}")
-        return Batch(outputs, seconds, table=table if isinstance(table, Table) else None)
+        return Batch(outputs, seconds, table=table if isinstance(table, Table) else None, frame=frame)
 
     def run(self, feed: Mapping[str, np.ndarray]) -> dict[str, np.ndarray]:
         """The outputs for arrays that have the types and shapes of the inputs."""
@@ -217,9 +222,9 @@ class Network:
         yield from self._of_samples(samples, reader, has_names=len(files) > 1)
 
     def _files_at_once(self) -> int:
-        """A sample of any size can be a whole photo."""
+        """A sample of any size can be a whole photo, and so can a mask."""
         shapes = [one.shape for one in self.inputs.values()]
-        return 1 if any(shape[:1] == (1,) or None in shape[1:] for shape in shapes) else _FILES
+        return 1 if self.objects or any(shape[:1] == (1,) or None in shape[1:] for shape in shapes) else _FILES
 
     def _arrays_of(self, files: Sequence[Source], reader: Reader, ahead: int) -> Iterator[Values | None]:
         """As `Reader.arrays`. Decoding takes longer than most networks do, so it uses all cores."""
@@ -247,7 +252,7 @@ class Network:
         """Answer files of one row each, if there are any, and empty their list."""
         if samples:
             batch = self.answer([self._stacked(samples)], reader.conversion, reader.report)
-            yield replace(batch, files=[name for name, _ in samples]) if has_names else batch
+            yield replace(batch, files=[name for name, _ in samples]) if has_names or self.objects else batch
             samples.clear()
 
     def _side_by_side(self, files: Sequence[Sequence[Source]], readers: Sequence[Reader]) -> Batch:

@@ -23,7 +23,7 @@ from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Refused, Totals, listed
 from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.data.table import Table
-from polyshare.toolkit.inference import readings
+from polyshare.toolkit.inference import objects, readings
 from polyshare.toolkit.inference.answers import Answers, Batch, joined
 from polyshare.toolkit.inference.files import Given
 from polyshare.toolkit.inference.intake import named
@@ -51,6 +51,7 @@ class Predictor:
     takes: str  # "rows", "tensors", "texts", "images" or "sounds"
     preprocessing: str  # "raw", "prepared" or "unknown": see the certificate
     has_preprocessor: bool  # as pretrained models have
+    has_objects: bool  # whether it answers with boxes or a mask
     classes: list[Any]
     targets: list[str]  # the names of its answers, if it predicts several targets
     window: int | None  # the number of consecutive rows that one answer needs, if it takes readings
@@ -156,6 +157,10 @@ class Predictor:
             feed = {one.name: self._made_up(one) for one in self.inputs}
         return Answers(self._network.run(feed), [], self.classes, targets=self.targets)
 
+    def answers(self, outputs: dict[str, np.ndarray]) -> Answers:
+        """The outputs of a batch, with their meaning."""
+        return Answers(outputs, classes=self.classes, targets=self.targets, has_objects=self.has_objects)
+
     def notices(self, report: ReadingReport) -> list[str]:
         """The lines of a report, and those that hold for every answer of this model."""
         return report.text() + self._constant_notices
@@ -168,6 +173,7 @@ class Predictor:
         processing = rules.get("processing")
         self._pretrained = Pretrained(session, rules, processing) if processing else None
         self.has_preprocessor = self._pretrained is not None
+        self.has_objects = self._network.objects is not None
         checked = rules.get("preprocessing")
         self.preprocessing = checked["takes"] if checked else "unknown"
         conditional = f"warning: {self._network.tie.message}"
@@ -189,6 +195,8 @@ class Predictor:
         self.takes = "rows" if self.columns else "tensors"
         if takes_images(conversion.inputs) and not window:
             self.takes = "images"
+            if not self.has_objects and any(len(output.shape) > 2 for output in self.outputs):
+                self._constant_notices.append(objects.OWN_OUTPUTS)
         elif rules.get("sound"):
             self.takes = "sounds"
         if series := conversion.window:
@@ -281,7 +289,7 @@ class Predictor:
         far_values: dict[str, int] = {}
         for far in report.far_values.values():
             far_values[far.column] = far_values.get(far.column, 0) + far.count
-        answers = Answers(outputs, self.notices(report), self.classes, targets=self.targets, far_values=far_values)
+        answers = replace(self.answers(outputs), notices=self.notices(report), far_values=far_values)
         return replace(answers, index=labels) if labels is not None and len(labels) == len(answers) else answers
 
     def _made_up(self, wanted: Tensor) -> np.ndarray:

@@ -20,6 +20,7 @@ from polyshare.toolkit.inference.session import ObservedSession, runtime
 
 _SHOWN_VALUES = 100  # of each output
 _SHOWN_ROWS, _SHOWN_COLUMNS = 20, 8
+_SHOWN_BOXES = 3  # of an image
 _INPUT_LENGTH, _CELL_LENGTH = 60, 300  # characters
 
 
@@ -32,6 +33,7 @@ def run(session: ObservedSession, request: Mapping[str, Any], out: Path) -> dict
     | rules, parameters | how to read these files |
     | keep | the columns of the input that are copied to the output |
     | output | the name of the file to write in the folder `out`, or "" |
+    | pictures | likewise, of the ZIP file for the images with their boxes or masks |
     """
     if others := [one for one in session.outputs if not one.dtype.isalnum()]:
         raise Refused(f"output {others[0].name!r} is a {others[0].dtype}, not a tensor: only tensors can be written")
@@ -41,6 +43,10 @@ def run(session: ObservedSession, request: Mapping[str, Any], out: Path) -> dict
     batches = predictor.stream(
         given, report, request["parameters"], by_token=output.endswith(".npz"), originals=bool(keep)
     )
+    if request["pictures"]:
+        from polyshare.toolkit.inference import pictures  # late: it loads Pillow
+
+        batches = pictures.saved(batches, out / request["pictures"], predictor.classes)
     summary = _Summary(session, predictor, keep)
     rows = summary.watch(batches)
     if output:
@@ -72,7 +78,7 @@ class _Summary:
         origins = None
         for batch in batches:
             self._session.profile()  # only of the first batch: a profile grows with each run
-            answers = Answers(batch.outputs, classes=self._predictor.classes, targets=self._predictor.targets)
+            answers = self._predictor.answers(batch.outputs)
             kept = self._kept(batch, answers)
             own = _origins(replace(batch, keys=[name for name in batch.keys if name not in kept]), answers)
             origins = list(own) if origins is None else origins
@@ -82,7 +88,8 @@ class _Summary:
             for name, array in batch.outputs.items():
                 self._add(name, array)
             if count := min(_SHOWN_ROWS - len(self.shown), len(answers)):
-                self.shown += _shown(rows, batch.texts, kept, count)
+                shown = _shown_objects(rows) if answers.has_objects else _shown(rows, batch.texts, kept, count)
+                self.shown += shown[:count]
             yield rows
 
     def _kept(self, batch: Batch, answers: Answers) -> dict[str, Any]:
@@ -130,6 +137,30 @@ def _shown(rows: saving.AnswerRows, texts: Sequence[str], kept: dict[str, Any], 
     first = saving.AnswerRows(replace(rows.answers, outputs=narrow), {k: v[:count] for k, v in leading.items()})
     columns = {name: _cells(column) for name, column in first.columns().items()}
     return [dict(zip(columns, cells, strict=True)) for cells in zip(*columns.values(), strict=True)]
+
+
+def _shown_objects(rows: saving.AnswerRows) -> list[dict[str, str]]:
+    """A row for each image."""
+    answers, files = rows.answers, rows.leading.get("file")
+    if "mask" in answers.outputs:
+        found = [_mask_in_words(mask, answers.classes) for mask in answers.outputs["mask"][:_SHOWN_ROWS]]
+    else:
+        found = list(map(_boxes_in_words, answers.records()[:_SHOWN_ROWS]))
+    return found if files is None else [{"file": str(file), **row} for file, row in zip(files, found, strict=False)]
+
+
+def _mask_in_words(mask: np.ndarray, classes: Sequence[Any]) -> dict[str, str]:
+    counts = np.bincount(mask[mask >= 0])
+    largest = [number for number in np.argsort(-counts)[:_SHOWN_COLUMNS].tolist() if counts[number]]
+    names = dict(enumerate(classes))
+    shares = [f"{names.get(number, f'class {number}')} {counts[number] / mask.size:.1%}" for number in largest]
+    return {"mask": f"{mask.shape[1]} × {mask.shape[0]}", "pixels": ", ".join(shares)[:_CELL_LENGTH]}
+
+
+def _boxes_in_words(record: Mapping[str, Any]) -> dict[str, str]:
+    found = sorted(zip(record["scores"], record["labels"], record["boxes"], strict=True), reverse=True)
+    best = [f"{label} {score:.2f} at {list(map(round, box))}" for score, label, box in found[:_SHOWN_BOXES]]
+    return {"boxes": str(len(found)), "best": "; ".join(best)[:_CELL_LENGTH] or "none"}
 
 
 def _abridged(text: str) -> str:

@@ -6,9 +6,10 @@ import itertools
 import json
 import math
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
+from zipfile import ZipFile
 
 import numpy as np
 import pyarrow as pa
@@ -35,7 +36,13 @@ class AnswerRows:
     leading: dict[str, Any]
 
     def columns(self) -> dict[str, Any]:
-        return self.before(self.answers.columns())
+        columns = self.answers.columns()
+        if not self.answers.has_objects:
+            return self.before(columns)
+        images = self.answers.images_of_boxes()
+        leading = {name: column.take(images) for name, column in self.leading.items()}
+        cells = {name: pa.array(column, mask=np.isnan(columns["score"])) for name, column in columns.items()}
+        return replace(self, leading=leading).before(cells)
 
     def before(self, others: dict[str, Any]) -> dict[str, Any]:
         """The leading columns and then the others, which get another name if theirs is taken."""
@@ -98,9 +105,26 @@ def _parquet(path: Path, batches: Iterable[AnswerRows]) -> None:
 
 
 def _arrays(path: Path, batches: Iterable[AnswerRows]) -> None:
+    first = next(rest := iter(batches))
+    batches = itertools.chain([first], rest)
+    if first.answers.has_objects:
+        _arrays_by_image(path, batches)
+        return
     arrays: dict[str, Any] = joined([rows.answers.outputs for rows in batches])
     with path.open("wb") as file:
         np.savez(file, **arrays)
+
+
+def _arrays_by_image(path: Path, batches: Iterable[AnswerRows]) -> None:
+    """An array is named like `a.jpg/mask`. Without a file's name, the image has its position, as in `0/mask`."""
+    positions = itertools.count()
+    with ZipFile(path, "w") as archive:
+        for rows in batches:
+            for at in range(len(rows.answers)):
+                image = rows.leading["file"][at] if "file" in rows.leading else next(positions)
+                for name, arrays in rows.answers.outputs.items():
+                    with archive.open(f"{image}/{name}.npy", "w", force_zip64=True) as file:
+                        np.save(file, arrays[at])
 
 
 def _tables(batches: Iterable[AnswerRows]) -> Iterator[dict[str, Any]]:

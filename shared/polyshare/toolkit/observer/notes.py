@@ -43,6 +43,8 @@ class Received:
     is_sparse: bool | None = None  # only for XGBoost, which takes the zeros of a sparse matrix for missing values
     row_arguments: set[str] = field(default_factory=set)  # that have a value for each row, such as base_margin
     has_loss_of_inputs: bool = False  # whether the loss compares the outputs with the inputs
+    has_loss_of_mask: bool = False  # whether it compares them with a class for each pixel
+    frames: list[Sample] = field(default_factory=list)  # of a detector: one for each image, in its own size
     half_type: str = ""  # to which the program has rounded the inputs or the targets, if any
 
 

@@ -67,7 +67,7 @@ def _images(
 
     def pixels_of(source: Source) -> np.ndarray | Unreadable:
         try:
-            return image_steps.read(source, plan)
+            return image_steps.read(source, plan)[0]
         except Unreadable as error:
             return error
 

@@ -45,6 +45,8 @@ class ScoredOutput:
             if (name := _PRETRAINED.get(processing["task"])) is None:
                 raise Failure("task", f"the model's task is {processing['task']}; {SUPPORTED}")
             return cls(name, name == "label", is_probability=False, scores="logits" if name == "label" else None)
+        if predictor.has_objects:
+            raise Failure("task", "the model answers with boxes or a mask: score it with a program (docs/detectors.md)")
         if rules.get("has_alarm"):
             return cls("alarm", is_label=True, is_probability=False, scores="error")
         outputs = [one for one in predictor.outputs if one.is_array]

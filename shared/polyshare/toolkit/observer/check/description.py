@@ -79,6 +79,8 @@ class Describer:
             outcome.target = {"form": "inputs"}
         if model.is_network and (classes := self._classes_of_datasets(model)):
             outcome.signature.setdefault("classes", classes)
+        if model.received.has_loss_of_mask and takes_images([{"shape": [None, *one.shape]} for one in samples]):
+            outcome.signature["mask"] = {"rule": "argmax"}
         if model.received.categories:
             categories.add(outcome, model)
         if self._data.charset and "columns" in outcome.signature:
@@ -88,6 +90,8 @@ class Describer:
     def _check(self, model: Model, samples: list[Sample]) -> Outcome:
         if model.received.tokens and model.place.path.is_dir():
             return tokens.check(model, self._data)
+        if model.received.frames and self._data.images:
+            return images.check_frames(model.received, self._notes, self._data)
         if not samples or (not model.received.training and len(samples[0]) < MIN_ROWS):
             return Outcome.of("unknown", "the model's inputs were not seen in its training")
         has_images = bool(self._notes.image_datasets or self._data.images)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import io
 import math
-from collections.abc import Iterator
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -21,12 +22,14 @@ from polyshare.toolkit.observer.notes import ImageSteps, Notes, Received
 from polyshare.toolkit.observer.sample import Sample, positions
 
 _MIN_TRIED, _MAX_TRIED = 32, 3000  # images that are read for one sample
+_MAX_FRAMES = 500  # likewise, of a detector
 _MIN_FOUND = 3  # images
 _MIN_EXPECTED = 12  # images that a sample must be expected to have, before their absence counts
 _LEVELS, _JPEG_LEVELS = 0.3, 1.5  # the tolerated mean difference, of 255; decoders of JPEG differ
 _MIN_CONTRAST = 4  # times the tolerance; a blank image would fit any steps
 _DEEP_LEVEL = 4  # units of a 16-bit image, whose contrast can be less than one level of a byte
 _USUAL_FILTERS = ("bilinear", "bicubic", "nearest", "lanczos", "linear")
+_ONLY_SCALED: list[list[dict[str, Any]]] = [[{"divide": 255}], [{"order": "bgr"}, {"divide": 255}], [{"divide": 1}]]
 
 _Size = tuple[int, int]  # the height and the width
 
@@ -44,13 +47,35 @@ def check(received: Received, notes: Notes, data: Registered) -> Outcome:
         files = _tried_files(notes, data, min(wanted, _MAX_TRIED // len(candidates)))
         are_stated = any(one.steps for one in notes.image_steps)
         for steps in candidates:
-            sizes, absent = _search(rows, ImagePlan(steps, sample.shape), files, needs_sizes=not are_stated)
+            plan = ImagePlan(steps, sample.shape)
+            sizes, absent = _search({sample.shape: rows}, plan, files, needs_sizes=not are_stated)
             if len(sizes) >= min(_MIN_FOUND, len(files)):
-                reason = f"a sample of {counted(len(sizes), 'registered image')} became inputs that the model received"
                 claimed = steps if are_stated else [*_limit_to(sizes, sample), *steps]
-                return _with_steps(Outcome.of("raw", reason), claimed, sample)
+                return _with_steps(_found(sizes), claimed, sample)
             are_absent |= absent * share >= min(_MIN_EXPECTED, total / 2)
     return _without_match(samples[0], notes, are_absent=are_absent)
+
+
+def check_frames(received: Received, notes: Notes, data: Registered) -> Outcome:
+    """A detector resizes its images itself, so its program usually only scales their pixels."""
+    by_shape: dict[tuple[int, ...], list[Sample]] = defaultdict(list)
+    for frame in received.frames:
+        by_shape[frame.shape].append(frame)
+    rows = {shape: np.vstack([np.column_stack(one.columns) for one in frames]) for shape, frames in by_shape.items()}
+    first = received.frames[0]
+    stated = [one.steps for one in sorted(notes.image_steps, key=lambda one: one.is_random) if one.steps]
+    share = min(1, len(received.frames) / len(data.images))
+    files = _tried_files(notes, data, min(max(_MIN_TRIED, math.ceil(2 * _MIN_EXPECTED / share)), _MAX_FRAMES))
+    for steps in (*stated, *_ONLY_SCALED):
+        sizes, _ = _search(rows, ImagePlan(steps, [first.shape[0], None, None]), files, needs_sizes=False)
+        if len(sizes) >= min(_MIN_FOUND, len(files)):
+            return _with_steps(_found(sizes), steps, first)
+    return check(received, notes, data) if len(by_shape) == 1 else _without_match(first, notes, are_absent=False)
+
+
+def _found(sizes: list[_Size]) -> Outcome:
+    sample = f"a sample of {counted(len(sizes), 'registered image')}"
+    return Outcome.of("raw", f"{sample} became inputs that the model received")
 
 
 def _without_match(sample: Sample, notes: Notes, *, are_absent: bool) -> Outcome:
@@ -155,8 +180,10 @@ def _limit_to(sizes: list[_Size], sample: Sample) -> list[dict[str, Any]]:
     return []
 
 
-def _search(rows: np.ndarray, plan: ImagePlan, files: list[Source], *, needs_sizes: bool) -> tuple[list[_Size], int]:
-    """The sizes of the images that are among the rows, and the number of those that are not.
+def _search(
+    by_shape: Mapping[tuple[int, ...], np.ndarray], plan: ImagePlan, files: list[Source], *, needs_sizes: bool
+) -> tuple[list[_Size], int]:
+    """The sizes of the images that are among the sampled rows, and the number of those that are not.
 
     It ends when enough are found, and if it `needs_sizes`, when they have several proportions.
     """
@@ -170,11 +197,12 @@ def _search(rows: np.ndarray, plan: ImagePlan, files: list[Source], *, needs_siz
     for file in files:
         try:
             image = images.read(file, as_stored=True)
-            pixels = image_steps.prepared(image, file.name, plan).ravel()
-        except Unreadable:  # the steps give another size
+            pixels = image_steps.prepared(image, file.name, plan)
+            rows = by_shape[pixels.shape]
+        except (Unreadable, KeyError):  # the steps give another size
             absent += 1
             continue
-        pixels = pixels[positions(pixels.size)]
+        pixels = pixels.ravel()[positions(pixels.size)]
         has_other_decoder = file.suffix != ".png" and plan.steps[0].get("filter") == "linear"
         tolerance = (_JPEG_LEVELS if has_other_decoder else _LEVELS) * level
         if np.abs(rows - pixels).mean(1).min() > tolerance:

@@ -19,7 +19,7 @@ import torch
 
 from polyshare.toolkit.observer.notes import Received
 from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, most_rows, most_whole_rows, positions
-from polyshare.toolkit.observer.watch import hooks, saving, torch_constructions, torch_states
+from polyshare.toolkit.observer.watch import hooks, saving, torch_constructions, torch_detectors, torch_states
 from polyshare.toolkit.observer.watch.torch_internals import (
     compared_in,
     is_fake,
@@ -60,6 +60,8 @@ class Calls:
     is_target_of_outputs: bool = True  # whether each loss got the module's only output unchanged
     reconstruction: tuple[torch.Tensor, torch.Tensor] | None = None  # an early batch and its output of the same size
     has_loss_of_inputs: bool = False
+    mask_shape: tuple[int, ...] = ()  # of the newest batch's masks, if its output has several scores for each pixel
+    has_loss_of_mask: bool = False
     rows: int = 0
     autocast: torch.dtype | None = None  # if the program has made a call under `torch.autocast`
     target_dtypes: set[torch.dtype] = field(default_factory=set)
@@ -77,6 +79,8 @@ class Calls:
         if isinstance(output, torch.Tensor) and output.numel() <= _MAX_OUTPUT:
             self.output = _flat(output).clone()
         first = next(iter(leaves(output)), None)
+        if isinstance(first, torch.Tensor) and first.ndim == 4 and first.shape[1] > 1:
+            self.mask_shape = (len(first), *first.shape[2:]) if first.shape[2:] == inputs[0].shape[2:] else ()
         may_be_copy = isinstance(first, torch.Tensor) and first.numel() == inputs[0].numel()
         if may_be_copy and inputs[0].is_floating_point() and len(self.batches) <= _WHOLE_BATCHES:
             self.reconstruction = _flat(inputs[0]), _flat(first)
@@ -93,6 +97,12 @@ class Calls:
                 self.has_loss_of_inputs |= _flat(tensor).abs().allclose((outputs - inputs).abs(), _HALF_ROUNDING)
             else:
                 self.has_loss_of_inputs |= _flat(tensor).equal(inputs)
+
+    def note_mask(self, loss: torch.Tensor) -> None:
+        """Only a cross-entropy has a whole number as the target of each pixel."""
+        if self.mask_shape and not self.has_loss_of_mask:
+            targets = (tensor for tensor, is_difference in compared_in(loss) if not is_difference)
+            self.has_loss_of_mask = any(one.dtype == torch.int64 and one.shape == self.mask_shape for one in targets)
 
     def samples(self) -> list[Sample]:
         """If some batches had a loss, the others don't count: programs also predict in the mode for training."""
@@ -116,6 +126,7 @@ class Seen:
     """The notes about one module."""
 
     has_weights: bool
+    is_detector: bool = False
     calls: dict[bool, Calls] = field(default_factory=dict)  # by whether they trained the module
     counts: list[int] = field(default_factory=lambda: [0, 0])  # of the calls, in the same way
     tokens: list[tuple[int, ...]] = field(default_factory=list)
@@ -131,6 +142,9 @@ class Seen:
         if compared:
             received.half_type = pytorch.half_type([*compared.dtypes, *compared.target_dtypes])
             received.has_loss_of_inputs = compared.has_loss_of_inputs
+            received.has_loss_of_mask = compared.has_loss_of_mask
+        if self.is_detector:
+            received.frames = [frame for calls in self.calls.values() for (frame,) in calls.batches]
         return received
 
 
@@ -155,12 +169,13 @@ class _AfterSample(_Eager):
     """Calls that matter only while a sampled batch awaits its targets. Most steps of a training are later."""
 
     def wants(self) -> bool:
-        return bool(_awaiting_targets) and super().wants()
+        return bool(_awaiting_targets or _awaiting_loss) and super().wants()
 
 
 seen = saving.ByIdentity[Seen]()
 _kept: list[tuple[torch.nn.Module, int]] = []  # with their bytes; a program's main function drops its modules
 _awaiting_targets: list[Calls] = []  # at most one
+_awaiting_loss: list[Calls] = []  # likewise, but it stays until the whole loss is known
 _calls = _Eager()
 _direct = _Direct()
 
@@ -201,6 +216,8 @@ def _note_gradient(loss: torch.Tensor, /, *_: object, **__: object) -> None:
     """The targets are in the result of a function such as mse_loss. TorchScript can't compile a wrapper."""
     for calls in _awaiting_targets:
         calls.note_reconstruction(loss)
+    while _awaiting_loss:
+        _awaiting_loss.pop().note_mask(loss)
     function, operands = operands_of(loss)
     if operands:
         _note_loss(function, *operands)
@@ -228,6 +245,9 @@ def _note_call(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> hooks.A
     if not notes.has_weights or notes.counts[trains] == _MAX_BATCHES:
         return None
     notes.counts[trains] += 1
+    if notes.is_detector:
+        _note_frames(module, notes, torch_detectors.images_in(args, kwargs), trains=trains)
+        return None
     template, named = _arguments(module, args, kwargs)
     tensors = list(named.values())
     if not tensors or any(map(is_fake, tensors)):
@@ -242,14 +262,23 @@ def _note_call(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> hooks.A
         with torch.no_grad():
             is_sampled = _add(calls, tensors)
             _awaiting_targets[:] = [calls] if is_sampled and trains else []
+            _awaiting_loss[:] = _awaiting_targets
             _add_tokens(notes, named)
     return partial(calls.answered, tensors) if trains and _awaiting_targets else None
+
+
+def _note_frames(module: torch.nn.Module, notes: Seen, images: list[torch.Tensor], *, trains: bool) -> None:
+    """Each image of a detector counts as a call, because their sizes can differ."""
+    for image in images:
+        first = Calls(torch_detectors.TEMPLATE, ["image"], [torch.float32], [image.device], device_of(module))
+        _add(notes.calls.setdefault(trains, first), [image])
 
 
 def _new(module: torch.nn.Module) -> Seen:
     is_keras = hasattr(module, "trainable_weights")
     notes = seen[module] = Seen(has_weights=not is_keras and next(module.parameters(), None) is not None)
     if notes.has_weights:
+        notes.is_detector = torch_detectors.inside(module) is not None
         _keep(module)
         _watch_direct_caller()
     return notes

@@ -205,6 +205,9 @@ def _with_blueprint(place: Place, module: torch.nn.Module, state: torch_weights.
 
 def _model(place: Place, order: int, called: Called) -> Model:
     model = Model(place, order, called.notes.received, is_network=True)
+    if called.notes.is_detector:
+        model.signature["boxes"] = {"layout": "torchvision"}
+        return model
     answers = called.run(called.example())
     if len(answers) == 1 and answers[0].ndim == 2:
         model.class_count = answers[0].shape[1]

@@ -11,7 +11,7 @@ import torch
 
 from polyshare.toolkit.observer.notes import Answered
 from polyshare.toolkit.observer.sample import Sample, few_rows
-from polyshare.toolkit.observer.watch import rounding, session, torch_calls
+from polyshare.toolkit.observer.watch import rounding, session, torch_calls, torch_detectors
 from polyshare.toolkit.observer.watch.torch_calls import Calls, Seen
 from polyshare.toolkit.observer.watch.torch_internals import leaves, map_leaves
 from polyshare.toolkit.pickles.blueprint import argument, made_up
@@ -42,7 +42,9 @@ class Called:
         return list(map(pytorch.widened_type, self.calls.dtypes))
 
     def check_rows(self) -> None:
-        """Raises Undescribed if the module takes a whole batch as one sequence."""
+        """Raises Undescribed if the module takes a whole batch as one sequence, or answers with its own boxes."""
+        if self.notes.is_detector and self._detected(self.example(1)[0]) is None:
+            raise Undescribed("it changes the answers of its detector: save the detector itself, and train again")
         has_bags = any(isinstance(part, torch.nn.EmbeddingBag) for part in self.module.modules())
         shapes = self.calls.shapes[0]
         if has_bags and any(len(shape) == 1 for shape in shapes) and len({shape[0] for shape in shapes}) > 1:
@@ -53,6 +55,8 @@ class Called:
 
     def inputs(self) -> list[dict[str, Any]]:
         """The inputs as in signature.json. Axes whose sizes have varied together share a name."""
+        if self.notes.is_detector:
+            return torch_detectors.inputs(self.calls.shapes[0][0])
         ranks = list(map(len, self.calls.shapes[0]))
         shapes = [one for calls in self.notes.calls.values() for one in calls.shapes if list(map(len, one)) == ranks]
         free: dict[tuple[int, ...], str] = {}
@@ -76,10 +80,17 @@ class Called:
         return [made_up((rows, *shape[1:]), dtype).to(device) for shape, dtype, device in inputs]
 
     def run(self, inputs: list[torch.Tensor]) -> list[torch.Tensor]:
+        return run(self._ready(), self.calls.template, inputs)
+
+    def _ready(self) -> torch.nn.Module:
         if torch_calls.device_of(self.module) != self.calls.module_device:  # Lightning ends with `cpu()`
             self.module.to(self.calls.module_device)
         self.module.eval()
-        return run(self.module, self.calls.template, inputs)
+        return self.module
+
+    def _detected(self, image: torch.Tensor) -> list[torch.Tensor] | None:
+        with pytorch.in_float32():
+            return torch_detectors.answer(self._ready(), image)
 
     def answered(self) -> list[Answered]:
         """The answers of the module's present weights to some rows that it has received."""
@@ -92,6 +103,10 @@ class Called:
 
     def _answered(self, inputs: list[Sample], calls: Calls, *, is_of_training: bool) -> Answered:
         """The answers in the precision of these calls, with their rounding."""
+        if self.notes.is_detector:
+            first = inputs[0].take(np.arange(1))
+            (image,) = self._tensors([first.as_array()], self.dtypes)
+            return Answered([first], _arrays(self._detected(image) or []), "forward", is_of_training)
         rows = [one.as_array() for one in inputs]
         wide = [_arrays(self.run(self._tensors(rows, self.dtypes)))]
         answered = Answered(inputs, wide[0], "forward", is_of_training)

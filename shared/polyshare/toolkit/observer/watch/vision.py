@@ -20,8 +20,20 @@ from polyshare.toolkit.observer.watch import hooks, session
 _MAX_KEPT = 8
 _FIRST_IMAGES = 16
 _MAX_IMAGES, _MAX_BYTES = 1000, 32 * 1024**2  # that are copied from a dataset
-_WITHOUT_EFFECT = ("ToImage", "PILToTensor", "ToPILImage", "ToPureTensor", "RGB", "Identity")
-_AUGMENTATIONS = ("Rand", "ColorJitter", "AutoAugment", "TrivialAugment", "AugMix", "Gaussian", "Elastic")
+_WITHOUT_EFFECT = (
+    "ToImage", "PILToTensor", "ToPILImage", "ToPureTensor", "RGB", "Identity", "SanitizeBoundingBoxes",
+    "ClampBoundingBoxes", "ConvertBoundingBoxFormat",
+)  # fmt: skip
+_AUGMENTATIONS = (
+    "Rand",
+    "ColorJitter",
+    "AutoAugment",
+    "TrivialAugment",
+    "AugMix",
+    "Gaussian",
+    "Elastic",
+    "ScaleJitter",
+)
 
 _transforms: deque[Any] = deque(maxlen=_MAX_KEPT)
 _datasets: deque[Any] = deque(maxlen=_MAX_KEPT)

@@ -16,6 +16,7 @@ from typing import Any
 
 from polyshare.toolkit.inference import examples
 from polyshare.toolkit.inference.predictor import Predictor
+from polyshare.toolkit.inference.session import ProviderChoice, Session
 from polyshare.toolkit.programs.gate import live_answers
 
 
@@ -26,12 +27,17 @@ def main() -> None:
     parser.add_argument("--charset")
     parser.add_argument("--steps", type=json.loads)
     args = parser.parse_args()
-    predictor = Predictor(args.model / "model.onnx", json.loads(args.rules.read_bytes()), threads=1)
+    session = Session(args.model / "model.onnx", ProviderChoice(threads=1))
+    rules = json.loads(args.rules.read_bytes())
+    predictor = Predictor.of_session(session, rules)
     results: dict[str, dict[str, Any]] = {}
     if args.live:
         results["live"] = {}
+        bare = predictor
+        if predictor.has_objects:  # a live model knows neither masks nor the names of its boxes
+            bare = Predictor.of_session(session, rules | {"mask": None, "classes": []})
         with suppress(Exception):  # the file is untrusted
-            results["live"] = live_answers.compare(predictor, args.live, args.steps)
+            results["live"] = live_answers.compare(bare, args.live, args.steps)
     if args.examples:
         rounding = results.get("live", {}).get("rounding", {}).get("most", 0.0)
         try:

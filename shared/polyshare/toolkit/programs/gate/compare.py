@@ -14,7 +14,7 @@ from polyshare.toolkit.programs.gate.file_rows import MISREAD
 from polyshare.toolkit.programs.gate.rows import Columns
 from polyshare.toolkit.programs.signature import Signature
 
-JUDGED = ("test", "file", "random", "edge", "branch", "searched")  # origins, apart from rows that a model may refuse
+JUDGED = ("test", "file", "resized", "random", "edge", "branch", "searched")  # apart from rows that a model may refuse
 MAX_ERRORS, MAX_NAMED = 5, 8
 KEPT = 16  # rows with the largest differences, where the search continues
 
@@ -47,12 +47,12 @@ class Comparison:
         self.settled = False  # a row of a continuous output is outside, so the search can end
         self.worst: list[tuple[float, Columns]] = []  # rows with the largest differences, in descending order
         self._outside: tuple[list[Columns], list[Columns]] = [], []  # some rows outside the tolerance; edge cases apart
-        self._ahead: list[_Batch] = []
+        self._ahead: list[Batch] = []
         self._differing: dict[str, bool] = {}  # the names of rows without agreement, and whether they are generated
 
     def ahead(self, plan: list[dict[str, Any]], inputs: Any) -> None:
         """Answer the next round's batches now, while the native model answers them too."""
-        self._ahead = [_Batch(one, inputs, self.session, self.outputs) for one in plan]
+        self._ahead = [Batch(one, inputs, self.session, self.outputs) for one in plan]
 
     def add(self, plan: list[dict[str, Any]], inputs: Any, native: Any, errors: dict[str, str]) -> None:
         """Add a round: inputs by `batch/input`, native answers by `batch/output`, native errors by batch.
@@ -101,11 +101,11 @@ class Comparison:
             "outputs": [one.report() for one in self.measures.values()],
         }
 
-    def _set_scales(self, batches: list[_Batch]) -> None:
+    def _set_scales(self, batches: list[Batch]) -> None:
         for name, one in self.measures.items():
             one.scale_from([batch.pair(name) for batch in batches if batch.is_comparable])
 
-    def _compare_cast(self, cast: _Batch, uncast: _Batch) -> None:
+    def _compare_cast(self, cast: Batch, uncast: Batch) -> None:
         """Measure how much the cast of the test rows to the inputs' types changes the native answers."""
         if cast.native is None or uncast.native is None:
             return
@@ -114,14 +114,14 @@ class Comparison:
             if len(cast.native[name]) == len(uncast.native[name]) == len(uncast.origins):
                 one.add_cast(cast.native[name][rows], uncast.native[name][rows])
 
-    def _note_differing(self, batch: _Batch, rows: np.ndarray) -> None:
+    def _note_differing(self, batch: Batch, rows: np.ndarray) -> None:
         first, array = next(iter(batch.inputs.items()))
         for row in rows:
             name = batch.names[row] if row < len(batch.names) else ""
             origin = batch.origins[row]
             self._differing[name or f"{origin} {first} of shape {list(array.shape)}"] = origin not in ("test", "file")
 
-    def _compare_again(self, batch: _Batch, earlier: list[_Batch]) -> None:
+    def _compare_again(self, batch: Batch, earlier: list[Batch]) -> None:
         """Count the rows that the native model answered differently before."""
         count = len(batch.origins)
         before = {name: [one.native[name] for one in earlier if one.native] for name in self.measures}
@@ -135,7 +135,7 @@ class Comparison:
         self.stability["rows"] += count
         self.stability["regrouped" if len(earlier) > 1 else "repeated"] += int(differ.sum())
 
-    def _add(self, batch: _Batch) -> float:
+    def _add(self, batch: Batch) -> float:
         """Measure a batch and keep its worst rows. Returns its largest ratio over continuous outputs."""
         count = len(batch.origins)
         smooth, any_of = np.zeros(count), np.zeros(count)
@@ -166,7 +166,7 @@ class Comparison:
         return float(smooth[judged].max(initial=0.0))
 
 
-class _Batch:
+class Batch:
     """One batch with the answers of both models."""
 
     def __init__(

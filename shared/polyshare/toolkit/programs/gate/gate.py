@@ -14,7 +14,17 @@ import onnxruntime
 
 from polyshare.toolkit.inference.examples import files_with_answers
 from polyshare.toolkit.inference.pretrained.preprocessing import Preprocessor, Unusable
-from polyshare.toolkit.programs.gate import batches, branches, effort, facts, loss, reduction, sample_batches, test_data
+from polyshare.toolkit.programs.gate import (
+    batches,
+    branches,
+    detections,
+    effort,
+    facts,
+    loss,
+    reduction,
+    sample_batches,
+    test_data,
+)
 from polyshare.toolkit.programs.gate.admit import Refused, admit
 from polyshare.toolkit.programs.gate.canonical import canonical
 from polyshare.toolkit.programs.gate.compare import feed
@@ -38,7 +48,7 @@ class Folders:
 
 @dataclass(frozen=True)
 class Inputs:
-    """The first round. Further rows can be generated from `space`, which a model with a preprocessor lacks."""
+    """The first round. Further rows can be generated from `space`, which detectors and pretrained models lack."""
 
     space: InputSpace | None
     batches: batches.Batches
@@ -105,6 +115,9 @@ def gate(candidate: Path, target: Path, task: Task, opset: int, folders: Folders
 
 def inputs(seed: int, task: Task, folders: Folders, *, calibration: bool = False) -> Inputs:
     """The inputs for the comparison, or for a `calibration`. The same arguments give the same rows. Raises Refused."""
+    if task.boxes:
+        made, count = detections.inputs(seed, task, folders.test)
+        return Inputs(None, made, f"{count} images" if count else "none", count)
     if task.processing:
         return _sample_inputs(seed, task, folders, calibration=calibration)
     return _array_inputs(seed, task, folders, calibration=calibration)
@@ -228,7 +241,7 @@ def _row_size(model: onnx.ModelProto, session: onnxruntime.InferenceSession, tas
 
     A row that takes long to compute counts as a large one.
     """
-    if task.processing:
+    if task.processing or task.boxes:
         return 0
     known = InputSpace.of(task, None)
     rows = known.batch or 1

@@ -14,7 +14,7 @@ import numpy as np
 from polyshare.toolkit.data.options import AS_GIVEN
 from polyshare.toolkit.data.report import Refused
 from polyshare.toolkit.inference.predictor import Predictor
-from polyshare.toolkit.programs import answer_scale, reconstruction
+from polyshare.toolkit.programs import answer_scale, box_sets, reconstruction
 
 _OF_SPREAD, _OF_VALUE = 1e-2, 1e-4  # the parts of a number's tolerance
 _MOST_DIFFERING = 0.01  # of the rows: a tree or a label can jump at a rounded value
@@ -31,6 +31,9 @@ def compare(predictor: Predictor, file: Path, steps: Mapping[str, Any]) -> dict[
     for call in _calls(file):
         with suppress(Refused):  # such as for rows with an error code
             own = predictor.predict(_input(predictor, call), AS_GIVEN).outputs
+            if predictor.has_objects:
+                found.append(_of_detector(own, call, steps["boxes"]["min_score"] or 0))
+                continue
             results = _results(call, steps)
             counts = [min(counts) for result in results if (counts := list(_differing(own, result, steps)))]
             if counts:
@@ -41,6 +44,14 @@ def compare(predictor: Predictor, file: Path, steps: Mapping[str, Any]) -> dict[
                     most = max(np.nanmax(result.rounding) for result in results)
                     found[-1]["rounding"] = {"dtype": str(call["half_type"]), "most": float(f"{most:.2g}")}
     return min(found, key=lambda one: one["differing"], default={})
+
+
+def _of_detector(own: Arrays, call: Arrays, min_score: float) -> dict[str, Any]:
+    """The live model has answered one image."""
+    is_kept = call["output/2"][0] > min_score
+    live = {name: call[f"output/{at}"][0][is_kept] for at, name in enumerate(own)}
+    differs = box_sets.match(live, {name: arrays[0] for name, arrays in own.items()}).differs
+    return {"rows": 1, "differing": int(differs), "call": str(call["call"])[:200]}
 
 
 @dataclass(frozen=True)

@@ -11,11 +11,13 @@ from typing import Any
 
 import numpy as np
 
+from polyshare.toolkit.data.image_plan import ImagePlan
+from polyshare.toolkit.data.rules import MaskRules
 from polyshare.toolkit.programs.gate.batches import Batches
 from polyshare.toolkit.programs.gate.compare import feed
 from polyshare.toolkit.programs.gate.measures import texts_of
 from polyshare.toolkit.programs.gate.rows import Columns
-from polyshare.toolkit.programs.signature import Signature
+from polyshare.toolkit.programs.gate.task import Task
 
 _TIMED = 9  # rows
 
@@ -44,8 +46,11 @@ def milliseconds(session: Any, batches: Batches) -> float:
     return float(f"{statistics.median(times) * 1000:.3g}")
 
 
-def with_roles(signature: Signature) -> list[dict[str, Any]]:
+def with_roles(signature: Task) -> list[dict[str, Any]]:
     """The outputs. If the only one belongs to named classes, it has their scores, even as logits."""
+    if mask := signature.rules.get("mask"):
+        axis = 0 if ImagePlan([], signature.inputs[0]["shape"][1:]).has_channels_first else -1
+        return [signature.outputs[0] | {"role": "mask", "mask": mask, "axis": axis}]
     if signature.classes and len(signature.outputs) == 1 and signature.outputs[0]["role"] == "values":
         return [signature.outputs[0] | {"role": "scores"}]
     return signature.outputs
@@ -70,12 +75,19 @@ def _add_row(sums: Any, output: dict[str, Any], native: np.ndarray, reduced: np.
     if output["role"] == "label" or reduced.dtype.kind != "f":
         sums.update(labels=native.size, changed=int((texts_of(native) != texts_of(reduced)).sum()))
         return
+    if output["role"] == "mask":
+        before, after = (_pixel_classes(one, output["mask"], output["axis"]) for one in (native, reduced))
+        sums.update(labels=before.size, changed=int((before != after).sum()))
     if output["role"] == "scores" and native.ndim and native.shape[-1] > 1:
         changed = int((native.argmax(-1) != reduced.argmax(-1)).sum())
         sums.update(labels=native.size // native.shape[-1], changed=changed)
     finite = np.isfinite(native) & np.isfinite(reduced)
     a, b = native[finite].astype(np.float64), reduced[finite].astype(np.float64)
     sums.update(error=(a - b) @ (a - b), size=a @ a, cosine=a @ b / (np.sqrt((a @ a) * (b @ b)) or 1))
+
+
+def _pixel_classes(scores: np.ndarray, mask: MaskRules, axis: int) -> np.ndarray:
+    return np.asarray(scores > mask["threshold"] if mask["rule"] == "above" else scores.argmax(axis))
 
 
 def _loss(name: str, sums: Any) -> dict[str, Any]:

@@ -37,6 +37,7 @@ from polyshare.toolkit.programs.gate import disagreement, loss
 from polyshare.toolkit.programs.gate.admit import Refused
 from polyshare.toolkit.programs.gate.batches import Batches
 from polyshare.toolkit.programs.gate.compare import Comparison
+from polyshare.toolkit.programs.gate.detections import comparison_for
 from polyshare.toolkit.programs.gate.gate import Folders, Gated, gate, save
 from polyshare.toolkit.programs.gate.search import searched
 from polyshare.toolkit.programs.gate.standalone import writing
@@ -93,7 +94,7 @@ class _Work:
             return {"refused": str(error)[:4000], "messages": self.task.messages}
         except Unreadable as error:
             return {"unreadable": str(error)[:4000]}
-        self.comparison = Comparison(
+        self.comparison = comparison_for(self.task)(
             self.gated.session, self.task, self.gated.facts["outputs"], self.options["tolerances"]
         )
         for name in ("model.onnx", DATA):

@@ -69,7 +69,7 @@ class Output:
         )
         for origin in sorted(set(origins)):
             rows = np.array([i for i, one in enumerate(origins) if one == origin])
-            into = self.by_origin.setdefault(origin, _no_differences())
+            into = self.by_origin.setdefault(origin, no_differences())
             into["rows"] += len(rows)
             if not comparable:
                 into["rows_outside"] += len(rows)
@@ -88,11 +88,11 @@ class Output:
 
     def differs(self, before: np.ndarray, after: np.ndarray, scores: np.ndarray | None) -> np.ndarray:
         """The rows for which the native model's answers differ, although the inputs are the same."""
-        return self._compare(_no_differences(), before, after, scores) > 1
+        return self._compare(no_differences(), before, after, scores) > 1
 
     def add_cast(self, cast: np.ndarray, uncast: np.ndarray) -> None:
         """Compare the native model's answers to cast inputs with those to the registered ones."""
-        self.cast = self.cast or _no_differences()
+        self.cast = self.cast or no_differences()
         self.cast["rows"] += len(cast)
         self._compare(self.cast, uncast, cast, None)
 
@@ -201,7 +201,7 @@ class Output:
         return 2 * (self.margin["relative"] + self.margin["absolute"]) * abs(best)
 
 
-def _no_differences() -> dict[str, Any]:
+def no_differences() -> dict[str, Any]:
     counts = ("rows", "rows_outside", "nonfinite_differs", "shape_differs", "labels_differ", "labels_tied", "max_ulp")
     return {**dict.fromkeys(counts, 0), "max_absolute": 0.0, "max_relative": 0.0}
 

@@ -23,6 +23,7 @@ class Task(Signature):
     reduced: str | None = None  # float16 or int8
     calibrated: bool | None = None  # whether some registered rows calibrate the reduction
     certified: bool = False  # whether it has a certificate already, so that no loss is measured
+    boxes: Any = None  # of a detector, as certificate.Boxes
     messages: list[str] = field(default_factory=list)  # collects the reader's errors, which can quote the data
 
     @property

@@ -2,7 +2,7 @@
 
 1. Single numbers and short texts, up to a limit.
 2. A few vectors with one number for each input or each unit of a layer, such as means, but no sampled row.
-3. The weights of a library's layers.
+3. The weights of a library's layers, and the anchors of torchvision's detectors.
 4. Arrays that the program's code computes without any data, such as positional encodings and masks.
 """
 
@@ -16,7 +16,7 @@ import numpy as np
 import torch
 
 from polyshare.toolkit.observer.sample import positions
-from polyshare.toolkit.observer.watch import session
+from polyshare.toolkit.observer.watch import session, torch_detectors
 from polyshare.toolkit.observer.watch.blueprint import python_code, rehearsal
 from polyshare.toolkit.observer.watch.blueprint.draft import Draft, reads_table
 from polyshare.toolkit.observer.watch.torch_modules import Called
@@ -40,6 +40,7 @@ def library_weights(modules: Iterable[torch.nn.Module]) -> set[int]:
             found.update(id(one) for key, one in module.state_dict(keep_vars=True).items() if "." not in key)
         else:
             found.update(map(id, module.parameters()), map(id, module.buffers(recurse=False)))
+            found.update(map(id, torch_detectors.anchors_of(module)))
     return found
 
 

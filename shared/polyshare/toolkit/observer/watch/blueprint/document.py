@@ -33,6 +33,8 @@ def of(called: Called, state: State) -> bytes:
         needs.paths |= computed  # whole, so that they serve for other sizes of inputs too
         draft = probing.sufficient_draft(called, needs, probes)
     inputs, answers = probes[0]
+    if called.notes.is_detector:  # ties decide the order of its boxes, so only the gate compares them
+        answers = []
     content = {
         "python": sys.version_info[:2],
         "marks": sorted(marks_of(state.values())),
@@ -45,6 +47,8 @@ def of(called: Called, state: State) -> bytes:
 
 def _probes(called: Called) -> list[probing.Probe]:
     """The second probe has other sizes, and so shows the values whose use depends on them."""
+    if called.notes.is_detector:  # one image can take seconds
+        return [(called.example(1), called.run(called.example(1)))]
     others = []
     with suppress(Exception):  # the module may need an even number of rows
         other = called.example(3, called.calls.other_shapes())

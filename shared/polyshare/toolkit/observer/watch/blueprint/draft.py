@@ -24,6 +24,7 @@ from polyshare.toolkit.pickles.blueprint import Node, Term, Terms
 SCALARS = (int, float, str)
 _MAX_SIZE = 4096  # a module's integer attribute up to this counts as a size, which an exporter may read
 _MAX_ITEMS = 1000  # of a container of other things than numbers
+_WITH_SETTINGS = ("torch.nn.", "torchvision.models.detection.", "torchvision.ops.")
 _GPU = re.compile(r"cuda(:\d+)?")
 _CODE = (type, FunctionType, property, staticmethod, classmethod, enum.Enum, torch.nn.Module, torch.device)
 
@@ -283,10 +284,10 @@ def is_numbers(value: Any) -> bool:
 
 @functools.cache
 def _settings_of(kind: type) -> frozenset[str]:
-    """The attributes that PyTorch's own constructors set."""
+    """The attributes that PyTorch's own constructors set. A detector reads some only if it finds an object."""
     names = {*vars(torch.nn.Module()), "_flat_weights"}
     for base in kind.__mro__:
-        if base.__module__.startswith("torch.nn.") and "__init__" in vars(base):
+        if base.__module__.startswith(_WITH_SETTINGS) and "__init__" in vars(base):
             names.update(python_code.names_in(vars(base)["__init__"].__code__, "STORE_ATTR"))
     return frozenset(names)
 

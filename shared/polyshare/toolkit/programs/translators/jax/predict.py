@@ -11,7 +11,7 @@ import numpy as np
 from polyshare.toolkit.programs.signature import Conversion
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.jax import loading
-from polyshare.toolkit.programs.translators.networks import first_step
+from polyshare.toolkit.programs.translators.networks import first_step, last_step
 
 
 def load(folder: Path, file: str) -> harness.Ready:
@@ -29,4 +29,4 @@ def _answer(folder: Path, file: str, signature: Conversion) -> harness.Answer:
 
 
 def main() -> None:
-    harness.predict(first_step.loader(load))
+    harness.predict(last_step.loader(first_step.loader(load)))

@@ -16,7 +16,7 @@ from onnx import numpy_helper
 from polyshare.toolkit.programs.signature import Conversion
 from polyshare.toolkit.programs.translators.common import exact_scales, harness
 from polyshare.toolkit.programs.translators.jax import loading
-from polyshare.toolkit.programs.translators.networks import first_step, purity
+from polyshare.toolkit.programs.translators.networks import first_step, last_step, purity
 
 NEWEST_OPSET = 23  # of jax2onnx 0.17.1
 
@@ -124,4 +124,4 @@ def _narrow_biases(model: onnx.ModelProto) -> None:
 
 
 def main() -> None:
-    harness.translate(first_step.converter(convert))
+    harness.translate(last_step.converter(first_step.converter(convert)))

@@ -11,7 +11,7 @@ import onnxruntime
 from polyshare.toolkit.programs.onnx_files.weights import Weights
 from polyshare.toolkit.programs.signature import Conversion
 from polyshare.toolkit.programs.translators.common import harness
-from polyshare.toolkit.programs.translators.networks import first_step
+from polyshare.toolkit.programs.translators.networks import first_step, last_step
 from polyshare.toolkit.programs.translators.onnx import onnx_file
 
 
@@ -45,4 +45,4 @@ def _typed(array: np.ndarray, dtype: str) -> np.ndarray:
 
 
 def main() -> None:
-    harness.predict(first_step.loader(load))
+    harness.predict(last_step.loader(first_step.loader(load)))

@@ -12,7 +12,7 @@ from onnx import version_converter
 from polyshare.toolkit.programs.onnx_files.weights import Weights
 from polyshare.toolkit.programs.signature import Conversion
 from polyshare.toolkit.programs.translators.common import harness
-from polyshare.toolkit.programs.translators.networks import first_step, graph, processing
+from polyshare.toolkit.programs.translators.networks import first_step, graph, last_step, processing
 from polyshare.toolkit.programs.translators.onnx import onnx_file
 from polyshare.toolkit.programs.translators.onnx.constant_branches import without_known_branches
 
@@ -67,4 +67,4 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Co
 
 
 def main() -> None:
-    harness.translate(first_step.converter(convert))
+    harness.translate(last_step.converter(first_step.converter(convert)))

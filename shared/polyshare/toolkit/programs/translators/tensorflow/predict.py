@@ -7,7 +7,7 @@ from typing import Any
 
 from polyshare.toolkit.programs.signature import Conversion
 from polyshare.toolkit.programs.translators.common import harness
-from polyshare.toolkit.programs.translators.networks import first_step
+from polyshare.toolkit.programs.translators.networks import first_step, last_step
 from polyshare.toolkit.programs.translators.tensorflow import loading
 
 
@@ -25,4 +25,4 @@ def _answer(loaded: loading.Loaded, signature: Conversion) -> harness.Answer:
 
 
 def main() -> None:
-    harness.predict(first_step.loader(load))
+    harness.predict(last_step.loader(first_step.loader(load)))

@@ -10,7 +10,7 @@ import tf2onnx
 
 from polyshare.toolkit.programs.signature import Conversion
 from polyshare.toolkit.programs.translators.common import exact_scales, harness
-from polyshare.toolkit.programs.translators.networks import first_step, fourier, graph
+from polyshare.toolkit.programs.translators.networks import first_step, fourier, graph, last_step
 from polyshare.toolkit.programs.translators.tensorflow import converter_fixes, loading
 
 NEWEST_OPSET = 18  # of tf2onnx 1.17.0
@@ -63,4 +63,4 @@ def _with_hints(stated: dict[str, Any], hints: dict[str, dict[str, Any]]) -> dic
 
 
 def main() -> None:
-    harness.translate(first_step.converter(convert))
+    harness.translate(last_step.converter(first_step.converter(convert)))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
 import numpy as np
@@ -48,6 +49,24 @@ def _with_state(layer: torch.nn.RNNBase, given: tuple[Any, ...]) -> tuple[Any, .
     )
     state = (output, memory) if isinstance(layer, torch.nn.LSTM) else output
     return packed, state
+
+
+def detector_sizes(module: torch.nn.Module) -> None:
+    """Let a traced detector of torchvision resize an image to the same size as the running one.
+
+    While it is traced, it computes the size in float32. That is one pixel off for some images, which changes all boxes.
+    """
+    for part in module.modules():
+        resize = getattr(type(part), "resize", None)
+        if getattr(resize, "__qualname__", "") == "GeneralizedRCNNTransform.resize" and part.fixed_size is None:
+            part.resize = partial(_resized, part.min_size[-1], part.max_size)
+
+
+def _resized(shorter: int, longer: int, image: torch.Tensor, target: None = None) -> tuple[torch.Tensor, None]:
+    size = torch.stack(list(image.shape[-2:])).double()  # in a trace, the sides are tensors
+    scale = (torch.tensor([shorter, longer]).double() / torch.stack([size.min(), size.max()])).min()
+    resized = (size * scale).long()
+    return torch.nn.functional.interpolate(image[None], [resized[0], resized[1]], mode="bilinear")[0], target
 
 
 def masked_attention(model: ModelProto) -> None:

@@ -27,7 +27,7 @@ from polyshare.toolkit.pickles import blueprint, left_out, torch_weights
 from polyshare.toolkit.precision import pytorch
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.networks import graph, purity, training_source
-from polyshare.toolkit.programs.translators.torch import module_from_source, on_cpu, skeleton, widening
+from polyshare.toolkit.programs.translators.torch import detector, module_from_source, on_cpu, skeleton, widening
 
 warnings.filterwarnings("ignore")
 torch.set_num_threads(1)
@@ -320,6 +320,10 @@ def _module(module: Any, kind: str, by: str, untrusted: list[str], stated: dict[
     module.eval()
     for one in module.parameters():  # TorchScript modules lack requires_grad_
         one.requires_grad = False
+    if (stated.get("boxes") or {}).get("layout") == "torchvision":
+        detector.check_classes(module, stated.get("classes"))
+        called = detector.Detector(module.module if isinstance(module, skeleton.Called) else module).eval()
+        return Loaded(kind, by, untrusted, inputs, detector.OUTPUTS, called, called, ("trace",), {})
     limits = _zero_padding(module)
     is_script = isinstance(module, torch.jit.ScriptModule)
     if graph.keeps_float16(inputs):

@@ -9,7 +9,7 @@ import torch
 from polyshare.toolkit.model_files.formats import format_of
 from polyshare.toolkit.programs.signature import Conversion
 from polyshare.toolkit.programs.translators.common import harness
-from polyshare.toolkit.programs.translators.networks import first_step
+from polyshare.toolkit.programs.translators.networks import first_step, last_step
 from polyshare.toolkit.programs.translators.torch import adapter, loading, pretrained
 
 
@@ -37,4 +37,4 @@ def _answer(model: pretrained.Pretrained) -> harness.Answer:
 
 
 def main() -> None:
-    harness.predict(first_step.loader(load))
+    harness.predict(last_step.loader(first_step.loader(load)))

@@ -56,7 +56,8 @@ def build(path: Path, state: State) -> Called:
         called = Called(content["module"], content["template"])
         was_probed_in_float16 = any(dtype == torch.float16 for _, dtype in content["inputs"])
         with nullcontext() if was_probed_in_float16 else pytorch.in_float32():
-            if content["marks"] == sorted(marks_of(state.values())):  # the answers are recorded for one checkpoint
+            is_recorded_checkpoint = content["marks"] == sorted(marks_of(state.values()))
+            if is_recorded_checkpoint and content["answers"]:
                 _check(called, content)
             if any(leaf is blueprint.BATCH_SECOND for leaf in pytree.tree_leaves(called.template)):
                 called.swapped = _with_batch_second(called, content["inputs"])

@@ -19,14 +19,14 @@ from torch.export import Dim
 from polyshare.toolkit.programs.onnx_files import weights
 from polyshare.toolkit.programs.signature import Conversion
 from polyshare.toolkit.programs.translators.common import exact_scales, harness
-from polyshare.toolkit.programs.translators.networks import first_step, fourier, graph, processing
-from polyshare.toolkit.programs.translators.torch import converter_fixes, loading, pretrained_export
+from polyshare.toolkit.programs.translators.networks import first_step, fourier, graph, last_step, processing
+from polyshare.toolkit.programs.translators.torch import converter_fixes, detector, loading, pretrained_export
 
 NEWEST_EXPORTED, NEWEST_TRACED = 24, 20  # opsets of PyTorch 2.13's two exporters
 _PLACE = re.compile(r'raised this error:\s+File "([^"]+)", line (\d+)')
 _CONSTANT = "results are registered as constants"  # numbers in the source; those of a tensor have another warning
-_FOR_LOADING = ("inputs", "source", "class", "arguments", "key", "skeleton", "classes", "config")  # of a description
-_PYTORCH = str(Path(torch.__file__).parent)
+_FOR_LOADING = ("inputs", "source", "class", "arguments", "key", "skeleton", "classes", "config", "boxes")
+_PYTORCH = str(Path(torch.__file__).parent)  # the start of torchvision's path too
 
 
 def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Conversion]:
@@ -180,6 +180,8 @@ def _traced(loaded: loading.Loaded, opset: int) -> onnx.ModelProto:
     }
     if isinstance(loaded.program, loading.Flat):  # not TorchScript
         converter_fixes.packed_sequences(loaded.program)
+    if isinstance(loaded.program, detector.Detector):
+        converter_fixes.detector_sizes(loaded.program)
     out = io.BytesIO()
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always", torch.jit.TracerWarning)
@@ -218,4 +220,4 @@ def _free(shape: list[Any], mark: Any) -> dict[int, Any]:
 
 
 def main() -> None:
-    harness.translate(first_step.converter(convert))
+    harness.translate(last_step.converter(first_step.converter(convert)))

@@ -19,6 +19,7 @@ from PIL import Image
 from polyshare.toolkit.data import image_plan, layout, preprocessing
 from polyshare.toolkit.data.files import images, sources
 from polyshare.toolkit.data.files.sources import Source
+from polyshare.toolkit.data.frames import Frame, Size
 from polyshare.toolkit.data.image_plan import ImagePlan
 from polyshare.toolkit.data.report import ReadingReport, Refused, Unreadable
 from polyshare.toolkit.data.rules import Rules
@@ -27,15 +28,18 @@ from polyshare.toolkit.inference.pretrained import media
 from polyshare.toolkit.inference.pretrained.preprocessing import Preprocessor, Unusable
 from polyshare.toolkit.inference.session import Session
 from polyshare.toolkit.inference.tensors import fitted
+from polyshare.toolkit.programs import box_sets
 from polyshare.toolkit.programs.gate import admit, gate
 from polyshare.toolkit.programs.gate.standalone.assembly import INNER, Impossible, Made, description_of, tensor
 from polyshare.toolkit.programs.gate.standalone.frames import model, pretrained
 from polyshare.toolkit.programs.gate.standalone.frames.model import FRAME, Frames
 
-_REAL_FRAMES = 32
+_REAL_FRAMES, _REAL_FRAMES_WITH_OBJECTS = 32, 6  # a detector can take seconds for each
 _SIZES = ((48, 64), (97, 61), (120, 120), (23, 150), (360, 640))  # of made-up frames
 _MOST_LEVELS = 3  # by which the pixels may differ, of 255
 _TOLERANCE, _INT8_TOLERANCE = 1e-3, 0.05  # of the test; processors differ in their sums of bytes
+_MOST_PIXELS = 1e-3  # the share of a mask that can differ, where two classes have nearly the same score
+_JITTER = 1e-5  # of the pixels, relative: it moves the answers further than another processor does
 _PATTERN = 9_973  # values of the test's frame, which repeat until it is full. A prime gives no stripes
 
 Arrays = dict[str, np.ndarray]
@@ -46,7 +50,7 @@ def make(session: Session, rules: Rules, data: Path | None) -> Made:
     if any(output.shape[:1] not in ((None,), (1,)) or not output.is_array for output in session.outputs):
         raise Impossible("the model doesn't answer one image on its own")
     predictor = _Predictor(session, rules)
-    files = _registered(data)
+    files = _registered(data, _REAL_FRAMES_WITH_OBJECTS if predictor.objects else _REAL_FRAMES)
     has_deep_files = bool(files) and images.read(files[0]).mode == images.DEEP and not rules.get("processing")
     frames = Frames(predictor.plan, is_deep=has_deep_files or image_plan.is_deep(predictor.plan.steps))
     built = model.build(session, rules, frames)
@@ -59,10 +63,12 @@ def make(session: Session, rules: Rules, data: Path | None) -> Made:
     if not any(answers):
         raise Impossible("it answers no made-up frame")
     frame, outputs = max(zip(made_up, answers, strict=True), key=lambda one: pair.fitness(*one))
+    if predictor.objects and not pair.is_stable(frame, outputs):
+        outputs = {pair.flag: outputs[pair.flag]}
     test = {
         "inputs": {FRAME: frame.ravel()[:_PATTERN].tolist()},
         "shape": list(frame.shape),
-        "outputs": {name: array.ravel().tolist() for name, array in outputs.items() if array.size <= _PATTERN},
+        "outputs": {name: array.ravel().tolist() for name, array in outputs.items() if 0 < array.size <= _PATTERN},
         "tolerance": _INT8_TOLERANCE if rules.get("reduced") == "int8" else _TOLERANCE,
     }
     figures = {"real_rows": sum(map(bool, real)), "flagged_real_rows": real.count({})}
@@ -70,11 +76,11 @@ def make(session: Session, rules: Rules, data: Path | None) -> Made:
     return Made(content, description_of(built) | {"test": test}, figures)
 
 
-def _registered(data: Path | None) -> list[Source]:
+def _registered(data: Path | None, most: int) -> list[Source]:
     """Some intact images from all over the data."""
     files = [file for file in sources.find(data) if file.suffix in layout.IMAGES] if data else []
     intact = []
-    for file in files[:: len(files) // _REAL_FRAMES + 1]:
+    for file in files[:: len(files) // most + 1]:
         with suppress(Unreadable):
             images.check(file)
             intact.append(file)
@@ -108,7 +114,9 @@ class _Predictor:
             raise Impossible("the model takes more than an image")
         self.session = session
         self.scores = model.scores_of(session, rules)
-        self._reader = Network(session, rules).reader(ReadingReport(), {})
+        network = Network(session, rules)
+        self.objects = network.objects
+        self._reader = network.reader(ReadingReport(), {})
         processing = rules.get("processing")
         self._preprocessor = Preprocessor(session.path.parent, processing) if processing else None
         self.plan = self._plan()
@@ -123,11 +131,14 @@ class _Predictor:
             return media.row_of(sample, self._preprocessor, [wanted._asdict()])[wanted.name][np.newaxis]
         return None
 
-    def outputs(self, pixels: np.ndarray) -> Arrays:
-        """None if the run fails."""
+    def outputs(self, pixels: np.ndarray, size: Size) -> Arrays:
+        """For the pixels of a frame of this size; none if the run fails."""
         names = [output.name for output in self.session.outputs]
         with suppress(Refused):
-            return dict(zip(names, self.session.run(names, {self.session.inputs[0].name: pixels}), strict=True))
+            found = dict(zip(names, self.session.run(names, {self.session.inputs[0].name: pixels}), strict=True))
+            if self.objects:
+                return self.objects.of_image(found, pixels.shape[1:], Frame.after(self.plan, size))
+            return found
         return {}
 
     def _plan(self) -> ImagePlan:
@@ -149,7 +160,7 @@ class _Pair:
         (wanted,) = predictor.session.inputs
         self._predictor, self._frames = predictor, frames
         self._pixels = INNER + wanted.name
-        self._flag = description_of(built)["refused"]
+        self.flag = description_of(built)["refused"]
         self.other_labels = 0
         built.graph.output.append(tensor(self._pixels, wanted.dtype, [None] * len(wanted.shape)))
         try:
@@ -165,7 +176,8 @@ class _Pair:
         frame = images.read(file, as_stored=not self._frames.plan.is_upright)
         found = self._run(np.atleast_3d(np.asarray(frame)))
         pixels = self._predictor.pixels(file)
-        expected = {} if pixels is None else self._predictor.outputs(pixels)
+        size = frame.height, frame.width
+        expected = {} if pixels is None else self._predictor.outputs(pixels, size)
         if bool(found) != bool(expected):
             raise Impossible(f"it and the predictor don't refuse the same {origin} frames")
         if pixels is None or not found:
@@ -173,18 +185,37 @@ class _Pair:
         own_pixels = found.pop(self._pixels)
         if not self._are_close(own_pixels, pixels):
             raise Impossible(f"it makes other pixels of {origin} frames than the predictor")
-        for name, array in self._predictor.outputs(own_pixels).items():
-            if not _are_same(found[name], array):
-                raise Impossible(f"it answers {origin} frames differently from the predictor")
+        exact = expected if np.array_equal(own_pixels, pixels) else self._predictor.outputs(own_pixels, size)
+        if not self._are_same_answers(found, exact):
+            raise Impossible(f"it answers {origin} frames differently from the predictor")
         if scores := self._predictor.scores:
             self.other_labels += int(found[scores.name].argmax() != expected[scores.name].argmax())
         return found
 
     def fitness(self, frame: np.ndarray, outputs: Arrays) -> tuple[bool, bool, float]:
-        """For a device's test, a frame should be small, and its label far from a tie."""
+        """For a device's test, a frame should be small, and its answer far from a tie."""
+        if self._predictor.objects:
+            has_object = any(outputs[name].any() for name in outputs.keys() & {"scores", "mask"})
+            return bool(outputs), self.is_stable(frame, outputs), has_object
         scores = self._predictor.scores
         best = np.sort(outputs[scores.name].ravel().astype(float))[-2:] if outputs and scores else np.zeros(1)
         return bool(outputs), frame.size <= _PATTERN, float(np.ptp(best))
+
+    def is_stable(self, frame: np.ndarray, outputs: Arrays) -> bool:
+        """A device compares boxes in their order, and masks pixel by pixel."""
+        if not outputs or frame.size > _PATTERN:
+            return False
+        pixels = self._run(frame)[self._pixels]
+        jitter = 1 + _JITTER * np.random.default_rng(0).standard_normal(pixels.shape)
+        moved = self._predictor.outputs((pixels * jitter).astype(pixels.dtype), frame.shape[:2])
+        return pixels.dtype.kind == "f" and all(_are_same(outputs[name], array) for name, array in moved.items())
+
+    def _are_same_answers(self, found: Arrays, expected: Arrays) -> bool:
+        if not self._predictor.objects:
+            return all(_are_same(found[name], array) for name, array in expected.items())
+        if "boxes" in expected:
+            return not box_sets.match(found, expected).differs
+        return bool(np.mean(found["mask"] != expected["mask"]) <= _MOST_PIXELS)
 
     def _run(self, frame: np.ndarray) -> Arrays:
         try:
@@ -192,7 +223,7 @@ class _Pair:
         except Exception:  # ONNX Runtime's own errors have no common class
             return {}
         found = {output.name: array for output, array in zip(self._session.get_outputs(), arrays, strict=True)}
-        return {} if found[self._flag].item() else found
+        return {} if found[self.flag].item() else found
 
     def _are_close(self, own: np.ndarray, expected: np.ndarray) -> bool:
         if own.shape != expected.shape:

@@ -1,4 +1,4 @@
-"""Puts the steps for a frame before a model of images, and the label and the probabilities after it."""
+"""Puts the steps for a frame before a model of images, and those for its answers after it."""
 
 from __future__ import annotations
 
@@ -11,12 +11,14 @@ import onnx
 from polyshare.toolkit.data.image_plan import ImagePlan
 from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.inference.answers import unused_name
+from polyshare.toolkit.inference.objects import finds_objects
 from polyshare.toolkit.inference.session import Session
 from polyshare.toolkit.inference.tensors import Tensor
 from polyshare.toolkit.programs.gate.facts import MOVES, PROBABILITIES
 from polyshare.toolkit.programs.gate.standalone.assembly import Assembly, described, dtype_of, tensor
-from polyshare.toolkit.programs.gate.standalone.frames import steps
+from polyshare.toolkit.programs.gate.standalone.frames import objects, steps
 from polyshare.toolkit.programs.gate.standalone.graph import Value
+from polyshare.toolkit.programs.onnx_files.onnx_graph import DTYPES
 
 FRAME = "frame"
 
@@ -48,32 +50,59 @@ def build(session: Session, rules: Rules, frames: Frames) -> onnx.ModelProto:
     are_probabilities = scores is not None and _last_operator(inner.graph, scores.name) in PROBABILITIES
     whole = Assembly(inner)
     graph, (wanted,) = whole.graph, session.inputs
-    pixels = steps.prepared(Value(graph, FRAME), frames.plan, wanted.dtype, is_deep=frames.is_deep)
+    pixels, placed = steps.prepared(Value(graph, FRAME), frames.plan, wanted.dtype, is_deep=frames.is_deep)
     values = whole.run({wanted.name: pixels})
+    flag = unused_name("refused", values)
 
+    description: dict[str, Any] = {"inputs": [frames.description()]}
+    if finds_objects(rules):
+        outputs = _objects(session, rules, frames, values, placed, flag)
+        meanings = [{"name": one.name, "dtype": DTYPES[one.type.tensor_type.elem_type]} for one in outputs]
+        description |= {"outputs": meanings, "finds": outputs[0].name, "classes": rules["classes"]}
+    else:
+        answers = _with_label(session, rules, values, are_probabilities=are_probabilities)
+        whole.answer(answers, graph.flagged(graph.exact([False])), flag)
+        outputs = [tensor(one.name, dtype_of(one), [1, *one.shape[1:]]) for one in answers]
+        description["outputs"] = [described(one, rules) for one in answers]
+    frame = tensor(FRAME, frames.dtype, ["rows", "columns", frames.channels])
+    return whole.model([frame], [*outputs, tensor(flag, "bool", [1])], description | {"refused": flag})
+
+
+def _with_label(
+    session: Session, rules: Rules, values: dict[str, Value], *, are_probabilities: bool
+) -> dict[Tensor, Value]:
     answers = {output: values[output.name] for output in session.outputs}
-    if scores is not None and "label" not in values:
+    if (scores := scores_of(session, rules)) is None:
+        return answers
+    own = values[scores.name]
+    if "label" not in values:
         classes = np.array(rules["classes"])
         label = Tensor("label", "string" if classes.dtype.kind == "U" else str(classes.dtype), (1,))
-        answers[label] = graph.exact(classes).apply("Gather", values[scores.name].apply("ArgMax", axis=1, keepdims=0))
-    if scores is not None and "probabilities" not in values and scores.dtype.startswith("float"):
-        shares = values[scores.name] if are_probabilities else values[scores.name].apply("Softmax", axis=1)
-        answers[scores._replace(name="probabilities")] = shares
-    flag = unused_name("refused", values)
-    whole.answer(answers, graph.flagged(graph.exact([False])), flag)
+        answers[label] = own.graph.exact(classes).apply("Gather", own.apply("ArgMax", axis=1, keepdims=0))
+    if "probabilities" not in values and scores.dtype.startswith("float"):
+        answers[scores._replace(name="probabilities")] = own if are_probabilities else own.apply("Softmax", axis=1)
+    return answers
 
-    outputs = [tensor(one.name, dtype_of(one), [1, *one.shape[1:]]) for one in answers]
-    outputs.append(tensor(flag, "bool", [1]))
-    description = {"inputs": [frames.description()], "outputs": [described(one, rules) for one in answers]}
-    frame = tensor(FRAME, frames.dtype, ["rows", "columns", frames.channels])
-    return whole.model([frame], outputs, description | {"refused": flag})
+
+def _objects(
+    session: Session, rules: Rules, frames: Frames, values: dict[str, Value], placed: steps.Placed, flag: str
+) -> list[onnx.ValueInfoProto]:
+    graph, first = placed.frame.graph, session.outputs[0]
+
+    def refused() -> Value:
+        return graph.flagged(graph.exact([False])).apply("Identity", called=flag)
+
+    if mask := rules.get("mask"):
+        planes = objects.planes_of(values[first.name], first, has_channels_first=frames.plan.has_channels_first)
+        return objects.add_mask(planes, placed, mask, refused())
+    return objects.add_boxes(values, placed, rules, refused())
 
 
 def scores_of(session: Session, rules: Rules) -> Tensor | None:
     """The only output with a score for each class."""
     count = len(rules.get("classes") or ())
     fitting = [output for output in session.outputs if output.shape[1:] == (count,) and output.dtype != "string"]
-    return fitting[0] if len(fitting) == 1 else None
+    return fitting[0] if len(fitting) == 1 and not finds_objects(rules) else None
 
 
 def _last_operator(graph: onnx.GraphProto, name: str) -> str:

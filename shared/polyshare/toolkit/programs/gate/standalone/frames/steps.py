@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import NamedTuple
 
 import numpy as np
 
 from polyshare.toolkit.data import image_plan
 from polyshare.toolkit.data.image_plan import ImagePlan, Step
-from polyshare.toolkit.data.image_steps import LUMA, MAX_PIXELS, PER_BYTE
+from polyshare.toolkit.data.image_steps import LETTERBOX_GREY, LUMA, MAX_PIXELS, PER_BYTE
 from polyshare.toolkit.programs.gate.standalone.frames import resizing
 from polyshare.toolkit.programs.gate.standalone.graph import Value
 
@@ -16,7 +17,18 @@ _PILLOWS_LUMA = np.array([19595, 38470, 7471], np.float32) / 65536  # float32 su
 _SIDES = np.array([1, 2])
 
 
-def prepared(frame: Value, plan: ImagePlan, dtype: str, *, is_deep: bool) -> Value:
+class Placed(NamedTuple):
+    """As polyshare.toolkit.data.frames.Frame. Each has a number for the height, and one for the width."""
+
+    frame: Value
+    scale: Value
+    offset: Value
+    seen_from: Value
+    seen_to: Value
+    input: Value
+
+
+def prepared(frame: Value, plan: ImagePlan, dtype: str, *, is_deep: bool) -> tuple[Value, Placed]:
     """The model's input in its `dtype`. The graph flags a frame that the predictor refuses."""
     pixels = _Pixels(frame, plan, is_deep=is_deep)
     for step in plan.steps:
@@ -26,7 +38,8 @@ def prepared(frame: Value, plan: ImagePlan, dtype: str, *, is_deep: bool) -> Val
         pixels.require(size)
         pixels.crop(size)  # so that the model can run, although the frame is refused
     value = pixels.value.apply("Round") if "int" in dtype and pixels.dtype != "uint8" else pixels.value
-    return value.cast(dtype).apply("Transpose", perm=[0, 3, 1, 2]) if plan.has_channels_first else value.cast(dtype)
+    value = value.cast(dtype)
+    return value.apply("Transpose", perm=[0, 3, 1, 2]) if plan.has_channels_first else value, pixels.placed
 
 
 class _Pixels:
@@ -34,6 +47,9 @@ class _Pixels:
         self._graph = frame.graph
         self.value = frame.apply("Unsqueeze", self._graph.exact([0]))
         self.dtype = "uint8"
+        self._frame_size = self._size
+        self._scale, self._offset = self._graph.value([1, 1]), self._graph.value([0, 0])
+        self._seen_from, self._seen_to = self._offset, self._size
         self._channels = 1 if is_deep else 3
         if is_deep:
             self._compute("Div", 1 if image_plan.is_deep(plan.steps) else PER_BYTE)
@@ -45,6 +61,8 @@ class _Pixels:
     def apply(self, step: Step) -> None:
         if "resize" in step:
             self._resize(step["resize"], step.get("filter", "bilinear"))
+        elif "letterbox" in step:
+            self._letterbox(step["letterbox"])
         elif "size" in step:
             self.require(step["size"])
         elif "proportions" in step:
@@ -74,8 +92,15 @@ class _Pixels:
         lacking = (self._graph.value(size) - self._size).apply("Max", 0)
         self._pad((lacking // 2).apply("Concat", (lacking + 1) // 2, axis=0))
         starts = ((self._size - size) / 2).apply(rounding)
+        self._offset -= starts
+        self._seen_from = self._seen_from.apply("Max", self._offset * -1 / self._scale)
+        self._seen_to = self._seen_to.apply("Min", (self._graph.value(size) - self._offset) / self._scale)
         bounds = starts.cast("int64"), (starts + size).cast("int64")
         self.value = self.value.apply("Slice", *bounds, self._graph.exact(_SIDES))
+
+    @property
+    def placed(self) -> Placed:
+        return Placed(self._frame_size, self._scale, self._offset, self._seen_from, self._seen_to, self._size)
 
     @property
     def _size(self) -> Value:
@@ -89,12 +114,25 @@ class _Pixels:
             is_huge = size.take([0], axis=0) * size.take([1], axis=0) > MAX_PIXELS
             self._graph.flag(is_huge)
             size = is_huge.choose(sides, size)
+        self._resize_to(size, method)
+
+    def _resize_to(self, size: Value, method: str) -> None:
+        self._scale *= size / self._size
+        self._offset *= size / self._size
         self.value, self.dtype = resizing.resized(self.value, self.dtype, size.cast("int64"), method)
 
-    def _pad(self, borders: Value) -> None:
+    def _letterbox(self, sides: Sequence[int]) -> None:
+        box = self._graph.value(sides)
+        inner = (self._size * (box / self._size).apply("ReduceMin")).apply("Round").apply("Max", 1)
+        self._resize_to(inner, "linear")
+        self.value = self.value.apply("Round")
+        self._pad(((box - inner) // 2).apply("Concat", (box - inner + 1) // 2, axis=0), LETTERBOX_GREY)
+
+    def _pad(self, borders: Value, level: int = 0) -> None:
         """At the top, the left, the bottom and the right."""
-        black = self._graph.exact(np.zeros((), self.dtype))
-        self.value = self.value.apply("Pad", borders.cast("int64"), black, self._graph.exact(_SIDES))
+        self._offset += borders.take([0, 1], axis=0)
+        colour = self._graph.exact(np.array(level, self.dtype))
+        self.value = self.value.apply("Pad", borders.cast("int64"), colour, self._graph.exact(_SIDES))
 
     def _to_grey(self) -> None:
         if self._channels == 1:

@@ -1,0 +1,64 @@
+"""Compares two answers of a detector to one image. Their order means nothing, so they are compared as sets.
+
+A rounding error can change which of two overlapping boxes is suppressed, or which of several is the last to be kept.
+That needs two nearly equal scores, so such a box counts as *tied*, and not as wrong.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+import numpy as np
+
+PIXELS, SCORE = 0.1, 1e-3  # the tolerances of a corner and of a score
+_TIE = 1e-5  # between two scores, relative
+_LEAST_OVERLAP = 0.3  # of two boxes of which one can suppress the other
+_MOST_OTHER = 0.05  # of an image's boxes, because a tie can change the suppression of further ones
+
+Answer = Mapping[str, np.ndarray]  # `boxes`, `labels` and `scores`
+
+
+@dataclass(frozen=True)
+class Match:
+    """The counts are those of both answers together."""
+
+    same: int
+    tied: int
+    other: int
+    pixels: float  # the largest difference between the same boxes
+    score: float  # likewise
+
+    @property
+    def differs(self) -> bool:
+        return self.other > _MOST_OTHER * (self.same + self.tied + self.other)
+
+
+def match(first: Answer, second: Answer) -> Match:
+    have_label = first["labels"][:, np.newaxis] == second["labels"]
+    score_gaps = np.abs(first["scores"][:, np.newaxis] - second["scores"])
+    pixel_gaps = np.abs(first["boxes"][:, np.newaxis] - second["boxes"]).max(2)
+    are_same = have_label & (score_gaps <= SCORE) & (pixel_gaps <= PIXELS)
+    are_tied = have_label & _are_tied(first, second) & (overlaps(first["boxes"], second["boxes"]) > _LEAST_OVERLAP)
+    same = tied = other = 0
+    for answer, axis in ((first, 1), (second, 0)):
+        is_same = are_same.any(axis)
+        is_tied = ~is_same & (are_tied.any(axis) | (_are_tied(answer, answer).sum(1) > 1))
+        same += int(is_same.sum())
+        tied += int(is_tied.sum())
+        other += int((~is_same & ~is_tied).sum())
+    return Match(same, tied, other, *(float(gaps[are_same].max(initial=0)) for gaps in (pixel_gaps, score_gaps)))
+
+
+def overlaps(first: np.ndarray, second: np.ndarray) -> np.ndarray:
+    """The intersection over the union of each pair of boxes."""
+    starts = np.maximum(first[:, np.newaxis, :2], second[:, :2])
+    ends = np.minimum(first[:, np.newaxis, 2:], second[:, 2:])
+    common = (ends - starts).clip(min=0).prod(2)
+    first_areas, second_areas = ((boxes[:, 2:] - boxes[:, :2]).prod(1) for boxes in (first, second))
+    union = first_areas[:, np.newaxis] + second_areas - common
+    return np.asarray(common / np.where(union > 0, union, 1))
+
+
+def _are_tied(first: Answer, second: Answer) -> np.ndarray:
+    return np.isclose(first["scores"][:, np.newaxis], second["scores"], rtol=_TIE, atol=0)
