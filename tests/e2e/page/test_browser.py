@@ -559,14 +559,14 @@ def test_a_picture_gets_the_answer_of_run(machine: Machine, page: Page) -> None:
         pytest.param(
             "yolov8", {"boxes": {"layout": "yolov8", "min_score": 0.9}}, "blue 1.000 16, 64, 64, 112", id="yolov8"
         ),
-        pytest.param("halved", {"mask": {"rule": "argmax"}, "classes": ["r", "g", "b"]}, "b 2", id="mask"),
+        pytest.param("halved", {"mask": {"rule": "argmax"}, "classes": ["r", "g", "b"]}, "b 28", id="mask"),
     ],
 )
 def test_boxes_and_masks_are_drawn(machine: Machine, page: Page, kind, step, row) -> None:
     finders.save(machine.home / kind, kind, {"image": finders.LETTERBOX, **step})
     machine.polyshare("model", "import", kind, "--name", kind)
     machine.polyshare("translate", f"local/{kind}", "--wait")
-    photo = Image.new("RGB", (64, 128), (128, 127, 127))
+    photo = Image.new("RGB", (64, 128), (200, 0, 0))
     photo.paste("blue", (16, 64, 64, 112))
     photo.save(machine.home / "square.png")
     open_asset(page, f"local/{kind}")
@@ -576,7 +576,7 @@ def test_boxes_and_masks_are_drawn(machine: Machine, page: Page, kind, step, row
     read = "(canvas, [x, y]) => [...canvas.getContext('2d').getImageData(x, y, 1, 1).data.slice(0, 3)]"
     canvas = page.get_by_role("img", name="The image with the model's answer")
     assert canvas.evaluate(read, [40, 111]) != [0, 0, 255]
-    assert canvas.evaluate(read, [40, 20]) == [128, 127, 127]
+    assert canvas.evaluate(read, [40, 20]) == [200, 0, 0]
 
 
 @pytest.mark.exhaustive

@@ -14,7 +14,8 @@ import numpy as np
 PIXELS, SCORE = 0.1, 1e-3  # the tolerances of a corner and of a score
 _TIE = 1e-5  # between two scores, relative
 _LEAST_OVERLAP = 0.3  # of two boxes of which one can suppress the other
-_MOST_OTHER = 0.05  # of an image's boxes, because a tie can change the suppression of further ones
+_MOST_OTHER = 0.05  # of an image's boxes, because there can be ties among boxes that no answer shows
+_OTHERS_PER_TIE = 2  # a tie can change the suppression of further boxes
 
 Answer = Mapping[str, np.ndarray]  # `boxes`, `labels` and `scores`
 
@@ -31,7 +32,7 @@ class Match:
 
     @property
     def differs(self) -> bool:
-        return self.other > _MOST_OTHER * (self.same + self.tied + self.other)
+        return self.other > _MOST_OTHER * (self.same + self.tied + self.other) + _OTHERS_PER_TIE * self.tied
 
 
 def match(first: Answer, second: Answer) -> Match:
