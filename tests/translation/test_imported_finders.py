@@ -138,6 +138,7 @@ def test_conform_and_an_imported_copy_compare_boxes_too(residents, yolo, photos,
     ("change", "cause"),
     [
         ({"boxes": {"layout": "yolov5"}}, r'output0 \[1, 6, 64\] don\'t have the layout "yolov5" with 2 classes'),
+        ({"image": finders.LETTERBOX[:1]}, "the steps leave the pixels from 0 to 255"),
         ({"classes": ["a", "b", "c"]}, "with 3 classes"),
         ({"boxes": {"min_score": 0.5}}, 'layout "torchvision"'),
         ({"boxes": {"layout": "yolo"}}, '"boxes" must be like'),

@@ -29,11 +29,13 @@ for file in json.loads((answers / "index.json").read_text())["files"]:
     mask = Path(args.masks, Path(file).relative_to(args.images)).with_suffix(".png")
     true = np.asarray(Image.open(dataset / mask), dtype=int)
     with np.load(answers / f"{file}.npz") as answer:
-        predicted = answer["mask"]
+        if "mask" not in answer:
+            sys.exit(f"the model answers with {', '.join(answer)}, and not with a mask")
+        predicted = answer["mask"]  # a pixel that a crop has cut off is -1, and so counts as missed
     if true.shape != predicted.shape:
         sys.exit(f"{mask} has the shape {true.shape}, but the model's mask has {predicted.shape}")
     for true_class in np.unique(true[true != args.ignore]).tolist():
-        for predicted_class, count in enumerate(np.bincount(predicted[true == true_class]).tolist()):
+        for predicted_class, count in zip(*np.unique(predicted[true == true_class], return_counts=True), strict=True):
             pixels[true_class, predicted_class] += count
 
 # The mean covers the classes that the masks contain, so it has the same ones for every model.

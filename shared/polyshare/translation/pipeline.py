@@ -39,7 +39,7 @@ from polyshare.translation import (
 )
 from polyshare.translation.answers import MissingStep, OtherAnswers
 from polyshare.translation.claims import Evidence
-from polyshare.translation.description import AFTER_THE_MODEL
+from polyshare.translation.description import AFTER_THE_MODEL, Signature
 from polyshare.translation.dialogue import Dialogue
 from polyshare.translation.missing_steps import OWN_OUTPUTS
 from polyshare.translation.options import ConversionOptions
@@ -309,8 +309,8 @@ def _convert(runs: Runs, options: ConversionOptions, dtype: str | None, attempt:
 def _described(converted: certify.Converted, runs: Runs) -> certify.Converted:
     """A converter's signature, with the parts of the model's description that are the same for all frameworks."""
     described = runs.native.signature
-    if (described.boxes or described.mask) and (converted.processing or not takes_images(converted.inputs)):
-        raise TranslationFailed('"boxes" and "mask" need a network of your own whose only input is a batch of images')
+    if described.boxes or described.mask:
+        _check_finder(converted, described)
     if converted.processing:
         files = sorted(path.name for path in runs.processor.iterdir())
         length = min(converted.processing.max_length, described.max_length or converted.processing.max_length)
@@ -337,6 +337,18 @@ def _described(converted: certify.Converted, runs: Runs) -> certify.Converted:
             texts = {name: [certificate.TextRule(column) for column in described.column_names]}
     inputs = preprocessing.with_ranges(converted.inputs, runs.native)
     return replace(converted, inputs=inputs, texts=texts)
+
+
+def _check_finder(converted: certify.Converted, described: Signature) -> None:
+    """Raises TranslationFailed unless a model can answer with the described boxes or mask."""
+    if converted.processing or not takes_images(converted.inputs):
+        raise TranslationFailed('"boxes" and "mask" need a network of your own whose only input is a batch of images')
+    is_scaled = not described.image or any(step.divide or step.mean for step in described.image)
+    if described.boxes and not is_scaled and converted.inputs[0]["dtype"].startswith("float"):
+        raise TranslationFailed(
+            'the steps leave the pixels from 0 to 255, but such detectors take 0 to 1: add {"divide": 255} to "image". '
+            'If this one takes 0 to 255, add {"divide": 1}'
+        )
 
 
 def _pass(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Sequence
 
 import numpy as np
@@ -18,7 +19,6 @@ MAX_PIXELS = 50_000_000  # after a step; a thin image grows when its short side 
 LUMA = np.array([0.2989, 0.587, 0.114], np.float32)  # of floats; Pillow has its own for bytes
 PER_BYTE = np.float32(image_plan.DEEP / image_plan.BYTE)
 LETTERBOX_GREY = 114
-_STATE = 'If your program treats all sizes alike, state its steps in the field "image" of a description'
 
 # Copying a large image into an array takes as long as resizing it, so it stays in Pillow until a step needs numpy.
 Pixels = Image.Image | np.ndarray  # an array is (height, width, channels), in uint8 or float32
@@ -35,7 +35,7 @@ def prepared(image: Image.Image, name: str, plan: ImagePlan) -> np.ndarray:
     with naming(name):
         pixels = _first_pixels(image, plan)
         for step in plan.steps:
-            pixels = _applied(step, pixels)
+            pixels = _applied(step, pixels, plan)
     array = _array(pixels)
     _, height, width = image_plan.channels_first(plan.shape)
     if height not in (None, array.shape[0]) or width not in (None, array.shape[1]):
@@ -60,13 +60,13 @@ def _first_pixels(image: Image.Image, plan: ImagePlan) -> Pixels:
     return np.dstack([grey] * (1 if plan.needs_grey else 3))
 
 
-def _applied(step: Step, pixels: Pixels) -> Pixels:
+def _applied(step: Step, pixels: Pixels, plan: ImagePlan) -> Pixels:
     if "resize" in step:
         return _resized(pixels, step["resize"], step.get("filter", "bilinear"))
     if "letterbox" in step:
         return _letterboxed(pixels, step["letterbox"])
     if "size" in step or "proportions" in step:
-        _check_size(step, *_size(pixels))
+        _check_size(step, *_size(pixels), plan)
         return pixels
     if "bits" in step:
         return pixels
@@ -94,13 +94,15 @@ def _size(pixels: Pixels) -> tuple[int, int]:
     return (pixels.height, pixels.width) if isinstance(pixels, Image.Image) else (pixels.shape[0], pixels.shape[1])
 
 
-def _check_size(step: Step, height: int, width: int) -> None:
+def _check_size(step: Step, height: int, width: int, plan: ImagePlan) -> None:
     own_height, own_width = step.get("size") or step["proportions"]
     is_alike = [height, width] == list(step["size"]) if "size" in step else height * own_width == width * own_height
     if not is_alike:
         seen = f"{own_width} × {own_height} pixels" if "size" in step else f"the proportions {own_width}:{own_height}"
+        unlimited = json.dumps({"image": [other for other in plan.steps if other is not step]})
         raise ValueError(
-            f"it has {width} × {height} pixels, but the model's steps are known only for images of {seen}. {_STATE}"
+            f"it has {width} × {height} pixels, but the model's steps are known only for images of {seen}. If your "
+            f"program treats all sizes alike, describe it as {unlimited}"
         )
 
 

@@ -126,7 +126,7 @@ class Network:
         for _, values in parts:
             for name in values.arrays:
                 if name in feed:
-                    raise Refused(f"input {name!r} is given twice")
+                    raise Refused(f"input {name!r} is given twice: for several files, pass their folder")
                 feed[name] = self._fitted(values, name)
         if len(feed) < len(self.inputs):
             missing = [name for name in self.inputs if name not in feed]

@@ -15,6 +15,7 @@ from polyshare.toolkit.data.report import Refused, Totals
 from polyshare.toolkit.inference import csv_lines, saving
 from polyshare.toolkit.inference.answers import Answers, Batch, unused_name
 from polyshare.toolkit.inference.files import Given
+from polyshare.toolkit.inference.objects import UNSEEN
 from polyshare.toolkit.inference.predictor import Predictor
 from polyshare.toolkit.inference.session import ObservedSession, runtime
 
@@ -150,10 +151,10 @@ def _shown_objects(rows: saving.AnswerRows) -> list[dict[str, str]]:
 
 
 def _mask_in_words(mask: np.ndarray, classes: Sequence[Any]) -> dict[str, str]:
-    counts = np.bincount(mask[mask >= 0])
-    largest = [number for number in np.argsort(-counts)[:_SHOWN_COLUMNS].tolist() if counts[number]]
-    names = dict(enumerate(classes))
-    shares = [f"{names.get(number, f'class {number}')} {counts[number] / mask.size:.1%}" for number in largest]
+    numbers, counts = np.unique(mask, return_counts=True)
+    largest = sorted(zip(counts.tolist(), numbers.tolist(), strict=True), reverse=True)[:_SHOWN_COLUMNS]
+    names = {UNSEEN: "cut off", **dict(enumerate(classes))}
+    shares = [f"{names.get(number, f'class {number}')} {count / mask.size:.1%}" for count, number in largest]
     return {"mask": f"{mask.shape[1]} × {mask.shape[0]}", "pixels": ", ".join(shares)[:_CELL_LENGTH]}
 
 

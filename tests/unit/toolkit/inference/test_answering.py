@@ -84,7 +84,7 @@ def run_example(name, folder, packages=""):
 @pytest.mark.slow
 def test_the_example_of_masks_counts_the_pixels_of_all_images(tmp_path):
     true = {"a": [[0, 0, 1, 1], [0, 255, 1, 1]], "more/b": [[2, 2], [0, 0], [0, 0]]}
-    predicted = {"a": [[0, 1, 1, 1], [0, 1, 1, 0]], "more/b": [[2, 3], [0, 0], [0, 0]]}
+    predicted = {"a": [[0, 1, 1, 1], [0, 1, 1, 0]], "more/b": [[2, -1], [0, 0], [0, 0]]}
     (tmp_path / "test/masks/more").mkdir(parents=True)
     for name, mask in true.items():
         Image.fromarray(np.uint8(mask)).save(tmp_path / f"test/masks/{name}.png")
