@@ -64,6 +64,19 @@ def test_a_model_is_trained_translated_and_evaluated(slow, platform, tmp_path):
     assert b'"accuracy"' in scores
 
 
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("framework", ["torch", "tensorflow", "jax"])
+def test_a_network_is_trained_and_translated(platform, tmp_path, framework):
+    trainer, translator, gate = (
+        environment.resolve(f"uv:{name}") for name in (framework, f"translator-{framework}", "gate")
+    )
+    training = platform.add("train", {"train": ROWS}, environment=trainer, wall=600)
+    channels = {"model": perform(platform, training, tmp_path / "train", trainer), "test": ROWS}
+    job = platform.add("translate", channels, environment=translator, gate=gate, translate={}, wall=600)
+    translation = perform(platform, job, tmp_path / "translate", translator, gate)
+    assert json.loads(translation["certificate.json"])["verdict"] == "agrees"
+
+
 def job_of(action=Action.TRAIN, **options):
     return for_cells(Job("j", 1, action, "", "", time.time() + 60), PINNED, PINNED, **options)
 
