@@ -38,7 +38,7 @@ _LAUNCH = (
     f"import runpy, sys; sys.path[:0] = ['/opt/polyshare', '{_LAUNCHER}/library']; "
     "runpy.run_module('launcher', run_name='__main__')"
 )
-_OBSERVER = ("polyshare.toolkit.observer", "polyshare.toolkit.data", "polyshare.toolkit.pickles")
+_OBSERVER = tuple(f"polyshare.toolkit.{name}" for name in ("observer", "data", "pickles", "precision"))
 _OBSERVER_OF_0_7 = tuple(f"polyshare.{name}" for name in ("observer", "data", "pickles", "model_files", "import_hook"))
 _BEFORE_REVISION_5 = ("0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0")  # releases
 _OFFLINE = {  # these libraries would wait for their servers, or ask for a login
