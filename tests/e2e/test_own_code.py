@@ -146,6 +146,7 @@ def test_record_shows_only_parameters_that_the_program_got(stack: Machine, add: 
     )
 
 
+@pytest.mark.exhaustive
 def test_models_of_own_code_keep_the_header_of_examples_and_the_units(
     stack: Machine, add: tuple[str, ...], code: Path
 ) -> None:

@@ -91,6 +91,7 @@ def test_each_training_gets_a_seed_and_the_programs_own_wins(trainer, stack, tmp
     assert "--param seed=3" in stack.polyshare(*trainer.command[:5], "--seed=3", expect=1).stderr
 
 
+@pytest.mark.exhaustive
 def test_another_date_is_the_same_model(trainer, stack):
     program = RIDGE.format("model.saved = time.strftime('%Y-%m-%d %H:%M:%S'); time.sleep(1)")
     program += "open('threshold.txt', 'w').write('0.2')"

@@ -212,6 +212,7 @@ time.sleep(0 if done else 600)
 """
 
 
+@pytest.mark.exhaustive
 def test_a_plain_script_keeps_its_checkpoints_and_its_whole_curve(stack, dataset, tmp_path):
     (tmp_path / "train.py").write_text(PLAIN)
     with stack.client() as client:

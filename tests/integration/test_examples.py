@@ -76,6 +76,7 @@ def test_a_plain_pytorch_script_is_served(machine: Machine) -> None:
     assert answer["label"] == 2
 
 
+@pytest.mark.exhaustive
 def test_the_forecaster_takes_readings_and_beats_the_previous_value(machine: Machine) -> None:
     shown, answer = follow_tutorial(machine, "sensor-to-server.md")
     assert re.search(r"preprocessing: raw.*checked on 50 examples", shown, re.DOTALL)

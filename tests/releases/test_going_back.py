@@ -90,6 +90,7 @@ def test_the_saved_copy_runs_with_the_earlier_release(machines):
     assert old.json("grants", "local/recalled@1")["grants"] == []
 
 
+@pytest.mark.exhaustive
 def test_without_room_for_a_copy_the_upgrade_needs_a_recent_backup(machines):
     old, new = machines
     old.polyshare("backup", "yesterday")

@@ -101,7 +101,7 @@ def check_answers(errors, alarms, own):
     assert alarms.tolist() == (own["errors"] > own["threshold"]).tolist()
 
 
-@pytest.mark.in_ci("scaled", "loss by hand")
+@pytest.mark.in_ci("scaled")
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_the_refusal_leads_to_the_programs_error_and_alarm(trainings, tmp_path, name):
     *_, error = PROGRAMS[name]

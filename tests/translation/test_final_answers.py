@@ -39,7 +39,7 @@ def test_steps_after_the_model(trainings, tmp_path, rounds):
     assert not faults, "\n".join(faults)
 
 
-@pytest.mark.in_ci("sklearn", "boosting", "torch")
+@pytest.mark.in_ci("sklearn")
 @pytest.mark.parametrize("environment", call_arguments.BY_ENVIRONMENT)
 def test_arguments_of_fit_and_predict(trainings, tmp_path, environment):
     counts, faults = Counter(), []

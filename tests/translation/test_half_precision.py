@@ -109,7 +109,7 @@ def train(trainings, folder, program):
     return trainings.train(*program, folder, write=write_measures)
 
 
-@pytest.mark.in_ci("bfloat16", "autocast in forward", "saved in half", "mixed_float16")
+@pytest.mark.in_ci("autocast in forward", "saved in half")
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_translation_computes_in_float32_and_gives_the_programs_answers(trainings, tmp_path, name):
     program, of_answers, of_file = PROGRAMS[name]

@@ -118,7 +118,7 @@ def scores_of(answers):
     return next(iter(answers.outputs.values()))
 
 
-@pytest.mark.in_ci("logarithm", "log-mel")
+@pytest.mark.in_ci("log-mel")
 @pytest.mark.parametrize("name", PROGRAMS)
 def test_sound_files_get_the_programs_answers(trainings, tmp_path, name):
     trained = trainings.train(*PROGRAMS[name], tmp_path, write=write_words)

@@ -63,6 +63,7 @@ def run(interpreter: Path, program: str, *arguments: str | Path, expect: int = 0
     return done.stdout
 
 
+@pytest.mark.exhaustive
 def test_model_signing_verifies_a_fetched_folder(
     stack: Machine, tools: Path, model: str, key: Path, tmp_path: Path
 ) -> None:
