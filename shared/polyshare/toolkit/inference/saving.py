@@ -105,7 +105,8 @@ def _parquet(path: Path, batches: Iterable[AnswerRows]) -> None:
 
 
 def _arrays(path: Path, batches: Iterable[AnswerRows]) -> None:
-    first = next(rest := iter(batches))
+    rest = iter(batches)
+    first = next(rest)
     batches = itertools.chain([first], rest)
     if first.answers.has_objects:
         _arrays_by_image(path, batches)

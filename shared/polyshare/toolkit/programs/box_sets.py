@@ -11,13 +11,14 @@ from dataclasses import dataclass
 
 import numpy as np
 
-PIXELS, SCORE = 0.1, 1e-3  # the tolerances of a corner and of a score
+_CORNER_TOLERANCE = 0.1  # pixels
+_SCORE_TOLERANCE = 1e-3
 _TIE = 1e-5  # between two scores, relative
 _LEAST_OVERLAP = 0.3  # of two boxes of which one can suppress the other
 _MOST_OTHER = 0.05  # of an image's boxes, because there can be ties among boxes that no answer shows
 _OTHERS_PER_TIE = 2  # a tie can change the suppression of further boxes
 
-Answer = Mapping[str, np.ndarray]  # `boxes`, `labels` and `scores`
+Answer = Mapping[str, np.ndarray]  # `boxes` [n, 4] as x1, y1, x2, y2 in pixels; `labels` [n]; `scores` [n]
 
 
 @dataclass(frozen=True)
@@ -39,7 +40,7 @@ def match(first: Answer, second: Answer) -> Match:
     have_label = first["labels"][:, np.newaxis] == second["labels"]
     score_gaps = np.abs(first["scores"][:, np.newaxis] - second["scores"])
     pixel_gaps = np.abs(first["boxes"][:, np.newaxis] - second["boxes"]).max(2)
-    are_same = have_label & (score_gaps <= SCORE) & (pixel_gaps <= PIXELS)
+    are_same = have_label & (score_gaps <= _SCORE_TOLERANCE) & (pixel_gaps <= _CORNER_TOLERANCE)
     are_tied = have_label & _are_tied(first, second) & (overlaps(first["boxes"], second["boxes"]) > _LEAST_OVERLAP)
     same = tied = other = 0
     for answer, axis in ((first, 1), (second, 0)):
@@ -48,7 +49,9 @@ def match(first: Answer, second: Answer) -> Match:
         same += int(is_same.sum())
         tied += int(is_tied.sum())
         other += int((~is_same & ~is_tied).sum())
-    return Match(same, tied, other, *(float(gaps[are_same].max(initial=0)) for gaps in (pixel_gaps, score_gaps)))
+    pixels = float(pixel_gaps[are_same].max(initial=0))
+    score = float(score_gaps[are_same].max(initial=0))
+    return Match(same, tied, other, pixels, score)
 
 
 def overlaps(first: np.ndarray, second: np.ndarray) -> np.ndarray:

@@ -48,8 +48,9 @@ def compare(predictor: Predictor, file: Path, steps: Mapping[str, Any]) -> dict[
 
 def _of_detector(own: Arrays, call: Arrays, min_score: float) -> dict[str, Any]:
     """The live model has answered one image."""
-    is_kept = call["output/2"][0] > min_score
-    live = {name: call[f"output/{at}"][0][is_kept] for at, name in enumerate(own)}
+    found = {name: call[f"output/{at}"][0] for at, name in enumerate(("boxes", "labels", "scores"))}
+    is_kept = found["scores"] > min_score
+    live = {name: values[is_kept] for name, values in found.items()}
     differs = box_sets.match(live, {name: arrays[0] for name, arrays in own.items()}).differs
     return {"rows": 1, "differing": int(differs), "call": str(call["call"])[:200]}
 

@@ -98,7 +98,7 @@ def _check_outputs(graph: onnx.GraphProto, layout: str, classes: int) -> None:
     elif layout == "yolov10":
         fits = first[2] in (0, 6)
     else:
-        count, width = first[1:] if layout == "yolov5" else first[:0:-1]
+        count, width = (first[1], first[2]) if layout == "yolov5" else (first[2], first[1])
         is_plausible = _BEFORE_CLASSES[layout] < width < (count or _END)
         fits = not width or (width == _BEFORE_CLASSES[layout] + classes if classes else is_plausible)
     if not fits:
