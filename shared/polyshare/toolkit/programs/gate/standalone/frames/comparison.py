@@ -206,9 +206,11 @@ class _Pair:
         if not outputs or frame.size > _PATTERN:
             return False
         pixels = self._run(frame)[self._pixels]
+        if pixels.dtype.kind != "f":  # whole numbers can't be moved a little
+            return False
         jitter = 1 + _JITTER * np.random.default_rng(0).standard_normal(pixels.shape)
         moved = self._predictor.outputs((pixels * jitter).astype(pixels.dtype), frame.shape[:2])
-        return pixels.dtype.kind == "f" and all(_are_same(outputs[name], array) for name, array in moved.items())
+        return all(_are_same(outputs[name], array) for name, array in moved.items())
 
     def _are_same_answers(self, found: Arrays, expected: Arrays) -> bool:
         if not self._predictor.objects:
