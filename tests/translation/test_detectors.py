@@ -187,7 +187,8 @@ def test_a_detector_that_finds_nothing_is_untested(trainings, tmp_path):
 
 @pytest.mark.exhaustive
 def test_a_wrapper_that_changes_the_boxes_is_refused(trainings, tmp_path):
-    changing = "found = self.model(images, targets); return found if targets else [one | {'boxes': one['boxes'] / 2} for one in found]"  # noqa: E501
+    halved = "[one | {'boxes': one['boxes'] / 2} for one in found]"
+    changing = f"found = self.model(images, targets); return found if targets else {halved}"
     trained = detector(
         trainings, tmp_path, DETECTORS["wrapped"].replace("return self.model(images, targets)", changing)
     )

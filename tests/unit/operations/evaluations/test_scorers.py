@@ -1,4 +1,4 @@
-"""Users' own scoring programs: their hash, their scores in requirements and rankings, and who may read what."""
+"""Users' own scoring programs: their hash, their scores in requirements and rankings, and their readers."""
 
 from dataclasses import replace
 
