@@ -8,7 +8,7 @@ from hashlib import sha256
 from pathlib import Path
 
 import pytest
-from playwright.sync_api import Browser
+from playwright.sync_api import Browser, expect
 
 from harness.attackers.attacks import ATTACKS, attacked, case
 from harness.paths import ROOT
@@ -64,6 +64,32 @@ def test_page_claims_nothing_of_files_that_it_did_not_check(browser: Browser) ->
     for folder, other in (("x/licence", "x/model.skops"), ("x", "y/model.skops"), ("x", "x/__proto__")):
         shown = dropped(browser, folder, {other: "forged"})
         assert '<tr class="proven"><td>✓ proven</td><td>identity</td>' not in shown, (folder, other)
+
+
+def test_page_forgets_the_folder_and_the_trust_root_after_a_refused_file(browser: Browser, tmp_path: Path) -> None:
+    found, folder, trust = case("log", 1), tmp_path / "model", tmp_path / "trust.json"
+    judge(found, folder)
+    trust.write_text(json.dumps(found.trust))
+    proof = (folder / "polyshare.json").read_bytes()
+    with browser.new_page() as page:
+        page.goto(PAGE.as_uri())
+        verdict, option = page.locator("#verdict"), page.get_by_label("Accept revoked sources")
+        for name, content in {"model.skops": b"tampered", "polyshare (1).json": proof, "null.json": b"null"}.items():
+            page.locator("#trust").set_input_files(trust)
+            page.locator("#folder").set_input_files(folder)
+            expect(verdict).to_have_text("VERIFIED")
+            page.locator("#trust").set_input_files({"name": name, "mimeType": "text/plain", "buffer": content})
+            expect(verdict).to_contain_text("NOT VERIFIED")
+            refusal = page.inner_text("#status")
+            option.click()
+            expect(page.locator("#status")).to_have_text("Now add the folder with the files.")
+            page.locator("#folder").set_input_files(folder)
+            expect(page.locator("#status")).to_have_text("Now add the file that says whom you trust.")
+            assert refusal.startswith(f"{name} is not a trust root")
+        page.locator("#trust").set_input_files(trust)
+        expect(verdict).to_have_text("VERIFIED")
+        page.locator("#trust").set_input_files([])
+        expect(verdict).to_contain_text("NOT VERIFIED")
 
 
 def test_page_is_made_from_its_sources() -> None:
