@@ -1,4 +1,7 @@
-"""PgBouncer in front of a test's PostgreSQL, with a session only for the time of a transaction."""
+"""PgBouncer in front of a test's PostgreSQL, with a session only for the time of a transaction.
+
+Like Amazon's RDS Proxy, it refuses connections with libpq's parameter `options`.
+"""
 
 import os
 import shutil
@@ -19,7 +22,6 @@ listen_port = 6432
 auth_type = any
 pool_mode = transaction
 default_pool_size = {sessions}
-ignore_startup_parameters = options
 """
 
 

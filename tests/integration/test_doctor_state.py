@@ -89,6 +89,7 @@ def test_database_states_are_reported(see: See) -> None:
         assert "polyshare.catalogue upgrade" in bare.advice
         migrate.upgrade(url)
         assert only(database(see(DATABASE=url))).well
+        assert only(database(see(DATABASE=url.replace("@", "@127.0.0.1:1,")))).well
         lost = only(database(see(DATABASE=f"postgresql://polyshare@127.0.0.1:{port}/nothing")))
         assert 'database "nothing" does not exist' in lost.found
 

@@ -12,7 +12,7 @@ from sqlalchemy.exc import DBAPIError, OperationalError, ProgrammingError
 from sqlalchemy.exc import TimeoutError as PoolTimeout
 
 from polyshare.catalogue import tables
-from polyshare.catalogue.engine import make_engine, purpose
+from polyshare.catalogue.engine import READ_ONLY, make_engine, purpose
 from polyshare.disk.full import full_disk
 from polyshare.errors import Misconfigured, Unavailable
 
@@ -90,4 +90,6 @@ def _unavailable(error: Exception) -> Unavailable:
     cause = getattr(error, "orig", None)
     if getattr(cause, "sqlite_errorname", "") == "SQLITE_FULL" or getattr(cause, "sqlstate", "") == _DISK_FULL:
         return full_disk("the catalogue's database")
+    if getattr(cause, "sqlstate", "") == READ_ONLY:
+        return Unavailable("the catalogue's database is read-only: its operator must free space, or allow writes again")
     return Unavailable("the catalogue's database is not available: its operator finds the reason in the log")

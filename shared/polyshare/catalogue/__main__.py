@@ -36,8 +36,8 @@ def main(arguments: list[str]) -> int:
             parser.error("name the database with --database or POLYSHARE_DATABASE")
     except SystemExit as ending:
         return 64 if ending.code else 0
-    wait_for_network_policy(options.database)
     try:
+        wait_for_network_policy(options.database)
         print(_upgrade(options.database) if options.command == "upgrade" else _rebuild(options.database))
     except PolyshareError as error:
         print(error.message, file=sys.stderr)

@@ -2,27 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Any
 
 import msgspec
 import sqlalchemy as sa
-from sqlalchemy.pool import PoolProxiedConnection
+from sqlalchemy.pool import ConnectionPoolEntry, PoolProxiedConnection
 
 from polyshare.catalogue import sqlalchemy_internals
+from polyshare.catalogue.urls import parse_url, servers_of
 from polyshare.disk.private_files import read_secret
 from polyshare.domain import decoding
 
+READ_ONLY = "25006"  # the SQLSTATE of a write in a read-only transaction
 _PURPOSE = "polyshare_purpose"  # key in Connection.info
+_LOCAL_LIMITS = "polyshare_limits"  # likewise: the statements that begin a transaction behind a pooler
 _STATEMENT_SECONDS = 30
 _LOCK_SECONDS = 10
 _IDLE_SECONDS = 60  # for idle transactions, which block others with their locks
 
 
 def make_engine(url: str, *, pool: int, statement_seconds: int = _STATEMENT_SECONDS) -> sa.Engine:
-    """An engine for SQLite, or for PostgreSQL with psycopg and at most `pool` connections."""
-    parsed = sa.make_url(url)
+    """An engine for SQLite, or for PostgreSQL with psycopg and at most `pool` connections. Raises Misconfigured."""
+    parsed = parse_url(url)
     if parsed.get_backend_name() == "sqlite":
         return _sqlite(parsed)
     return _postgresql(parsed, pool, statement_seconds)
@@ -72,18 +75,12 @@ def _postgresql(url: sa.URL, pool: int, statement_seconds: int) -> sa.Engine:
     """
     password_file = url.query.get("password_file")
     url = url.difference_update_query(["password_file"])
-    milliseconds = {
-        "statement_timeout": statement_seconds * 1000,
-        "lock_timeout": _LOCK_SECONDS * 1000,
-        "idle_in_transaction_session_timeout": _IDLE_SECONDS * 1000,
-    }
     connect = {
         "connect_timeout": 10,
-        "target_session_attrs": "read-write",
+        "target_session_attrs": "primary",  # even a read-only one; a standby may not know a recall yet
         "tcp_user_timeout": 20_000,
         "keepalives_idle": 30,
         "application_name": "polyshare",
-        "options": " ".join(f"-c {name}={value}" for name, value in milliseconds.items()),
     }
     engine = sa.create_engine(
         url.set(drivername="postgresql+psycopg"),
@@ -97,10 +94,18 @@ def _postgresql(url: sa.URL, pool: int, statement_seconds: int) -> sa.Engine:
         json_serializer=_json,
         json_deserializer=decoding.decoder(Any).decode,
     )
+    milliseconds = {
+        "statement_timeout": statement_seconds * 1000,
+        "lock_timeout": _LOCK_SECONDS * 1000,
+        "idle_in_transaction_session_timeout": _IDLE_SECONDS * 1000,
+    }
     _begin_by(engine, _begin_postgresql)
-    sa.event.listen(engine, "connect", _prepare_unless_pooled, insert=True)
+    sa.event.listen(engine, "connect", partial(_tune_postgresql, milliseconds), insert=True)
+    sa.event.listen(engine, "handle_error", _reconnect_if_read_only)
     if password_file:
         sa.event.listen(engine, "do_connect", partial(_give_password, str(password_file)))
+    if len(servers_of(url)) > 1 and "target_session_attrs" not in url.query:
+        sa.event.listen(engine, "do_connect", _connect_to_writable)
     return engine
 
 
@@ -112,15 +117,46 @@ def _give_password(path: str, _dialect: object, _record: object, _args: object, 
     parameters["password"] = read_secret(path, "database")
 
 
-def _prepare_unless_pooled(connection: Any, _record: object) -> None:
-    """PostgreSQL plans our statements for longer than it runs them, so psycopg prepares those that are repeated.
+def _connect_to_writable(_dialect: object, _record: object, _args: object, parameters: dict[str, Any]) -> object:
+    """A connection to the first server that accepts writes. With None, SQLAlchemy connects to the first primary."""
+    import psycopg  # late: SQLite doesn't need it
 
-    A pooler may give each transaction another session, which lacks them. It announces a process id of its own.
+    writable: dict[str, Any] = {**parameters, "target_session_attrs": "read-write"}
+    try:
+        return psycopg.connect(**writable)
+    except psycopg.OperationalError:
+        return None
+
+
+def _reconnect_if_read_only(context: sa.engine.ExceptionContext) -> None:
+    """A session can stay read-only after its server has recovered, or after another server has taken over."""
+    if getattr(context.original_exception, "sqlstate", None) == READ_ONLY:
+        context.is_disconnect = True
+
+
+def _tune_postgresql(milliseconds: Mapping[str, int], connection: Any, record: ConnectionPoolEntry) -> None:
+    """Set the time limits with statements, because poolers refuse or ignore libpq's parameter `options`.
+
+    A pooler may give each transaction another session, and announces a process id of its own. Each transaction then
+    sets the limits, and psycopg must not prepare statements. Otherwise it prepares those that are repeated, because
+    PostgreSQL plans our statements for longer than it runs them.
     """
     (process,) = connection.execute("SELECT pg_backend_pid()").fetchone()
-    connection.rollback()
-    if process != connection.info.backend_pid:
+    limits = _missing_limits(connection, milliseconds)
+    if process == connection.info.backend_pid:
+        for limit in limits:
+            connection.execute(f"SET {limit}")
+    else:
         connection.prepare_threshold = None
+        record.info[_LOCAL_LIMITS] = "; ".join(f"SET LOCAL {limit}" for limit in limits)
+    connection.commit()
+
+
+def _missing_limits(connection: Any, milliseconds: Mapping[str, int]) -> list[str]:
+    """Assignments of the limits that a session lacks. Those of the URL's own `options` stay."""
+    query = "SELECT name, setting FROM pg_settings WHERE name = ANY(%s) AND source <> 'client'"
+    current = connection.execute(query, [list(milliseconds)]).fetchall()
+    return [f"{name} = {milliseconds[name]}" for name, value in current if int(value) != milliseconds[name]]
 
 
 def _tune_sqlite(connection: object, _record: object) -> None:
@@ -145,6 +181,11 @@ def _begin_sqlite(connection: PoolProxiedConnection, writes: bool, flushed: bool
 
 def _begin_postgresql(connection: PoolProxiedConnection, writes: bool, flushed: bool) -> None:
     """The driver sends BEGIN itself, before the first statement."""
+    driver = connection.driver_connection
+    assert driver is not None
+    if writes and driver.read_only is False:  # as after a read; BEGIN READ WRITE would override a read-only server
+        driver.read_only = None
+    if connection.info.get(_LOCAL_LIMITS) and not driver.autocommit:
+        driver.execute(connection.info[_LOCAL_LIMITS])
     if writes and not flushed:
-        assert connection.driver_connection is not None
-        connection.driver_connection.execute("SET LOCAL synchronous_commit = off")
+        driver.execute("SET LOCAL synchronous_commit = off")

@@ -100,11 +100,18 @@ def _known_revision(connection: sa.Connection) -> str | None:
 def _lock(guard: sa.Connection) -> None:
     """Lock migrations on PostgreSQL until this connection closes. SQLite needs no lock: one stack owns the folder.
 
-    Polls outside of a transaction, because CREATE INDEX CONCURRENTLY waits for all open transactions.
+    The lock belongs to a transaction, because a pooler would keep the lock of a session. CREATE INDEX CONCURRENTLY
+    waits for all older snapshots. So the guard polls instead of waiting in a query, and keeps no snapshot.
     """
     if guard.dialect.name != "postgresql":
         return
-    guard.execution_options(isolation_level="AUTOCOMMIT")
-    try_lock = sa.select(sa.func.pg_try_advisory_lock(_LOCK))
-    if not wait_until(lambda: guard.scalar(try_lock), _LOCK_SECONDS, pause=0.2):
+    if not wait_until(lambda: _try_lock(guard), _LOCK_SECONDS, pause=0.2):
         raise Unavailable(f"another process has been migrating this database for {_LOCK_SECONDS:.0f} seconds")
+    guard.exec_driver_sql("SET LOCAL idle_in_transaction_session_timeout = 0")  # also releases the query's snapshot
+
+
+def _try_lock(guard: sa.Connection) -> bool:
+    is_locked = bool(guard.scalar(sa.select(sa.func.pg_try_advisory_xact_lock(_LOCK))))
+    if not is_locked:
+        guard.rollback()  # so that a pooler can give the session to the running migration
+    return is_locked

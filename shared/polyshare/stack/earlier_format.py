@@ -18,6 +18,7 @@ from pathlib import Path
 
 import sqlalchemy as sa
 
+from polyshare.catalogue.urls import parse_url
 from polyshare.disk.private_files import sync
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Conflict, Unavailable
@@ -52,7 +53,7 @@ def leave_earlier_format(layout: Layout, database: str, *, has_own_store: bool, 
         say(f"{migrating} without a copy, because {obstacle}. To go back, restore the backup of {backed_up}")
     else:
         say(f"{migrating}; saving a copy of the registry in {saved.data}")
-        _save(layout, sa.make_url(database), saved, found)
+        _save(layout, parse_url(database), saved, found)
     write_format(layout)
 
 

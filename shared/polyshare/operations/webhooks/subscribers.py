@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import Any
 
 import sqlalchemy as sa
@@ -10,6 +11,7 @@ from polyshare.catalogue.roles import Statement
 from polyshare.catalogue.tables import deliveries, tokens, webhooks
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Role
+from polyshare.errors import Unavailable
 from polyshare.operations.audit import note
 
 _NOW: sa.BindParameter[float] = sa.bindparam("now")
@@ -41,7 +43,8 @@ def follow_login(ports: Ports, login: Caller) -> None:
         found = connection.execute(_enabled_of(login.subject)).all()
     for webhook in found:
         if login.role(webhook.organisation) is not None:
-            _renew(ports, webhook, login)
+            with suppress(Unavailable):  # the login can still read a read-only database, and the next one renews
+                _renew(ports, webhook, login)
 
 
 def follow_leaver(connection: sa.Connection, caller: Caller, left: Statement, now: float) -> None:

@@ -9,9 +9,8 @@ from dataclasses import dataclass, field, replace
 from pathlib import PurePosixPath
 from urllib.parse import urlsplit
 
-import sqlalchemy as sa
-
 from polyshare.bootstrap import bucket_names, build, open_cloud_store
+from polyshare.catalogue.urls import Server, parse_url, servers_of, with_servers
 from polyshare.context import Ports
 from polyshare.errors import NotFound, Unavailable
 from polyshare.jobs.argo.kubernetes import SECRETS, KubernetesApi, Object, kind
@@ -77,12 +76,22 @@ class ForwardedServers:
     @contextmanager
     def database_url(self) -> Iterator[str]:
         """With the password."""
-        url = sa.make_url(self.settings.database)
+        url = parse_url(self.settings.database)
         named = str(url.query.get("password_file") or "")
         password = _secret(self.seen, named).strip() if named else None
-        with reach(self.seen.cluster, f"postgresql://{url.host}:{url.port or 5432}") as (host, port):
-            near = url.difference_update_query(["password_file"]).set(host=host, port=port, password=password)
-            yield near.render_as_string(hide_password=False)
+        url = url.difference_update_query(["password_file"]).set(password=password)
+        with ExitStack() as reached:
+            servers, failures = [], []
+            for server in servers_of(url):
+                host = f"[{server.host}]" if ":" in server.host else server.host
+                forwarding = reach(self.seen.cluster, f"postgresql://{host}:{server.port or 5432}")
+                try:
+                    servers.append(Server(*reached.enter_context(forwarding)))
+                except Unavailable as error:  # one server is enough
+                    failures.append(error)
+            if not servers:
+                raise failures[0]
+            yield with_servers(url, servers).render_as_string(hide_password=False)
 
     @contextmanager
     def store(self) -> Iterator[Service]:

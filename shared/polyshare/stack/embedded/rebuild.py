@@ -15,6 +15,7 @@ from sqlalchemy.exc import DBAPIError
 from polyshare.bootstrap import build
 from polyshare.catalogue.migrate import upgrade
 from polyshare.catalogue.tables import assets
+from polyshare.catalogue.urls import parse_url
 from polyshare.context import Ports
 from polyshare.errors import Unavailable
 from polyshare.operations.recovery.outdated import is_outdated
@@ -96,7 +97,7 @@ def _save_copy(layout: Layout, ports: Ports, say: Say) -> None:
     copy = layout.data / "saved" / f"before-{_now()}.dump"
     try:
         copy.parent.mkdir(exist_ok=True)
-        dump_postgresql(sa.make_url(ports.settings.database), copy)
+        dump_postgresql(parse_url(ports.settings.database), copy)
     except (OSError, subprocess.TimeoutExpired) as error:
         copy.unlink(missing_ok=True)
         raise Unavailable(f"nothing was rebuilt, as the database can't be saved in {copy}: {error}") from error
