@@ -18,12 +18,10 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare import events
-from polyshare.catalogue.locks import lock
-from polyshare.catalogue.tables import leases
 from polyshare.context import Ports
 from polyshare.domain.assets import State
 from polyshare.errors import Misconfigured, PolyshareError, Unavailable
-from polyshare.operations.inbox import ingest
+from polyshare.operations.inbox import ingest, pauses
 from polyshare.operations.inbox.fingerprints import Fingerprints
 from polyshare.operations.inbox.known import drops_of, is_repetition, known_drop, note_repetition, same_drop
 from polyshare.operations.inbox.sources import (
@@ -48,9 +46,6 @@ from polyshare.operations.inbox.status import (
 from polyshare.operations.registration.reserve import details_of, reserved_dataset
 from polyshare.ports import StoredObject
 
-_PAUSE = "inbox listing"  # a row of `leases`: the whole inbox is listed again when it expires
-_LARGE_INBOX = 1000  # objects
-_LISTED_PER_SECOND, _LONGEST_PAUSE = 250, 3600.0  # on average; seconds
 _MARKER_SECONDS = 86_400.0  # after which a marker that files have followed makes no version any more
 _log = logging.getLogger("polyshare")
 
@@ -60,12 +55,13 @@ def look(ports: Ports, only: str = "") -> int:
 
     A source that can't be read holds up no others: its error is raised at the end.
     """
-    started = listed = 0
+    started = listed_sources = listed_objects = 0
     failed: Exception | None = None
     since = start_time(ports)
     settled = _await_markers(ports, only)
     for marker, objects in sources(ports.inbox(), only):
-        listed += objects.count + objects.skipped + len(objects.left_out) + len(objects.later)
+        listed_sources += 1
+        listed_objects += objects.count + objects.skipped + len(objects.left_out) + len(objects.later)
         try:
             if not _is_too_recent(marker, objects, settled):
                 started += _look_at(ports, marker, objects, since)
@@ -75,19 +71,11 @@ def look(ports: Ports, only: str = "") -> int:
             raise
         except Exception as error:
             failed = failed or error
-    if not only and listed >= _LARGE_INBOX:
-        _pause(ports, min(listed / _LISTED_PER_SECOND, _LONGEST_PAUSE))
+    if not only:
+        pauses.pause_after(ports, sources=listed_sources, objects=listed_objects)
     if failed is not None:
         raise failed
     return started
-
-
-def look_if_due(ports: Ports) -> None:
-    """Look at the whole inbox. A large one is listed less often, because that slows everything else down."""
-    with ports.catalogue.reading() as connection:
-        due = connection.scalar(sa.select(leases.c.expires).where(leases.c.name == _PAUSE))
-    if (due or 0.0) <= ports.clock.now():
-        look(ports)
 
 
 def look_at_keys(ports: Ports, keys: Collection[str]) -> None:
@@ -116,13 +104,6 @@ def forward(ports: Ports, keys: Collection[str]) -> None:
     ]
     if sent and not all(ports.bus.publish(sent)):
         raise Unavailable("the notification could not be passed on to register_dataset: send it again")
-
-
-def _pause(ports: Ports, seconds: float) -> None:
-    with ports.catalogue.transaction() as connection:
-        lock(connection, _PAUSE)
-        connection.execute(leases.delete().where(leases.c.name == _PAUSE))
-        connection.execute(leases.insert().values(name=_PAUSE, holder="", fence=0, expires=ports.clock.now() + seconds))
 
 
 def start_time(ports: Ports) -> float:

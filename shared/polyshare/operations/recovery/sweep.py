@@ -38,7 +38,7 @@ from polyshare.operations.governance.moves import UNRECORDED, record_earlier_mov
 from polyshare.operations.governance.recall import LEFT_BEHIND, erase_translation
 from polyshare.operations.governance.tokens import update_inbox_keys
 from polyshare.operations.governance.work_copies import AWAITS_WORK
-from polyshare.operations.inbox import drops, privacy, status
+from polyshare.operations.inbox import drops, pauses, privacy, status
 from polyshare.operations.jobs.attempts import QUEUE_SECONDS, has_attempts_left, start
 from polyshare.operations.jobs.cancel import abandon
 from polyshare.operations.jobs.results import fail, finish
@@ -68,11 +68,11 @@ def sweep(ports: Ports) -> None:
         _record_aliases,
         _anchor_pending,
         _report_drops,
-        _look_in_inbox,
+        _update_inbox_keys,
+        _look_in_inbox,  # after those two, because it begins the next pause
         _finish_erasures,
         _drop_expired_uploads,
         _forget,
-        _update_inbox_keys,
         wake_webhooks,
     )
     unexpected: list[Exception] = []
@@ -240,16 +240,20 @@ def _anchor_pending(ports: Ports) -> None:
 
 
 def _look_in_inbox(ports: Ports) -> None:
-    drops.look_if_due(ports)
+    if not pauses.is_paused(ports):
+        drops.look(ports)
 
 
 def _update_inbox_keys(ports: Ports) -> None:
     update_inbox_keys(ports)
-    privacy.limit_inbox_keys(ports)
+    if not pauses.is_idle(ports):
+        privacy.limit_inbox_keys(ports)
 
 
 def _report_drops(ports: Ports) -> None:
     """Write the outcome of finished ingests to the inbox; repeated until it succeeds."""
+    if pauses.is_idle(ports):
+        return
     asset = assets.c.id == inbox_drops.c.asset, assets.c.state.in_((State.REGISTERED, State.FAILED))
     ended = sa.select(inbox_drops.c.asset).where(inbox_drops.c.problem.is_(None), sa.exists().where(*asset))
 
