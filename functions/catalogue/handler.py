@@ -21,7 +21,7 @@ _CONDITION = f"^{_FIELD}(={_FIELD}|[<>]=?-?[0-9]{{1,15}})$"
 
 
 class SearchQuery(Query, frozen=True):
-    q: Annotated[str, Meta(min_length=1, max_length=100, description="a part of the name, or ORG/PART")] = ""
+    q: Annotated[str, Meta(min_length=1, max_length=100, description="an alias, a part of the name, or ORG/PART")] = ""
     kind: Annotated[str, documented("kind of asset", enum=[kind.label for kind in Kind])] = ""
     organisation: Organisation = ""
     name: Annotated[str, documented("name without its organisation", pattern=api.NAME)] = ""

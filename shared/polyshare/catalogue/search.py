@@ -1,6 +1,7 @@
 """Search by metadata, metrics and parameters. Sealed documents stay the source; erasing an asset deletes both.
 
-A name means the first of these that an asset has: a metadata field or metric, a validation score, a parameter.
+A name means the first of these that an asset has: a metadata field or metric, a validation score, a parameter. If the
+asset has none of them, the name's next spelling counts. A condition on `name` also looks at the asset's own name.
 """
 
 from __future__ import annotations
@@ -8,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 import sqlalchemy as sa
@@ -56,8 +58,77 @@ def forget(connection: sa.Connection, asset: str) -> None:
     connection.execute(field_values.delete().where(field_values.c.asset == asset))
 
 
+def spellings(name: str) -> list[str]:
+    """The name itself, and then the stored names that people and pages write in this way: `ROC AUC` is roc_auc."""
+    joined = name.replace(" ", "_")
+    return list(dict.fromkeys([name, joined, joined.lower()]))
+
+
 def matches(condition: Condition, readable: sa.ColumnElement[bool], dialect: str) -> sa.ColumnElement[bool]:
     """Whether a row of `assets` matches. `readable` selects the assets that may affect the answer."""
+    if condition.name.lower() == "name" and condition.operator == "=":
+        return _has_reference(condition.value) | _matches_any_spelling(condition, readable, dialect)
+    if condition.name.lower() == "name" and condition.operator == "!=":
+        return matches(replace(condition, operator="="), readable, dialect).is_not(sa.true())
+    return _matches_any_spelling(condition, readable, dialect)
+
+
+def number_of(name: str, dialect: str) -> sa.ColumnElement[float]:
+    """A number of a row of `assets`, for sorting."""
+    numbers: list[sa.ColumnElement[float]] = []
+    for spelling in spellings(name):
+        numbers.append(sa.select(sa.func.max(_field_number())).where(_meant(spelling)).scalar_subquery())
+        numbers.append(sa.case((_lacks(_ranks(spelling)), _parameter(spelling, dialect)[1])))
+    return sa.func.coalesce(*numbers)
+
+
+def with_score(connection: sa.Connection, page: Sequence[Asset], name: str) -> set[str]:
+    """The ids of the assets for which the name means a metric, or is that of a usual one."""
+    stored = [one for one in _stored_names(name) if one.startswith(_METRIC) or one in METRICS]
+    return {row.asset for row in connection.execute(_FIELDS, {"assets": [asset.id for asset in page], "names": stored})}
+
+
+def shown(connection: sa.Connection, page: Sequence[Asset], names: Sequence[str]) -> dict[str, dict[str, FieldValue]]:
+    """The values of these names, by asset."""
+    wanted = [stored for name in names for stored in _stored_names(name)]
+    fields: dict[str, dict[str, Scalar]] = {asset.id: {} for asset in page}
+    for row in connection.execute(_FIELDS, {"assets": list(fields), "names": wanted}):
+        fields[row.asset][row.name] = row.text if row.number is None else _plain(row.number)
+    return {
+        asset.id: {name: value for name in names if (value := _value_of(name, fields[asset.id], asset.parameters))}
+        for asset in page
+    }
+
+
+def _value_of(name: str, fields: Mapping[str, Scalar], parameters: Mapping[str, Scalar]) -> FieldValue | None:
+    for spelling in spellings(name):
+        if stored := next((one for one in _ranks(spelling) if one in fields), None):
+            return FieldValue(fields[stored], stored == _VALIDATION + spelling)
+        if spelling.removeprefix(_PARAMETER) in parameters:
+            return FieldValue(parameters[spelling.removeprefix(_PARAMETER)])
+    return None
+
+
+def _has_reference(text: str) -> sa.ColumnElement[bool]:
+    """Whether a row of `assets` is meant by `forest`, `acme/forest` or `acme/forest@2`."""
+    whole_name = assets.c.organisation + "/" + assets.c.name
+    version = "@" + sa.cast(assets.c.version, sa.Text)
+    forms = assets.c.name, assets.c.name + version, whole_name, whole_name + version
+    return sa.literal(_text(text).lower()).in_(forms)
+
+
+def _matches_any_spelling(
+    condition: Condition, readable: sa.ColumnElement[bool], dialect: str
+) -> sa.ColumnElement[bool]:
+    alternatives = []
+    lacks_earlier: list[sa.ColumnElement[bool]] = []
+    for name in spellings(condition.name):
+        alternatives.append(sa.and_(*lacks_earlier, _matches_exactly(replace(condition, name=name), readable, dialect)))
+        lacks_earlier += [_lacks(_ranks(name)), _parameter(name, dialect)[0].is_(None)]
+    return sa.or_(*alternatives)
+
+
+def _matches_exactly(condition: Condition, readable: sa.ColumnElement[bool], dialect: str) -> sa.ColumnElement[bool]:
     name, field = condition.name, field_values.c
     text, number = _parameter(name, dialect)
     if condition.operator in ("=", "!="):
@@ -72,32 +143,8 @@ def matches(condition: Condition, readable: sa.ColumnElement[bool], dialect: str
     return sa.exists().where(_meant(name), of_field) | of_parameter
 
 
-def number_of(name: str, dialect: str) -> sa.ColumnElement[float]:
-    """A number of a row of `assets`, for sorting."""
-    field = sa.select(sa.func.max(_field_number())).where(_meant(name)).scalar_subquery()
-    return sa.func.coalesce(field, sa.case((_lacks(_ranks(name)), _parameter(name, dialect)[1])))
-
-
-def with_score(connection: sa.Connection, page: Sequence[Asset], name: str) -> set[str]:
-    """The ids of the assets for which the name means a metric, or is that of a usual one."""
-    stored = [one for one in _ranks(name) if one.startswith(_METRIC) or one in METRICS]
-    return {row.asset for row in connection.execute(_FIELDS, {"assets": [asset.id for asset in page], "names": stored})}
-
-
-def shown(connection: sa.Connection, page: Sequence[Asset], names: Sequence[str]) -> dict[str, dict[str, FieldValue]]:
-    """The values of these names, by asset."""
-    wanted = [stored for name in names for stored in _ranks(name)]
-    rows = connection.execute(_FIELDS, {"assets": [asset.id for asset in page], "names": wanted})
-    values = {(row.asset, row.name): row.text if row.number is None else _plain(row.number) for row in rows}
-    answer: dict[str, dict[str, FieldValue]] = {asset.id: {} for asset in page}
-    for asset in page:
-        parameters = asset.parameters
-        for name in names:
-            if stored := next((one for one in _ranks(name) if (asset.id, one) in values), None):
-                answer[asset.id][name] = FieldValue(values[asset.id, stored], stored == _VALIDATION + name)
-            elif name.removeprefix(_PARAMETER) in parameters:
-                answer[asset.id][name] = FieldValue(parameters[name.removeprefix(_PARAMETER)])
-    return answer
+def _stored_names(name: str) -> list[str]:
+    return [stored for spelling in spellings(name) for stored in _ranks(spelling)]
 
 
 def _plain(number: float) -> float:

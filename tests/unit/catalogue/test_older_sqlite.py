@@ -37,9 +37,9 @@ def test_the_deepest_statements_can_be_parsed():
 
     world.post("evaluate", "/", {"model": model.id, "dataset": rows})
     world.get("evaluate", f"/{rows}/evaluations")
-    conditions = ["release=1.10", "licence!=MIT", "accuracy>0.9"]
+    conditions = ["release=1.10", "licence!=MIT", "ROC AUC>0.9", "Name!=late"]
     view = View(per_name=True, translations=False, state="usable")
-    listing(world.ports, ADMIN, where=conditions, sort="accuracy", view=view)
+    listing(world.ports, ADMIN, where=conditions, sort="ROC AUC", view=view)
     for reference in (model.address, "acme/late@live", "acme/late"):
         full_impact(world.ports, ADMIN, reference)
     world.govern("prune", "acme%2Flate", {"keep": 1}, ADMIN)

@@ -82,6 +82,32 @@ def test_spellings_of_conditions(world: World) -> None:
     assert names(world, "tags=tab") == names(world, "tags=%") == []
 
 
+def test_names_are_found_as_pages_print_them(world: World) -> None:
+    world.imported(name="a", metadata={"metric_roc_auc": 0.95, "metric_validation_accuracy": 0.95, "metric_n": 9})
+    world.model(world.dataset(name="rows").id, name="b", parameters={"N": 1, "max_depth": 3}, metadata={"n": 9})
+    for where in ("roc auc>0.9", "ROC AUC>0.9", "metric roc auc>0.9", "Accuracy>0.9", "N>5"):
+        assert names(world, where) == ["a"], where
+    assert names(world, sort="Roc auc") == ["a"]
+    assert names(world, "max depth=3") == names(world, "parameter N=1") == ["b"]
+    (found,) = listing(world.ports, ALICE, where=["Accuracy>0.9"]).assets
+    assert (found.fields, found.validation_scores) == ({"Accuracy": 0.95}, ["Accuracy"])
+
+
+def test_an_asset_is_found_by_its_own_name_and_its_alias(world: World) -> None:
+    forest = world.imported(name="forest").id
+    world.model(world.dataset(name="rows").id, name="tree", parameters={"name": "first"}, translate=False)
+    for where in ("name=forest", "Name=acme/forest", "name=acme/forest@1", "name!=rows, name!=first"):
+        assert names(world, where) == ["forest"], where
+    assert names(world, "name=first") == ["tree"]
+    assert names(world, "name=for") == names(world, "name=forest@2") == names(world, "name=other/forest") == []
+
+    world.imported({"other.bin": b"2"}, name="forest")
+    world.govern("alias", forest, {"alias": "production"})
+    for words in ("production", "@production", "acme/production"):
+        assert [one.id for one in listing(world.ports, ALICE, q=words).assets] == [forest], words
+    assert listing(world.ports, CAROL, q="production").assets == []
+
+
 @pytest.mark.parametrize(
     "where",
     ["a=>1", "a= <1", "a<>1", "a===1", "a=!1", "a~=b", " =1", "a= ", "a>0,9", "a=1 and b=2", "a=x b>2", "'a=b'"],

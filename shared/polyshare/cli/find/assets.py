@@ -59,7 +59,7 @@ def list_(
     limit: int,
     cursor: str | None,
 ) -> None:
-    """List the assets that you can read, newest first. WORDS is a part of a name, or ORG/PART."""
+    """List the assets that you can read, newest first. WORDS is an alias, a part of a name, or ORG/PART."""
     chosen: dict[str, Any] = {"kind": kind, "organisation": organisation, "name": name, "where": where, "sort": sort}
     chosen |= {"show": show, "sha256": sha256, "limit": limit}
     with out.client() as client:

@@ -69,7 +69,7 @@ class Queries(Session):
         """One page of the assets that you can read, newest first.
 
         Args:
-            q: A part of the name, optionally after `organisation/`.
+            q: An alias or a part of the name, optionally after `organisation/`.
             kind: `dataset`, `model`, `imported_model` or `translation`.
             organisation: Only assets of this organisation.
             name: Only versions of this name.

@@ -62,7 +62,7 @@ def listing(
 ) -> Listing:
     """A page of the assets readable by the caller, newest first; erased ones only for their registrant.
 
-    `q` is a part of a name, optionally after `organisation/`, and before `@` with a version or an alias.
+    `q` is an alias or a part of a name, optionally after `organisation/`, and before `@` with a version or alias.
     `where` has conditions on metadata, such as accuracy>0.9. `sort` is the name of a number: the largest comes first,
     or with the suffix :asc the smallest. Only the first page is sorted. `show` names further fields of the answer.
     `sha256` is that of a file, in hexadecimal. Only a search by metadata or content finds the examples of translations.
@@ -137,15 +137,19 @@ def _read_words(text: str) -> tuple[str, str, str]:
     """The organisation, the part of a name, and the version or alias in a search such as `chur` or `acme/churn@2`."""
     organisation, _, name = text[:100].strip().lower().rpartition("/")  # names are in lower case
     part_of_name, _, version = name.partition("@")
-    return organisation, part_of_name or name, version
+    if version:
+        return organisation, part_of_name, version
+    return organisation, part_of_name or name, ""
 
 
 def _with_text(connection: sa.Connection, text: str) -> dict[str, object]:
-    """The filters for names that contain a text. If many do, the newest assets soon fill a page."""
-    found = names.containing(connection, text, _FEW_NAMES + 1)
+    """The filters for assets with a text in their name or as their alias. If there are many, they soon fill a page."""
+    found = [*names.containing(connection, text, _FEW_NAMES + 1), *names.with_alias(connection, text, _FEW_NAMES + 1)]
+    if not found:
+        return {"names": set()}
     if len(found) > _FEW_NAMES:
         return {"text": text}
-    return {"organisations": {row.organisation for row in found}, "names": {row.name for row in found}}
+    return {"text": text, "organisations": {row.organisation for row in found}, "names": {row.name for row in found}}
 
 
 def _read_sort(sort: str, cursor: str) -> tuple[str, bool]:

@@ -1,4 +1,4 @@
-"""Lists for people: one row for each name, with its metrics, licence and aliases."""
+"""Lists for people: the versions of each name that matter, with their metrics, licence and aliases."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from typing import Any
 import sqlalchemy as sa
 
 from polyshare.api import Listed, Status
-from polyshare.catalogue.moves import current_aliases
+from polyshare.catalogue.moves import CURRENT_MOVES, current_aliases
 from polyshare.catalogue.skipped import SKIPPED
 from polyshare.catalogue.statements import in_list, one_of
-from polyshare.catalogue.tables import assets, field_values
+from polyshare.catalogue.tables import aliases, assets, field_values
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETE, State
 from polyshare.errors import Invalid
@@ -32,6 +32,8 @@ ORDERS: dict[str, list[Any]] = {
     "name:desc": [assets.c.organisation.desc(), assets.c.name.desc().nulls_last()],
     "created:asc": [assets.c.created],
 }
+_OWN_MOVES = CURRENT_MOVES.with_only_columns(aliases.c.row).where(aliases.c.asset == assets.c.id).correlate(assets)
+_HAS_ALIAS = _OWN_MOVES.limit(1).scalar_subquery().is_not(None)  # no EXISTS, for which PostgreSQL may read all moves
 _SUMMARISED = sa.select(field_values).where(
     in_list(field_values.c.asset, "assets"),
     field_values.c.name.startswith(_METRIC, autoescape=True) | one_of(field_values.c.name, ("licence", "license")),
@@ -42,7 +44,7 @@ _SUMMARISED = sa.select(field_values).where(
 class View:
     """Further choices for `listing.listing`. Raises Invalid."""
 
-    per_name: bool = False  # only the newest matching version
+    per_name: bool = False  # only the newest matching version, and those with an alias
     translations: bool = True  # also those whose model the caller can read
     state: str = ""  # of STATES
     by: str = ""  # of ORDERS
@@ -58,17 +60,20 @@ class View:
     def conditions(self, wanted: Sequence[Condition]) -> list[Condition]:
         """The conditions to add to those of a search."""
         found = [STATES[self.state]] if self.state else []
-        if self.per_name and self.state in ("", "usable"):
-            found.append(~SKIPPED)
         if self.per_name:
-            later = assets.alias("later")
-            same = later.c.organisation == assets.c.organisation, later.c.name == assets.c.name
-            matches = meets(later.c.id, *wanted, *found, READABLE, NOT_ERASED)
-            newer = sa.select(later.c.id).where(*same, later.c.version > assets.c.version, matches).correlate(assets)
-            found.append(newer.limit(1).scalar_subquery().is_(None))
+            found.append(self._is_newest([*wanted, *found]) | _HAS_ALIAS)
         if not self.translations:
             found.append(~its_model(meets(models.c.id, READABLE)))
         return found
+
+    def _is_newest(self, wanted: Sequence[Condition]) -> Condition:
+        """Whether no later version of the name meets these conditions. A skipped version counts only in its state."""
+        counts = [~SKIPPED] if self.state in ("", "usable") else []
+        later = assets.alias("later")
+        same = later.c.organisation == assets.c.organisation, later.c.name == assets.c.name
+        matches = meets(later.c.id, *wanted, *counts, READABLE, NOT_ERASED)
+        newer = sa.select(later.c.id).where(*same, later.c.version > assets.c.version, matches).correlate(assets)
+        return sa.and_(*counts, newer.limit(1).scalar_subquery().is_(None))
 
 
 @dataclass(slots=True)
