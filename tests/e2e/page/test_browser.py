@@ -17,6 +17,7 @@ import pytest
 from PIL import Image
 from playwright.sync_api import Browser, Page, expect
 
+from harness.clients.browser_pages import check_accessible, open_tab
 from harness.machines.machine import Machine
 from harness.paths import ROOT
 from harness.predictions.models import Readings, certify
@@ -25,6 +26,7 @@ from harness.samples.echo_model import weighted_model
 from harness.samples.measurements import csv, meter, notes
 from harness.samples.parcels import from_german_excel, parcels, text
 from harness.seed import SEED
+from polyshare.disk.hashing import hash_file
 
 OWN = re.compile(r"(blob:)?http://(127\.0\.0\.1|[0-9a-f]+\.localhost):")
 expect.set_options(timeout=30_000)  # on a busy machine, a page takes a while
@@ -65,26 +67,8 @@ def page(machine: Machine, browser: Browser) -> Iterator[Page]:
     assert not problems
 
 
-def check_accessible(page: Page) -> None:
-    """Also on a phone in dark mode, which must need no sideways scrolling."""
-    page.evaluate((ROOT / "node_modules/axe-core/axe.min.js").read_text())
-    for width, scheme in ((375, "dark"), (1100, "light")):
-        page.set_viewport_size({"width": width, "height": 800})
-        page.emulate_media(color_scheme=scheme)  # type: ignore[arg-type]
-        found = page.evaluate("axe.run({ resultTypes: ['violations'] })")["violations"]
-        assert not found, json.dumps([(one["id"], one["nodes"][0]["html"]) for one in found], indent=1)
-        assert page.evaluate("document.documentElement.scrollWidth") <= width
-
-
 def open_asset(page: Page, ref: str) -> None:
     page.goto(urljoin(page.url, f"/page/assets/{ref}"))
-
-
-def open_tab(page: Page, name: str) -> None:
-    link = page.get_by_label("Sections").get_by_role("link", name=name)
-    link.click()
-    expect(link).to_have_attribute("aria-current", "page")
-    page.wait_for_load_state()
 
 
 def drop(page: Page, *paths: Path) -> None:
@@ -419,6 +403,12 @@ def test_rows_of_every_type_get_the_answers_of_run(machine: Machine, page: Page)
         page.get_by_label(name, exact=True).fill(value)
     page.get_by_role("button", name="Run").click()
     expect(page.get_by_role("row", name="yes")).to_contain_text(f"{own:.3f}")
+    expect(page.locator("#notices")).to_have_text("notice: town has 1 rare or unknown text, in no category")
+    page.get_by_label("town", exact=True).fill(" GRAZ ")
+    expect(page.locator("#answers")).to_be_empty()
+    page.get_by_role("button", name="Run").click()
+    expect(page.get_by_role("row", name="yes")).to_be_visible()
+    expect(page.locator("#notices")).to_be_empty()
     page.get_by_label("share", exact=True).fill("12")
     page.get_by_role("button", name="Run").click()
     expect(page.get_by_role("status")).to_contain_text("The model refuses share.")
@@ -507,10 +497,47 @@ def test_window_is_a_table_of_fields_and_its_forecast_is_no_ranking(machine: Mac
     page.get_by_role("link", name="Try it in this browser").click()
     page.get_by_role("button", name="Another row").click()
     of_first_pump = model.answers(table[table.pump == table.pump[0]])
-    expect(page.locator("#answers")).to_have_text(f"logits: {of_first_pump.iloc[1]:.6g}")
+    expect(page.locator("#answers")).to_have_text(f"logits: {of_first_pump.iloc[1]:.12g}")
+    expect(page.get_by_role("columnheader", name="at (UTC, if the data have a zone)")).to_be_visible()
     page.get_by_label("at of reading 3", exact=True).fill("2026-02-12T00:00")
     page.get_by_role("button", name="Run").click()
     expect(page.get_by_role("status")).to_contain_text("The model refuses at.")
+
+
+def test_typed_rows_get_the_notices_of_run(machine: Machine, page: Page) -> None:
+    folder = machine.home / "weather"
+    folder.mkdir()
+    encoding = [
+        {"column": "degrees", "missing": 20.0, "bounds": [10, 30]},
+        *({"column": "rain", "equals": text} for text in ("no", "yes")),
+        {"column": "at", "time": "days", "missing": 19754.25, "years": [2023, 2024], "offsets": ["+00:00"]},
+    ]
+    weighted_model(folder / "model.onnx", "X", np.array([1.0, 2.0, 3.0, 0.001]))
+    reading = {"columns": ["degrees", "rain", "at", "y"], "parameters": {"missing": "degrees:-999"}}
+    certify(folder, {"encoding": encoding, "target": "y", "reading": reading})
+    certificate = json.loads((folder / "certificate.json").read_text())
+    certificate["onnx"]["digest"] = str(hash_file(folder / "model.onnx").digest)
+    (folder / "certificate.json").write_text(json.dumps(certificate))
+    machine.polyshare("model", "import", "weather", "--name", "weather")
+    machine.polyshare("translate", "local/weather", "--wait")
+    open_asset(page, "local/weather")
+    page.get_by_role("link", name="Try it in this browser").click()
+    expect(page.get_by_text("at (UTC)")).to_be_visible()
+    expect(page.get_by_text("The example rows are made up")).to_be_visible()
+
+    rows = [(90, "true", 2030), (250, "yes", 2024), (-999, "drizzle", 2024), (20, "", 2061)]
+    with machine.client() as client:
+        model = client.load("local/weather")
+    for degrees, rain, year in rows:
+        row = {"degrees": degrees, "rain": rain, "at": f"{year}-05-01T12:00"}
+        for name, value in row.items():
+            page.get_by_label(name, exact=True).fill(str(value))
+        page.get_by_role("button", name="Run").click()
+        expect(page.get_by_role("status")).to_contain_text("answered in")
+        of_run = [notice for notice in model.predict([row]).notices if "; first in" in notice]
+        assert len(of_run) == {90: 0, 250: 1}.get(degrees, 2)
+        shown = [re.sub(r"\w+ has ", "", notice) for notice in page.locator("#notices p").all_inner_texts()]
+        assert sorted(shown) == sorted(notice.partition("; first in")[0] for notice in of_run)
 
 
 def test_prepared_values_need_their_box(machine: Machine, page: Page) -> None:
@@ -526,6 +553,9 @@ def test_prepared_values_need_their_box(machine: Machine, page: Page) -> None:
     page.get_by_label("These values are prepared").check()
     page.get_by_role("button", name="Run").click()
     expect(page.locator("#answers")).to_have_text("logits: 7")
+    page.get_by_label("Values", exact=True).fill("125829.5167, 0")
+    page.get_by_role("button", name="Run").click()
+    expect(page.locator("#answers")).to_have_text("logits: 125829.5167")
 
 
 def test_a_picture_gets_the_answer_of_run(machine: Machine, page: Page) -> None:

@@ -1,5 +1,6 @@
 // Runs an ONNX model in the browser, on a row of a table, a picture, or values that somebody types.
 import { formOf, make, readNumber } from "./fields.js";
+import { noticesOf } from "./notices.js";
 import { showObjects } from "./objects.js";
 import * as ort from "./onnxruntime.mjs";
 
@@ -101,12 +102,15 @@ const CAUSES = {
   time: "It may be missing or invalid. The times of readings must follow each other without a gap.",
 };
 
+const UNKNOWN_CATEGORY = "an unknown category";
+const MADE_UP = "The example rows are made up, because this page has found no table of the model's data that you can read.";
+
 // The fields of a standalone file. The model gets a row only from them.
 const fromColumns = () => {
   const { inputs: columns, window: length = 1 } = standalone;
   const hasRealRows = trial.examples[columns[0].name]?.length >= length;
   const examples = hasRealRows ? trial.examples : standalone.test.inputs;
-  const form = formOf(standalone);
+  const form = formOf(standalone, trial.usual);
   const pad = padFor(form, examples);
   let next = 0;
   const fillExample = () => {
@@ -118,6 +122,7 @@ const fromColumns = () => {
   const button = make("button", { type: "button", textContent: "Another row", onclick: () => { fillExample(); run(); } });
   (pad?.element ?? form.element).append(" ", button);
   if (pad) form.element.prepend(pad.element);
+  if (!hasRealRows) form.element.prepend(make("p", { className: "quiet" }, MADE_UP));
   const feedsOf = (cells) => {
     const typed = ({ name, kind }) => [name, tensor(kind === "number" ? "float64" : "string", cells[name].slice(0, length), [length])];
     return Object.fromEntries(columns.map(typed));
@@ -131,7 +136,17 @@ const fromColumns = () => {
     }
     return "The model refuses these values. The command polyshare run names the cause.";
   };
-  return { element: form.element, feeds: () => feedsOf(form.read()), refusal };
+  const answerTo = async (cells) => Object.values(await session.run(feedsOf(cells))).map(({ data }) => data.join()).join();
+  const notices = async () => {
+    const cells = form.read(), found = [];
+    for (const column of columns) {
+      const own = cells[column.name];
+      const isIgnored = async (row) => await answerTo(cells) === await answerTo({ ...cells, [column.name]: own.with(row, UNKNOWN_CATEGORY) });
+      found.push(...await noticesOf(column, own, trial.usual[column.name] ?? {}, isIgnored));
+    }
+    return found;
+  };
+  return { element: form.element, feeds: () => feedsOf(form.read()), refusal, notices };
 };
 
 // The frame of a picture in RGB. All its further steps are in the model's file.
@@ -204,11 +219,20 @@ const fromTensors = (inputs) => {
 
 const SHOWN_VALUES = 20, SHOWN_SCORES = 10;
 
+const FLOAT32_DIGITS = 9, FLOAT64_DIGITS = 12;  // the further digits of a float64 are mostly rounding errors
+
+// A float32 gets the fewest digits that identify it, as in polyshare run.
+const shortest = (type, value) => {
+  if (type === "float64") return Number(value.toPrecision(FLOAT64_DIGITS));
+  const candidates = Array.from({ length: FLOAT32_DIGITS }, (_, at) => Number(value.toPrecision(at + 1)));
+  return candidates.find((candidate) => Math.fround(candidate) === value) ?? value;
+};
+
 const textOf = (type, value) => {
   if (type === "bool") return String(Boolean(value));
   const isPositionOfClass = !standalone && type.includes("int") && classes.every((label) => Number.isNaN(Number(label)));
   if (isPositionOfClass && classes[value]) return classes[value];
-  return typeof value === "number" ? Number(value.toPrecision(6)) : String(value);
+  return String(type.startsWith("float") ? shortest(type, value) : value);
 };
 
 const showValues = (name, { type, data, dims }) => {
@@ -251,16 +275,30 @@ const answer = async () => {
 
 const declared = make("input", { type: "checkbox" });
 
+const results = make("div", { id: "answers", ariaLive: "polite" });
+const remarks = make("div", { id: "notices", ariaLive: "polite" });
+let turn = 0;  // an answer is shown only if no edit and no other run has come since its start
+
+const forget = () => {
+  results.replaceChildren();
+  remarks.replaceChildren();
+  return ++turn;
+};
+
 const run = async () => {
+  const own = forget();
   try {
     if (preprocessing.refusal && !declared.checked) throw new Error(preprocessing.refusal);
     const started = performance.now();
     const shown = await answer();
-    say(`answered in ${(performance.now() - started).toFixed(1)} ms`);
-    document.getElementById("answers").replaceChildren(...shown);
+    const elapsed = performance.now() - started;
+    const notices = await entry.notices?.() ?? [];
+    if (own !== turn) return;
+    say(`answered in ${elapsed.toFixed(1)} ms`);
+    remarks.replaceChildren(...notices.map((text) => make("p", { className: "busy" }, text)));
+    results.replaceChildren(...shown);
   } catch (error) {
-    say(error.message, "bad");
-    document.getElementById("answers").replaceChildren();
+    if (own === turn) say(error.message, "bad");
   }
 };
 
@@ -275,6 +313,7 @@ try {
   else entry = standalone.inputs[0].kind === "frame" ? fromPicture(standalone.inputs[0]) : fromColumns();
   root.append(entry.element);
   if (preprocessing.refusal) root.append(make("label", {}, declared, " These values are prepared as in the training"));
-  root.append(make("p", {}, make("button", { type: "button", className: "primary", textContent: "Run", onclick: run })), status, make("div", { id: "answers", ariaLive: "polite" }));
+  root.append(make("p", {}, make("button", { type: "button", className: "primary", textContent: "Run", onclick: run })), status, remarks, results);
+  root.oninput = () => { forget(); say("Ready"); };
   say("Ready");
 } catch (error) { say(`This model can't run here: ${error.message}`, "bad"); }

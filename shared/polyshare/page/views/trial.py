@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 import msgspec
@@ -19,6 +19,7 @@ from polyshare.errors import Conflict, NotFound, PolyshareError
 from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import note_read, read_file
 from polyshare.page.views import sections, tables
+from polyshare.page.views.usual_values import UsualValues, usual_values
 from polyshare.toolkit.reports import Refused
 from polyshare.toolkit.rules import Rules, preprocessing, takes_images
 from polyshare.translation.certificate import Certificate, decode
@@ -44,6 +45,7 @@ class BrowserTrial:
     examples: Mapping[str, Sequence[float | str | None]]  # its inputs, from a table that the caller can read
     classes: Sequence[str | float | bool]
     preprocessing: BrowserPreprocessing
+    usual: Mapping[str, UsualValues] = field(default_factory=dict)  # by input of the standalone file
 
 
 class _Stated(msgspec.Struct):
@@ -86,7 +88,7 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial
     except (ValueError, RecursionError) as error:
         raise Conflict(f"its {_STANDALONE_DESCRIPTION} can't be read: {error}") from error
     examples = {} if _takes_images(certificate) else _examples(ports, caller, document, certificate)
-    return BrowserTrial(standalone, examples, classes, _preprocessing(rules))
+    return BrowserTrial(standalone, examples, classes, _preprocessing(rules), usual_values(rules))
 
 
 def _certificate(ports: Ports, caller: Caller, document: AssetDocument) -> Certificate | None:
