@@ -152,6 +152,11 @@ class Evaluation(Shown, kw_only=True):
         used = {name: value for name, value in self.inherited.items() if name != "positive"} | self.parameters
         return {name: value for name, value in used.items() if name not in ("target", "time", "group")}
 
+    @property
+    def recalls(self) -> list[str]:
+        """Labels such as `dataset revoked`, for each part that is revoked or erased."""
+        return [*(f"{part} revoked" for part in self.revoked), *(f"{part} erased" for part in self.erased)]
+
     def score(self, metric: str) -> Score | None:
         """The score of a metric such as `f1`, or of one class, such as `recall:fault`. None if there is none.
 

@@ -4,19 +4,23 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
 
 import click
 
+from polyshare.api.comparison import EVALUATED_KINDS, curve_facts, evaluation_facts
 from polyshare.api.logs import LogReader, resumed_trainings
 from polyshare.cli.output import Output, cut, echo, label, show_value, table, with_json
 from polyshare.domain.assets import State, reference_of
 from polyshare.domain.log_tail import LogFollower
 from polyshare.domain.training_log import lacks_lines, read_metrics
+from polyshare.errors import Forbidden
 from polyshare.verify.document import facts, side_by_side
 from polyshare.waiting import FOREVER, polls
 
 if TYPE_CHECKING:
+    from polyshare.api import AssetDocument
     from polyshare.client import Client
 
 _LONG_TAIL = 8 * 1024  # bytes; a tail is cut to 16 KiB, and then to whole lines
@@ -81,12 +85,15 @@ def _print_metrics(out: Output, client: Client, model: str) -> None:
 @click.argument("refs", nargs=-1, required=True, metavar="REF...")
 @with_json
 def compare(out: Output, refs: tuple[str, ...]) -> None:
-    """Show the parameters, scores, inputs and sizes in which models differ, and their recalls and aliases."""
+    """Show the parameters, scores, inputs and sizes in which models differ, and their recalls and aliases.
+
+    The scores include those of the evaluations, and the last value of each metric in the logs, if you can read them.
+    """
     with out.client() as client:
         documents = [client.document(ref) for ref in refs]
         families = [client.lineage(document.id) for document in documents]
+        columns = [_column(client, document) for document in documents]
     marks = [family.marks(family.assets[0]) for family in families]
-    columns = [facts(document) for document in documents]
     names = [label(one.organisation, one.name, one.version, one.id) for one in documents]
 
     def print_text() -> None:
@@ -97,6 +104,16 @@ def compare(out: Output, refs: tuple[str, ...]) -> None:
 
     marked = [column | {"standing": own} for column, own in zip(columns, marks, strict=True)]
     out.answer(dict(zip(names, marked, strict=True)), print_text)
+
+
+def _column(client: Client, document: AssetDocument) -> dict[str, Any]:
+    found = facts(document)
+    if document.kind == "model":
+        with suppress(Forbidden):  # a log has only the readers of the training's inputs
+            found |= curve_facts({name: value for step in client.metrics(document.id) for name, value in step.items()})
+    if document.kind in EVALUATED_KINDS:
+        found |= evaluation_facts(client.evaluations(document.id).evaluations)
+    return found
 
 
 def _news(client: Client, ref: str) -> Iterator[str]:
