@@ -5,7 +5,7 @@ from __future__ import annotations
 from polyshare import api
 from polyshare.page.answers import Page, Redirect, ShownFile
 from polyshare.page.function import PageFunction
-from polyshare.page.handlers import assets, catalogue, datasets, files, fixed, settings, training
+from polyshare.page.handlers import aliases, assets, catalogue, comparison, datasets, files, fixed, settings, training
 from polyshare.page.handlers.sign_in import (
     LinkQuery,
     SignedInQuery,
@@ -29,10 +29,9 @@ function = PageFunction(
     "page",
     [
         Route("GET", "/", catalogue.home, _PAGE, auth="anyone", query=catalogue.HomeQuery),
-        Route("GET", "/compare", catalogue.compare, _PAGE, auth="anyone", query=catalogue.CompareQuery),
-        Route("POST", "/compare", catalogue.choose, {303: Redirect}, body=dict[str, str | list[str]], auth="anyone"),
+        Route("GET", "/compare", comparison.compare, _PAGE, auth="anyone", query=comparison.CompareQuery),
+        Route("POST", "/compare", comparison.choose, {303: Redirect}, body=dict[str, str | list[str]], auth="anyone"),
         Route("GET", "/assets/{ref}", assets.asset, _PAGE, auth="anyone", query=assets.AssetQuery),
-        Route("GET", "/assets/{ref}/progress", assets.progress, _PAGE, auth="anyone"),
         Route("GET", "/assets/{ref}/file", files.file, {200: ShownFile}, auth="anyone", query=files.MediaQuery),
         Route("GET", "/assets/{ref}/files/{path:path}", files.download, _BYTES, auth="anyone", query=FileQuery),
         Route("GET", "/assets/{ref}/archive.tar", files.archive, _BYTES, auth="anyone", query=ArchiveQuery),
@@ -40,6 +39,7 @@ function = PageFunction(
         Route("GET", "/assets/{ref}/try", files.try_model, _PAGE, auth="anyone"),
         Route("GET", "/assets/{ref}/onnx", files.onnx, {200: ShownFile}, auth="anyone"),
         Route("GET", "/assets/{ref}/impact", settings.impact, _PAGE),
+        Route("POST", "/assets/{ref}/alias", aliases.move, {200: Page, 303: Redirect}, body=dict[str, str]),
         Route("POST", "/assets/{ref}/{action}", settings.act, {303: Redirect}, body=dict[str, str]),
         Route("GET", "/verify", fixed.verify, {200: ShownFile}, auth="anyone"),
         Route("GET", "/reference", fixed.http_reference, _PAGE, auth="anyone"),

@@ -16,8 +16,10 @@ from polyshare.domain.sizes import show_bytes
 from polyshare.errors import PolyshareError, Unauthenticated
 from polyshare.page import formats
 from polyshare.page.answers import Page, Redirect, ShownFile
+from polyshare.page.views.recalls import recall_of
 from polyshare.page.visitors import COOKIE, SIGN_IN_COOKIE, publishes, wants_json
 from polyshare.toolkit.reports import Line
+from polyshare.web.function.core import ports_of
 
 _SIGN_IN_SECONDS = 600
 
@@ -79,7 +81,9 @@ def _set_cookie(request: Request, response: Response, name: str, value: str, sec
 def _html(request: Request, page: Page, status: int) -> Response:
     caller = getattr(request.state, "caller", ANONYMOUS)
     who = {"caller": caller, "publishes": publishes(caller), "issuer": getattr(request.state, "issuer", False)}
-    html = _templates().get_template(page.template).render(root=_root(request), **who, **page.values)
+    recalls = cache(lambda reference: recall_of(ports_of(request), caller, reference))
+    template = _templates().get_template(page.template)
+    html = template.render(root=_root(request), recall_of=recalls, **who, **page.values)
     wasm = " 'wasm-unsafe-eval'" if page.runs_models else ""
     policy = (
         f"default-src 'none'; style-src 'self'; script-src 'self'{wasm}; img-src 'self'; media-src 'self'; "

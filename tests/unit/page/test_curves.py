@@ -15,8 +15,7 @@ def test_curves_have_each_step_however_the_logs_arrive():
     curves = Curves(("first", "second"))
     for end in (1000, 1001, 3000):
         logs["second"] = b"".join(lines[1000:end])
-        while not curves.catch_up(read):
-            pass
+        curves.catch_up(read, seconds=60)
         (loss,) = curves.drawn()
         assert (loss.steps, loss.first, loss.lowest, loss.last) == (end, 777, 0, end - 778)
     assert len(loss.points.split()) == 750

@@ -21,8 +21,8 @@ def test_a_search_finds_the_version_that_it_names(http):
     first, second, third = (http.world.imported({"m": bytes([n])}, name="net") for n in range(3))
     http.world.settle()
     http.world.govern("alias", second.id, {"alias": "production"})
-    for words, wanted in (("net@1", first), ("acme/net@production", second), ("net", third)):
-        assert re.findall(r'name="refs" value="([^"]+)"', listed(http, q=words)) == [wanted.id]
+    for words, wanted in (("net@1", [first]), ("acme/net@production", [second]), ("net", [third, second])):
+        assert re.findall(r'name="refs" value="([^"]+)"', listed(http, q=words)) == [one.id for one in wanted]
 
 
 def test_a_list_has_its_total_and_leads_back(http):
@@ -55,6 +55,6 @@ def test_a_form_that_is_sent_twice_trains_once_and_its_state_follows(http):
     key = re.search(r'name="key" value="([^"]+)"', get(http, "/train").body.decode())[1]
     form = {"dataset": dataset, "image": "uv:sklearn", "name": "forest", "key": key}
     (address,) = {send(http, "/train", **form).headers["location"] for _ in range(2)}
-    assert 'id="state" data-live' in get(http, address, query={"tab": "card"}).body.decode()
+    assert "data-pending" in get(http, address, query={"tab": "card"}).body.decode()
     http.world.settle(sweeps=4)
-    assert '"state"><span class="badge good">trained' in get(http, f"{address}/progress").body.decode()
+    assert "data-pending" not in get(http, address).body.decode()

@@ -137,7 +137,7 @@ def test_untrusted_text_is_escaped_everywhere(http: HttpWorld) -> None:
     http.world.settle(sweeps=2)
     http.world.govern("revoke", dataset.id, {"reason": EVIL})
     assert all(EVIL not in tab(http, dataset.id, name, q=EVIL) for name in ("files", "lineage", "settings"))
-    for path in (f"/assets/{dataset.id}", "/", f"/assets/{dataset.id}/progress"):
+    for path in (f"/assets/{dataset.id}", "/"):
         reply = get(http, path)
         assert reply.status == 200
         assert EVIL not in reply.body.decode()
@@ -194,9 +194,9 @@ def test_publishers_train_share_revoke_and_cancel(http: HttpWorld) -> None:
     document = http.world.get("fetch_asset", f"/{model}")
     assert document.request.request["parameters"] == {"C": 0.5, "estimator": "x"}
     assert "C=0.5" in get(http, "/train", query={"like": model}).body.decode()
-    assert "data-live" in get(http, f"/assets/{model}").body.decode()
+    assert "data-pending" in get(http, f"/assets/{model}").body.decode()
     assert send(http, f"/assets/{model}/cancel").status == 303
-    assert "cancelled" in get(http, f"/assets/{model}/progress").body.decode()
+    assert "cancelled" in get(http, f"/assets/{model}").body.decode()
     assert ">cancelled<" in get(http, "/", query={"q": "small"}).body.decode()
     assert send(http, f"/assets/{dataset.id}/share", organisation="other").status == 303
     assert "Shared with other" in tab(http, dataset.id, "settings")

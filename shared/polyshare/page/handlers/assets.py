@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import closing, suppress
+from functools import partial
 from itertools import islice
 from typing import Annotated, Any
 
 from msgspec import Meta
 
 from polyshare import api
-from polyshare.api.logs import resumed_trainings
 from polyshare.catalogue.assets import get_asset
+from polyshare.domain.assets import Role
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.reader_messages import explained
 from polyshare.domain.selection import few
@@ -26,7 +28,6 @@ from polyshare.operations.reading.fetch_asset import document as document_of
 from polyshare.operations.reading.fetch_asset import note_read, read_file, work_files
 from polyshare.operations.reading.lineage import children, lacks_ancestors, lineage
 from polyshare.operations.reading.listing import listing
-from polyshare.operations.reading.log import log_piece
 from polyshare.operations.reading.overview import summaries
 from polyshare.operations.reading.status import status as status_of
 from polyshare.operations.registration.caveats import gpu_warnings
@@ -84,23 +85,19 @@ def asset(call: Call[None, AssetQuery]) -> Answer:
             values |= _card(call, status, document)
         if "onnx" in shown:
             values |= _onnx(call, document, values["translation"])
+            values["delivered"] = _delivered(values["translation"], values["children"])
         if tab == "scores":
             values |= _scores(call, status)
         if tab == "leaderboard":
             values |= _leaderboard(call, status)
         if tab == "aliases":
             values["aliases"] = with_rules(ports, caller, status.id)
+            values["is_admin"] = caller.role(status.organisation) == Role.ADMIN
         if tab == "lineage":
             values["family"] = lineage(ports, caller, status.id)
         if tab == "files":
             values |= _files(call, document)
     return Answer(200, Page("asset.html", values))
-
-
-def progress(call: Call) -> Answer:
-    """The parts of an asset's page that change while its job runs."""
-    status = status_of(call.ports, call.caller, call.path["ref"])
-    return Answer(200, Page("changing.html", {"status": status, **_training(call, status)}))
 
 
 def _tabs(status: api.Status, document: api.AssetDocument | None, *, governs: bool) -> list[str]:
@@ -140,7 +137,8 @@ def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> 
     versions = api.Listing([], None)
     if status.name:
         versions = listing(call.ports, call.caller, organisation=status.organisation, name=status.name)
-    translation = _finished_translation(call, status)
+    chosen = status_of(call.ports, call.caller, status.translation) if status.translation else None
+    translation = chosen if chosen and chosen.state == "translated" else None
     sealed = Metadata.from_json((document.result or document).metadata).values() if content_of(document) else {}
     return {
         "document": document,
@@ -160,15 +158,24 @@ def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> 
         "has_more_versions": versions.cursor is not None,
         "version_summaries": summaries(call.ports, versions.assets),
         "translation": translation,
+        "awaits_translation": _awaits_translation(status, document, chosen),
         "runnable": translation or (status if trial.model_of(document) else None),
     }
 
 
-def _finished_translation(call: Call, status: api.Status) -> api.Status | None:
-    if status.translation is None:
-        return None
-    translation = status_of(call.ports, call.caller, status.translation)
-    return translation if translation.state == "translated" else None
+def _awaits_translation(model: api.Status, document: api.AssetDocument, translation: api.Status | None) -> bool:
+    """Whether a model's translation is unfinished, or is about to be requested for its training."""
+    if translation is not None:
+        return not translation.finished
+    is_wanted = document.request is not None and bool(document.request.request.get("translate"))
+    return is_wanted and model.state == "trained" and model.translation_failure is None
+
+
+def _delivered(translation: api.Status | None, made_from_it: Sequence[api.Relative]) -> str | None:
+    """The id of the translation that a model's name means, or else of the last one that anybody could download."""
+    if translation is not None:
+        return translation.id
+    return next((one.id for one in reversed(made_from_it) if one.state == "translated"), None)
 
 
 def _card(call: Call[None, AssetQuery], status: api.Status, document: api.AssetDocument) -> dict[str, Any]:
@@ -230,34 +237,24 @@ def _leaderboard(call: Call[None, AssetQuery], status: api.Status) -> dict[str, 
 
 
 def _training(call: Call, status: api.Status) -> dict[str, Any]:
-    def read(training: str, start: int) -> api.LogPiece:
-        with suppress(Conflict, Erased, Forbidden, NotFound):  # also a missing file
-            return log_piece(call.ports, call.caller, training, start)
-        return api.LogPiece(b"", 0)
-
-    end = read(status.id, LOG_END)
-    trainings = resumed_trainings(read, status.id)
-    if end.size or end.resumed:
-        found = curves.remembered(tuple(trainings))
-        is_read = found.catch_up(read)
-    else:
-        found, is_read = curves.Curves(), True
-        found.add(status.log_tail)
+    read = partial(curves.readable_piece, call.ports, call.caller)
+    found = curves.of_training(read, status)
     drawn = found.drawn()
-    has_file = status.finished and status.report and end.size > 0
-    log = read(status.id, max(0, end.size - _LOG_SHOWN)).data.decode(errors="replace") if has_file else status.log_tail
+    size = read(status.id, LOG_END).size
+    has_file = status.finished and status.report and size > 0
+    log = read(status.id, max(0, size - _LOG_SHOWN)).data.decode(errors="replace") if has_file else status.log_tail
     return {
         "curves": drawn[:_CURVES],
         "other_curves": len(drawn[_CURVES:]),
         "are_curves_cut": found.lacks_lines,
-        "are_curves_loading": not is_read,
-        "earlier_trainings": len(trainings) - 1,
+        "are_curves_loading": found.is_loading,
+        "earlier_trainings": len(found.trainings[1:]),
         "evaluation": _evaluation(call, status),
         "failure": status.reason and explained(status.reason, _reader_messages(call, status)),
         "log": log,
         "is_log_hidden": _is_log_hidden(call, status),
         "has_log_file": has_file,
-        "is_log_whole": has_file and end.size <= _LOG_SHOWN,
+        "is_log_whole": has_file and size <= _LOG_SHOWN,
     }
 
 

@@ -1,4 +1,4 @@
-"""The list of assets, and their comparison."""
+"""The list of assets."""
 
 from __future__ import annotations
 
@@ -6,29 +6,24 @@ import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Annotated, Any
-from urllib.parse import urlencode
 
 from msgspec import Meta, structs
 
 from polyshare import api
+from polyshare.catalogue.search import spellings
 from polyshare.domain.assets import Kind
 from polyshare.errors import Invalid, NotFound
 from polyshare.operations.access import find_at_address
-from polyshare.operations.reading.fetch_asset import document as document_of
-from polyshare.operations.reading.lineage import lineage
 from polyshare.operations.reading.listing import KINDS, listing
 from polyshare.operations.reading.overview import ORDERS, STATES, Summary, View, summaries
 from polyshare.operations.registration.reserve import looks_like_an_id
 from polyshare.page import formats
 from polyshare.page.answers import Page, Redirect, path_of
-from polyshare.page.views import sections
-from polyshare.page.views.differences import difference
 from polyshare.page.visitors import wants_json
-from polyshare.verify.document import side_by_side, training_of
 from polyshare.web.query import Query
 from polyshare.web.route import Answer, Call
 
-_ROWS, _METRICS, _MOST_COMPARED = 50, 4, 8
+_ROWS, _METRICS = 50, 4
 _MOST_SKIPPED, _MOST_COUNTED = 10_000, 500  # assets
 
 
@@ -45,10 +40,6 @@ class HomeQuery(Query, frozen=True):
         """The parameters that links to other pages of this list keep."""
         choices = {"q": self.q, "kind": self.kind, "state": self.state, "versions": self.versions, "sort": self.sort}
         return {name: value for name, value in choices.items() if value}
-
-
-class CompareQuery(Query, frozen=True):
-    refs: str = ""  # comma-separated
 
 
 def home(call: Call[None, HomeQuery]) -> Answer:
@@ -77,38 +68,6 @@ def home(call: Call[None, HomeQuery]) -> Answer:
         "columns": _columns(found.assets, known),
     }
     return Answer(200, Page("home.html", values))
-
-
-def choose(call: Call[dict[str, str | list[str]]]) -> Answer:
-    """Compare the assets that are ticked in a list, the oldest first: UUIDs begin with their time."""
-    refs = call.body.get("refs", [])
-    joined = refs if isinstance(refs, str) else ",".join(sorted(refs))
-    return Answer(303, Redirect("/compare?" + urlencode({"refs": joined})))
-
-
-def compare(call: Call[None, CompareQuery]) -> Answer:
-    """Assets side by side, and the differences of their code or files from those of the first."""
-    references = [ref for ref in call.query.refs.split(",") if ref]
-    if len(references) > _MOST_COMPARED:
-        raise Invalid(f"{len(references)} assets are too many to compare: choose up to {_MOST_COMPARED}")
-    documents = [document_of(call.ports, call.caller, ref) for ref in references]
-    columns = [sections.described(document) | _job(document) for document in documents]
-    rows = side_by_side(columns)
-    part = "source" if any(one.kind == "model" for one in documents) else "main"
-    differences = [difference(call.ports, call.caller, documents[0].id, one.id, part) for one in documents[1:]]
-    families = [lineage(call.ports, call.caller, document.id) for document in documents]
-    marks = [family.marks(family.assets[0]) for family in families]
-    shown = {"documents": documents, "marks": marks, "rows": rows, "part": part, "differences": differences}
-    return Answer(200, Page("compare.html", shown))
-
-
-def _job(document: api.AssetDocument) -> dict[str, Any]:
-    """What else can explain a difference between two trainings."""
-    if document.kind != "model":
-        return {}
-    job = training_of(document)
-    program = job["program"] if document.source else "built-in"
-    return {"environment digest": job["image"].rpartition(":")[2][:12], "program": program, "GPUs": job.get("gpus", 0)}
 
 
 def _next_page(found: api.Listing, start: int) -> dict[str, str | int]:
@@ -162,7 +121,7 @@ def _columns(listed: Sequence[api.Listed], known: Mapping[str, Summary]) -> list
         name.removeprefix("validation_") for one in known.values() for name in formats.headlines(one.metrics)[:2]
     )
     metrics = formats.headlines(name for name, _ in counts.most_common(_METRICS))
-    return list(dict.fromkeys([*metrics, *named]))
+    return [*metrics, *(name for name in named if set(spellings(name)).isdisjoint(metrics))]
 
 
 def _at_address(call: Call, address: str) -> str:

@@ -20,24 +20,33 @@ search?.addEventListener("input", () => {
   }, 150);
 });
 
-const follow = () => {
-  const live = [...document.querySelectorAll("[data-live]")];
-  if (!live.length) return;
-  setTimeout(async () => {
-    try {
-      const answer = await fetch(live[0].dataset.live, { headers: { accept: "text/html" } });
-      const page = parse(await answer.text());
-      for (const element of answer.ok ? live : []) {
-        const next = page.getElementById(element.id);
-        if (next.id === "progress" && !next.dataset.live) return location.reload();  // finished: the page has more to show
-        element.replaceWith(next);
-        next.querySelector(".log")?.scrollTo(0, 1e9);
-      }
-    } catch { /* the registry may answer again */ }
-    follow();
-  }, 1500);
-};
-follow();
+// A page with unfinished work asks for itself again. Its parts with data-live follow each answer, and all of it
+// follows when the work reaches another phase.
+const POLL_MS = 2000;
+const pendingIn = (page) => [...page.querySelectorAll("[data-pending]")].map((mark) => mark.dataset.pending).join();
+const isTyping = () => document.activeElement?.matches("main :is(input:not([type=checkbox]), textarea, select)");
+
+async function update() {
+  const address = location.href;
+  const answer = await fetch(address, { headers: { accept: "text/html" } });
+  const page = parse(await answer.text());
+  if (!answer.ok || address !== location.href) return;
+  const hasNewPhase = pendingIn(page) !== pendingIn(document);
+  if (hasNewPhase && !isTyping()) {
+    document.getElementById("main").replaceWith(page.getElementById("main"));
+    showTicks();
+    showCopyButtons();
+  } else {
+    for (const part of document.querySelectorAll("[data-live]")) part.replaceWith(page.getElementById(part.id) ?? part);
+  }
+  document.querySelector(".log")?.scrollTo(0, 1e9);
+}
+
+async function follow() {
+  if (pendingIn(document) && !document.hidden) await update().catch(() => { /* the registry may answer again */ });
+  setTimeout(follow, POLL_MS);
+}
+setTimeout(follow, POLL_MS);
 
 // Ticks last across the pages and searches of the list, until they are compared.
 const ticked = new Set(JSON.parse(sessionStorage.getItem("ticked") ?? "[]"));
@@ -63,10 +72,13 @@ document.addEventListener("submit", ({ target }) => {
 });
 showTicks();
 
-for (const button of document.querySelectorAll("[data-copy]")) {
-  button.hidden = !navigator.clipboard;
-  button.addEventListener("click", async () => {
-    await navigator.clipboard.writeText(button.previousElementSibling.textContent);
-    button.textContent = "Copied";
-  });
+function showCopyButtons() {
+  for (const button of document.querySelectorAll("[data-copy]")) {
+    button.hidden = !navigator.clipboard;
+    button.addEventListener("click", async () => {
+      await navigator.clipboard.writeText(button.previousElementSibling.textContent);
+      button.textContent = "Copied";
+    });
+  }
 }
+showCopyButtons();

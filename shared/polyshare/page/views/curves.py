@@ -9,18 +9,52 @@ from __future__ import annotations
 import math
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import lru_cache
 
-from polyshare.api import LogPiece
-from polyshare.domain.training_log import STEPS, MetricsReader, lacks_lines
+from polyshare.api import LogPiece, Status
+from polyshare.api.logs import Read, resumed_trainings
+from polyshare.context import Ports
+from polyshare.domain.assets import Caller
+from polyshare.domain.training_log import LOG_END, STEPS, MetricsReader, lacks_lines
+from polyshare.errors import Conflict, Erased, Forbidden, NotFound
+from polyshare.operations.reading.log import log_piece
 
 _WIDTH, _HEIGHT = 600, 160
 _MOST_POINTS = 1000
 _MOST_CURVES = 200
 _REMEMBERED = 16  # trainings
-_SECONDS = 3.0
+SECONDS = 3.0  # for which a request reads logs
+
+
+def of_training(read: Read, status: Status, seconds: float = SECONDS) -> Curves:
+    """The curves of a job. There are none if the user of `read` can't read its log."""
+    end = read(status.id, LOG_END)
+    if end.size or end.resumed:
+        found = _remembered(tuple(resumed_trainings(read, status.id)))
+        found.catch_up(read, seconds)
+    else:
+        found = Curves()
+        found.add(status.log_tail)
+    return found
+
+
+def readable_piece(ports: Ports, caller: Caller, training: str, start: int) -> LogPiece:
+    """A log that is missing, or that the caller can't read, is empty."""
+    with suppress(Conflict, Erased, Forbidden, NotFound):
+        return log_piece(ports, caller, training, start)
+    return LogPiece(b"", 0)
+
+
+def overlaid(runs: Sequence[Curves]) -> list[Overlay]:
+    """A chart for each metric that any of these runs has a curve of."""
+    by_name: dict[str, dict[int, Curve]] = {}
+    for position, run in enumerate(runs):
+        for curve in run.drawn():
+            by_name.setdefault(curve.name, {})[position] = curve
+    return [Overlay.of(name, curves) for name, curves in by_name.items()]
 
 
 @dataclass(slots=True)
@@ -54,38 +88,60 @@ class Curve:
     @property
     def points(self) -> str:
         """Of an SVG line."""
-        across = self._stride * _WIDTH / (self.steps - 1)
-        up = _HEIGHT / ((self.highest - self.lowest) or 1.0)
+        return self.points_within(self.steps, self.lowest, self.highest)
+
+    def points_within(self, steps: int, lowest: float, highest: float) -> str:
+        """Of an SVG line in a chart with these axes."""
+        across = self._stride * _WIDTH / (steps - 1)
+        up = _HEIGHT / ((highest - lowest) or 1.0)
         finite = ((index, value) for index, value in enumerate(self._values) if math.isfinite(value))
-        return " ".join(f"{index * across:.1f},{_HEIGHT - (value - self.lowest) * up:.1f}" for index, value in finite)
+        return " ".join(f"{index * across:.1f},{_HEIGHT - (value - lowest) * up:.1f}" for index, value in finite)
+
+
+@dataclass(frozen=True, slots=True)
+class Overlay:
+    """The curves of one metric in several runs, on common axes."""
+
+    name: str
+    steps: int
+    lowest: float
+    highest: float
+    curves: dict[int, Curve]  # by the position of the run
+
+    @classmethod
+    def of(cls, name: str, curves: dict[int, Curve]) -> Overlay:
+        with_points = [curve for curve in curves.values() if curve.steps > curve.non_finite]
+        lowest = min((curve.lowest for curve in with_points), default=0.0)
+        highest = max((curve.highest for curve in with_points), default=0.0)
+        return cls(name, max(curve.steps for curve in curves.values()), lowest, highest, curves)
 
 
 class Curves:
     """Of the logs of these trainings, one after the other."""
 
     def __init__(self, trainings: tuple[str, ...] = ()) -> None:
+        self.trainings = trainings
         self._unread = list(trainings)
         self._position = 0  # in the first of them
         self._reader = MetricsReader()
         self._by_name: dict[str, Curve] = {}
         self._lock = threading.Lock()
         self.lacks_lines = False
+        self.is_loading = False
 
     def drawn(self) -> list[Curve]:
         with self._lock:
             return [curve for curve in self._by_name.values() if curve.steps > 1]
 
-    def catch_up(self, read: Callable[[str, int], LogPiece]) -> bool:
-        """Read on, given a training and a position. Returns False if the time was too short to reach the end."""
-        deadline = time.monotonic() + _SECONDS
+    def last_values(self) -> dict[str, float]:
         with self._lock:
-            while time.monotonic() < deadline:
-                if not self._add_piece(read(self._unread[0], self._position)):
-                    continue
-                if len(self._unread) == 1:
-                    return True
-                self._unread, self._position = self._unread[1:], 0
-        return False
+            return {name: curve.last for name, curve in self._by_name.items()}
+
+    def catch_up(self, read: Read, seconds: float) -> None:
+        """Read on. Afterwards, `is_loading` says whether the time was too short to reach the end."""
+        deadline = time.monotonic() + seconds
+        with self._lock:
+            self.is_loading = not self._read_until(read, deadline)
 
     def add(self, lines: str) -> None:
         for step in self._reader.read(lines):
@@ -94,6 +150,16 @@ class Curves:
                     self._by_name[name] = Curve(name, value)
                 if curve := self._by_name.get(name):
                     curve.add(value)
+
+    def _read_until(self, read: Read, deadline: float) -> bool:
+        """Returns whether it has reached the end."""
+        while time.monotonic() < deadline:
+            if not self._add_piece(read(self._unread[0], self._position)):
+                continue
+            if len(self._unread) == 1:
+                return True
+            self._unread, self._position = self._unread[1:], 0
+        return False
 
     def _add_piece(self, piece: LogPiece) -> bool:
         """Returns whether it is the last piece of its log."""
@@ -107,6 +173,6 @@ class Curves:
 
 
 @lru_cache(_REMEMBERED)
-def remembered(trainings: tuple[str, ...]) -> Curves:
+def _remembered(trainings: tuple[str, ...]) -> Curves:
     """The caller must have checked that its user can read all these trainings."""
     return Curves(trainings)
