@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import asyncio
 from contextlib import suppress
+from functools import cache
 from typing import Any
 
 import httptools
@@ -18,6 +19,7 @@ import uvicorn
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
 from polyshare.errors import Misconfigured
+from polyshare.web.unsent import UnsentAnswers, limit_kernel_buffer
 
 # If uvicorn renamed one of these, it would no longer call our method, and a limit would be off without an error.
 _CALLBACKS = ("on_message_begin", "on_headers_complete", "on_message_complete", "on_response_complete")
@@ -28,7 +30,8 @@ if not all(hasattr(HttpToolsProtocol, name) for name in _CALLBACKS):
 class LimitedProtocol(HttpToolsProtocol):
     """Closes if headers are too long or late, or if the client stops sending the body.
 
-    There is no time limit while the server works on or sends a response, or while it pauses reading.
+    There is no time limit while the server works on a response, or while it pauses reading. `UnsentAnswers` has the
+    limits for a client that stops reading a response.
 
     Java's client offers an upgrade to HTTP/2 with each request. httptools ends such a request after its headers, so a
     new parser reads the request again, without the offer.
@@ -49,6 +52,7 @@ class LimitedProtocol(HttpToolsProtocol):
 
     def connection_made(self, transport: Any) -> None:
         super().connection_made(transport)
+        limit_kernel_buffer(transport)
         self.parser = _Parser(self)
         self._wait(self.patience)
         self._timer = self.loop.call_later(self.patience, self._check)
@@ -56,6 +60,10 @@ class LimitedProtocol(HttpToolsProtocol):
     def connection_lost(self, exc: Exception | None) -> None:
         self._timer.cancel()
         super().connection_lost(exc)
+
+    def pause_writing(self) -> None:
+        super().pause_writing()
+        _unsent_answers(self.loop).watch(self.transport)
 
     def on_message_begin(self) -> None:
         self._headers = 0
@@ -105,6 +113,9 @@ class LimitedProtocol(HttpToolsProtocol):
 
     def _check(self) -> None:
         """Close the connection after the deadline, unless the client is waiting for the server."""
+        unsent = _unsent_answers(self.loop)
+        if self.transport.get_write_buffer_size() and self.transport not in unsent:  # too few bytes to pause writing
+            unsent.watch(self.transport)
         answering = self.cycle is not None and not self.cycle.response_complete and not self.cycle.more_body
         if answering or self.flow.read_paused:
             self._wait(self.patience)
@@ -113,6 +124,12 @@ class LimitedProtocol(HttpToolsProtocol):
             self._timer = self.loop.call_later(min(remaining, self.patience), self._check)
         else:
             self.transport.close()
+
+
+@cache
+def _unsent_answers(loop: asyncio.AbstractEventLoop) -> UnsentAnswers:
+    """Each server has its own loop."""
+    return UnsentAnswers(loop)
 
 
 class _Parser(httptools.HttpRequestParser):

@@ -193,13 +193,12 @@ async def _stream(status: int, content: Content, *, head: bool) -> Response:
     if len(first) == content.size:  # a stream would need a further thread and a task
         return Response(first, status, headers, content.media_type)
 
-    async def pieces() -> AsyncIterator[bytes]:
-        piece = first
+    async def pieces(piece: bytes) -> AsyncIterator[bytes]:
         while piece:
             yield piece
             piece = await in_thread(lambda: next(content.pieces, b""))
 
-    return StreamingResponse(pieces(), status, headers, content.media_type)
+    return StreamingResponse(pieces(first), status, headers, content.media_type)
 
 
 def _first_piece(content: Content) -> bytes:
