@@ -1,14 +1,17 @@
 """A client that stops reading its answer is dropped, and one that reads slowly is not."""
 
+import gc
 import socket
 import threading
 import time
-from contextlib import ExitStack
+import tracemalloc
+from contextlib import ExitStack, contextmanager
 
 import pytest
 import uvicorn
 
 from harness.machines.machine import wait_until
+from harness.worlds.http_world import HttpWorld
 from polyshare.web.connection import LimitedProtocol
 from polyshare.web.unsent import UnsentAnswers
 
@@ -27,7 +30,7 @@ async def app(scope, receive, send):
 
 
 class Server:
-    def __init__(self, loop, clients):
+    def __init__(self, app, loop, clients):
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.uvicorn = uvicorn.Server(
             uvicorn.Config(app, http=LimitedProtocol, loop=loop, lifespan="off", log_config=None)
@@ -48,17 +51,30 @@ class Server:
         return len(self.uvicorn.server_state.connections)
 
 
-@pytest.fixture(params=["uvloop", "asyncio"])
-def server(request, monkeypatch):
-    monkeypatch.setattr(UnsentAnswers, "check_seconds", 0.02)
-    monkeypatch.setattr(UnsentAnswers, "stalled_seconds", 0.1)
+@contextmanager
+def serving(app, loop):
     with ExitStack() as clients:
-        server = Server(request.param, clients)
+        server = Server(app, loop, clients)
         thread = threading.Thread(target=server.uvicorn.run, args=([server.listener],))
         thread.start()
+        try:
+            yield server
+        finally:
+            clients.close()
+            server.uvicorn.should_exit = True
+            thread.join()
+
+
+@pytest.fixture(autouse=True)
+def frequent_checks(monkeypatch):
+    monkeypatch.setattr(UnsentAnswers, "check_seconds", 0.02)
+    monkeypatch.setattr(UnsentAnswers, "stalled_seconds", 0.1)
+
+
+@pytest.fixture(params=["uvloop", "asyncio"])
+def server(request):
+    with serving(app, request.param) as server:
         yield server
-    server.uvicorn.should_exit = True
-    thread.join()
 
 
 def read_all(client):
@@ -106,3 +122,22 @@ def test_a_slow_reader_outlasts_all_limits(server, monkeypatch):
             size += len(answer.read(64 * 1024))
             time.sleep(0.05)
         assert size + len(answer.read()) > LARGE
+
+
+def test_stalled_downloads_hold_little_memory_and_none_after_their_end(tmp_path, monkeypatch):
+    http = HttpWorld(tmp_path)
+    dataset = http.world.dataset({"a.bin": bytes(2 * LARGE)}, visibility="public")
+    path = f"/{dataset.id}/files/a.bin"
+    with serving(http.app("fetch_asset"), "uvloop") as server, ExitStack() as restore:
+        assert read_all(server.request(path, CLOSE)) > 2 * LARGE
+        restore.callback(gc.enable)
+        restore.callback(tracemalloc.stop)
+        gc.disable()  # an idle process rarely collects
+        tracemalloc.start()
+        for _ in range(5):
+            server.request(path)
+        monkeypatch.setattr(UnsentAnswers, "patience", 0.2)
+        wait_until(lambda: not server.uvicorn.server_state.tasks)
+        _, peak = tracemalloc.get_traced_memory()
+        assert peak < 5 * LARGE
+        wait_until(lambda: tracemalloc.get_traced_memory()[0] < 3 * MIB)

@@ -20,7 +20,8 @@ from polyshare.operations.reading.fetch_asset import PARTS, find_part, is_audite
 from polyshare.operations.uploads.stored_files import StoredFiles
 from polyshare.ports import Bucket
 
-_PIECE = 8 * 1024 * 1024  # bytes sent at once
+_FIRST_PIECE = 1024 * 1024  # bytes; the pieces then double, so a client that reads little holds little memory
+_LARGEST_PIECE = 8 * 1024 * 1024
 
 
 def open_content(ports: Ports, caller: Caller, asset: str, *kinds: Kind) -> tuple[Asset, list[tuple[Entry, str]]]:
@@ -81,7 +82,8 @@ def read(ports: Ports, key: str, size: int, offset: int = 0) -> Iterator[bytes]:
     """`size` bytes of a blob from `offset`, in pieces. Raises NotFound if it is erased meanwhile."""
     start = 0
     while start < size:
-        piece = ports.store().get_range(Bucket.BLOBS, key, offset + start, min(_PIECE, size - start))
+        length = min(_FIRST_PIECE + start, _LARGEST_PIECE, size - start)
+        piece = ports.store().get_range(Bucket.BLOBS, key, offset + start, length)
         if not piece:
             raise NotFound(f"the store has fewer than {size} bytes at {key}")
         start += len(piece)

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any
 
 import msgspec
 from starlette.requests import Request
-from starlette.responses import Response, StreamingResponse
+from starlette.responses import Response
 
 from polyshare import api
 from polyshare.context import Ports
@@ -25,6 +25,7 @@ from polyshare.web.files.form import is_form
 from polyshare.web.files.streams import streamed
 from polyshare.web.function.core import Function, ports_of, send_events
 from polyshare.web.function.routing import MatchedPath, Router
+from polyshare.web.function.streaming import StreamedResponse, hung_up
 from polyshare.web.problems import problem
 from polyshare.web.query import Query, read_query
 from polyshare.web.request import (
@@ -141,7 +142,7 @@ class ApiFunction(Function):
             idempotency_key=idempotency_key(headers),
             authorization=authorization or "",
             headers=headers,
-            hung_up=partial(_hung_up, request),
+            hung_up=partial(hung_up, request.receive),
         )
 
     async def _run_handler(self, route: Route, request: Request, call: Call[Any]) -> Answer:
@@ -175,11 +176,6 @@ async def _authenticate(ports: Ports, route: Route, authorization: str | None) -
         return ANONYMOUS
 
 
-async def _hung_up(request: Request) -> None:
-    while (await request.receive())["type"] != "http.disconnect":
-        pass
-
-
 def _json(status: int, value: object) -> Response:
     return Response(msgspec.json.encode(value), status, media_type="application/json")
 
@@ -192,13 +188,7 @@ async def _stream(status: int, content: Content, *, head: bool) -> Response:
     first = await in_thread(partial(_first_piece, content))
     if len(first) == content.size:  # a stream would need a further thread and a task
         return Response(first, status, headers, content.media_type)
-
-    async def pieces(piece: bytes) -> AsyncIterator[bytes]:
-        while piece:
-            yield piece
-            piece = await in_thread(lambda: next(content.pieces, b""))
-
-    return StreamingResponse(pieces(first), status, headers, content.media_type)
+    return StreamedResponse(status, headers, first, content)
 
 
 def _first_piece(content: Content) -> bytes:
