@@ -33,7 +33,7 @@ from polyshare.operations.webhooks.subscriptions import MOST_WEBHOOKS, TEST_EVEN
 from polyshare.settings import Settings
 from polyshare.stack.embedded.parts import _CHOICES
 from polyshare.telemetry import logs
-from polyshare.telemetry.metrics import COUNTERS, HISTOGRAMS, STATE
+from polyshare.telemetry.metrics import COUNTERS, HISTOGRAMS, SERVER, STATE
 from polyshare.telemetry.prometheus import prometheus_name
 from polyshare.translation.certificate import Certificate
 from polyshare.transport.webhook import ATTEMPT_SECONDS
@@ -330,6 +330,12 @@ def _telemetry() -> Iterator[str]:
     yield _table(
         ("Prometheus", "OpenTelemetry", "meaning"),
         ((f"`{prometheus_name(name)}`", f"`{name}`", metric.description) for name, metric in STATE.items()),
+    )
+    yield "## The model server"
+    yield "`polyshare serve` reports these values at its path [`/metrics`](model-server.md#logs-and-metrics)."
+    yield _table(
+        ("Prometheus", "kind", "meaning"),
+        ((f"`{prometheus_name(name)}`", metric.kind, metric.description) for name, metric in SERVER.items()),
     )
     yield "## OpenTelemetry"
     yield (

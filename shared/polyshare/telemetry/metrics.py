@@ -21,14 +21,21 @@ class Metric:
     bounds: tuple[float, ...] = ()  # of a histogram
     is_total: bool = False  # whether it only grows
 
+    @property
+    def kind(self) -> str:
+        if self.bounds:
+            return "histogram"
+        return "counter" if self.is_total else "gauge"
+
 
 @dataclass(frozen=True, slots=True)
 class Sample:
-    """The current value of a metric in `STATE`."""
+    """The current value of a metric in `STATE` or `SERVER`."""
 
     name: str
     value: float
     labels: Mapping[str, str] = field(default_factory=dict)
+    suffix: str = ""  # in a histogram: _bucket, _sum or _count
 
 
 # The state of the whole registry, which operations/monitoring.py reads anew for each export.
@@ -69,6 +76,24 @@ HISTOGRAMS: Mapping[str, Metric] = {
 }
 COUNTERS: Mapping[str, Metric] = {
     "polyshare.serve.far_values": Metric(
-        "{value}", "inputs of `polyshare serve` far outside the training's bounds, by `model` and `column`"
+        "{value}",
+        "inputs of `polyshare serve` far outside the training's bounds, by `model` and `column`",
+        is_total=True,
     ),
+}
+# What `polyshare serve` reports to Prometheus.
+SERVER: Mapping[str, Metric] = {
+    "polyshare.serve.ready": Metric("{model}", "1 while the server has a model that it may use, otherwise 0"),
+    "polyshare.serve.model": Metric("{model}", "1 for the served `model`, with its `contract` and `translation`"),
+    "polyshare.serve.requests": Metric("{request}", "requests, by `route` and `status`", is_total=True),
+    "polyshare.serve.refusals": Metric(
+        "{request}", "refused and failed requests, by `problem`, such as invalid or unavailable", is_total=True
+    ),
+    "polyshare.serve.request.duration": Metric(
+        "s", "from a request's headers until its answer is ready, by `route`", (0.0005, 0.001, 0.0025, *_SECONDS)
+    ),
+    "polyshare.serve.labels": Metric(
+        "{row}", "answered rows, or a detector's boxes, by `model` and predicted `label`", is_total=True
+    ),
+    "polyshare.serve.far_values": COUNTERS["polyshare.serve.far_values"],
 }

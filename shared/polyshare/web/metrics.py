@@ -11,6 +11,7 @@ from starlette.responses import Response
 from polyshare.context import Ports
 from polyshare.operations.monitoring import read_state
 from polyshare.telemetry import prometheus
+from polyshare.telemetry.metrics import STATE
 from polyshare.web.access.callers import check_scraper
 from polyshare.web.function import TimerFunction
 from polyshare.web.function.core import ports_of
@@ -33,4 +34,4 @@ class TimerFunctionWithMetrics(TimerFunction):
 
 def _scrape(ports: Ports, authorization: str | None) -> bytes:
     check_scraper(ports, authorization)
-    return prometheus.exposition(read_state(ports))
+    return prometheus.exposition(STATE, read_state(ports))

@@ -60,12 +60,12 @@ class RequestLog:
 
     def end(self, status: int) -> None:
         """Stop the clock, and export the span and the metric."""
-        self._status, self._seconds, self._ended = status, time.perf_counter() - self._started, time.time()
+        self._status, self.seconds, self._ended = status, time.perf_counter() - self._started, time.time()
         if self._telemetry.instruments or self._telemetry.records_spans:
             self._export()
 
     def entry(self) -> logs.Entry:
-        outcome = {"status": self._status, "seconds": round(self._seconds, 4)}
+        outcome = {"status": self._status, "seconds": round(self.seconds, 4)}
         fields = {"function": self._function, **self.about, **outcome, **self.fields}
         return logs.Entry(self._ended, self._title(), fields, self.span.get_span_context())
 
@@ -79,7 +79,7 @@ class RequestLog:
             "http.response.status_code": self._status,
             "faas.name": self._function,
         }
-        self._telemetry.measure("http.server.request.duration", self._seconds, **attributes)
+        self._telemetry.measure("http.server.request.duration", self.seconds, **attributes)
         about = {f"polyshare.{name}": value for name, value in self.about.items()}
         self.span.update_name(f"{self._function} {self._title()}")
         self.span.set_attributes({**attributes, **about})

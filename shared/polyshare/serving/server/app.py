@@ -20,6 +20,8 @@ from polyshare.serving.follower import Recalled
 from polyshare.serving.model import Model
 from polyshare.serving.server import open_inference, openapi, predictions
 from polyshare.serving.server.call import LARGEST_BODY, MOST_REQUESTS, ModelCall, as_json, for_http
+from polyshare.serving.server.metrics import ServerMetrics
+from polyshare.telemetry import prometheus
 from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.toolkit.inference import Refused, TooManyRows
 from polyshare.web.problems import problem
@@ -42,6 +44,7 @@ _ROUTES: dict[str, dict[str, Handler]] = {
 }
 _LIVENESS = {"/healthz", "/v2/health/live"}
 _PROBES = {*_LIVENESS, "/readyz", "/v2/health/ready"}
+_METRICS = "/metrics"
 _LARGEST_QUICK_BODY = 4096  # bytes
 _log = logging.getLogger("polyshare")
 
@@ -70,7 +73,8 @@ class Application:
 
     def __init__(self, current: Callable[[], Model], token: str, telemetry: Telemetry) -> None:
         self._current, self._token, self._telemetry = current, token, telemetry
-        self._in_flight = 0  # requests, without probes
+        self._in_flight = 0  # requests, without probes and scrapes
+        self._metrics = ServerMetrics()
         self.log_buffer = LogBuffer()  # flush it after the last request
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
@@ -78,6 +82,9 @@ class Application:
         if request.path in _PROBES:
             response = as_json({"live": True}) if request.path in _LIVENESS else self._readiness(request)
             await response(scope, receive, send)
+            return
+        if request.path == _METRICS and self._may_scrape(request):
+            await self._scrape()(scope, receive, send)
             return
         self._in_flight += 1
         try:
@@ -94,10 +101,12 @@ class Application:
                 raise Unavailable(f"the server already has {MOST_REQUESTS} requests: try again")
             body = await receive_body(receive, request.headers, LARGEST_BODY)
             answer = partial(self._answer, route, request, body, log)
-            response = answer() if self._is_quick(body) else await in_thread(answer, "prediction")
+            call, response = answer() if self._is_quick(body) else await in_thread(answer, "prediction")
+            self._count_answers(call, log)
         except Exception as error:
-            response = _refusal(error, request, log)
+            response = self._refusal(error, request, log)
         log.end(response.status_code)
+        self._metrics.count_request(log.route, response.status_code, log.seconds)
         self.log_buffer.add(log)
         return response
 
@@ -116,11 +125,25 @@ class Application:
             return as_json({"live": True, "ready": False}, 200 if passes else 503)
         return as_json({"live": True, "ready": True})
 
+    def _may_scrape(self, request: _RequestHead) -> bool:
+        """Otherwise `_route` refuses the request."""
+        return request.method in ("GET", "HEAD") and self._is_authorised(request)
+
+    def _scrape(self) -> Response:
+        """It also answers while the server is busy, or has no model."""
+        try:
+            model = self._current()
+        except PolyshareError:
+            model = None
+        return Response(self._metrics.exposition(model), media_type=prometheus.MEDIA_TYPE)
+
     def _route(self, request: _RequestHead, log: RequestLog) -> _Route:
         """Raises all refusals that don't depend on the body."""
-        if self._token:
-            self._check_token(request)
+        if not self._is_authorised(request):
+            raise Unauthenticated("this server needs its token, as the header Authorization: Bearer TOKEN")
         path = request.path
+        if path == _METRICS:
+            raise _WrongMethod(request.method, "GET")
         if named := _MODEL_PATH.fullmatch(path):
             path = _MODEL + (named["action"] or "")
         if named and path not in _ROUTES:
@@ -134,7 +157,7 @@ class Application:
             raise _WrongMethod(method, ", ".join(_ROUTES[path]))
         return _Route(_ROUTES[path][method], named)
 
-    def _answer(self, route: _Route, request: _RequestHead, body: bytes, log: RequestLog) -> Response:
+    def _answer(self, route: _Route, request: _RequestHead, body: bytes, log: RequestLog) -> tuple[ModelCall, Response]:
         query = _parameters(request.query) if request.query else {}
         while True:
             model = self._current()
@@ -145,21 +168,34 @@ class Application:
             if self._current() is model:  # otherwise it may have been revoked meanwhile
                 break
         log.about["model"] = model.version
-        if call.far_values:
-            self._count_far_values(call, log)
         response.raw_headers.append((b"polyshare-model", model.version.encode()))
         response.raw_headers.append((b"polyshare-contract", model.contract.encode()))
-        return response
+        return call, response
 
-    def _count_far_values(self, call: ModelCall, log: RequestLog) -> None:
-        log.fields["far_values"] = dict(call.far_values)
-        for column, count in call.far_values.items():
+    def _count_answers(self, call: ModelCall, log: RequestLog) -> None:
+        if call.answers is None:
+            return
+        self._metrics.count_answers(call.model, call.answers)
+        if call.answers.far_values:
+            log.fields["far_values"] = dict(call.answers.far_values)
+        for column, count in call.answers.far_values.items():
             self._telemetry.measure("polyshare.serve.far_values", count, model=call.model.version, column=column)
 
-    def _check_token(self, request: _RequestHead) -> None:
+    def _refusal(self, error: Exception, request: _RequestHead, log: RequestLog) -> Response:
+        if isinstance(error, ClientDisconnect):
+            return Response(status_code=499)
+        refusal = _for_caller(error, log)
+        self._metrics.count_refusal(refusal.slug)
+        if isinstance(error, _WrongMethod):
+            return problem(refusal, {"allow": error.allowed})
+        log.fields["problem"] = refusal.slug  # the message can quote the caller's data
+        return open_inference.refuse(refusal) if request.path.startswith("/v2") else problem(refusal)
+
+    def _is_authorised(self, request: _RequestHead) -> bool:
+        if not self._token:
+            return True
         scheme, _, token = request.headers.get("authorization", "").partition(" ")
-        if scheme.lower() != "bearer" or not hmac.compare_digest(token.strip().encode(), self._token.encode()):
-            raise Unauthenticated("this server needs its token, as the header Authorization: Bearer TOKEN")
+        return scheme.lower() == "bearer" and hmac.compare_digest(token.strip().encode(), self._token.encode())
 
 
 class _WrongMethod(NotAllowed):
@@ -177,17 +213,9 @@ def _parameters(query: bytes) -> dict[str, str]:
     return found
 
 
-def _refusal(error: Exception, request: _RequestHead, log: RequestLog) -> Response:
-    if isinstance(error, ClientDisconnect):
-        return Response(status_code=499)
-    if isinstance(error, _WrongMethod):
-        return problem(NotAllowed(error.message), {"allow": error.allowed})
-    refusal = _for_caller(error, log)
-    log.fields["problem"] = refusal.slug  # the message can quote the caller's data
-    return open_inference.refuse(refusal) if request.path.startswith("/v2") else problem(refusal)
-
-
 def _for_caller(error: Exception, log: RequestLog) -> PolyshareError:
+    if isinstance(error, _WrongMethod):
+        return NotAllowed(error.message)
     if isinstance(error, TooManyRows):
         return TooLarge(str(error))
     if isinstance(error, Refused):

@@ -27,17 +27,15 @@ class ModelCall(msgspec.Struct):
     headers: Mapping[str, str]
     query: Mapping[str, str]
     body: bytes
-    far_values: Mapping[str, int] = {}  # of its prediction, by column
+    answers: Answers | None = None  # of its prediction
 
     def predict(self, data: object, parameters: Mapping[str, str]) -> Answers:
-        answers = self.model.predictor.predict(data, parameters, most_rows=MOST_ROWS)
-        self.far_values = answers.far_values
-        return answers
+        self.answers = self.model.predictor.predict(data, parameters, most_rows=MOST_ROWS)
+        return self.answers
 
     def predict_file(self, name: str, content: bytes, parameters: Mapping[str, str]) -> Answers:
-        answers = self.model.predictor.predict_file(name, content, parameters, most_rows=MOST_ROWS)
-        self.far_values = answers.far_values
-        return answers
+        self.answers = self.model.predictor.predict_file(name, content, parameters, most_rows=MOST_ROWS)
+        return self.answers
 
 
 def sent_columns(model: Model) -> dict[str, str]:

@@ -31,6 +31,7 @@ _ERRORS = {
     "415": {"description": "The body is compressed, or is a batch of CloudEvents."},
     "503": {"description": "The model is revoked, not downloaded yet, or its proof is too old. Or the server is busy."},
 }
+_METRICS = {"200": {"description": "The metrics.", "content": {"text/plain": {"schema": _TEXT}}}, "401": _ERRORS["401"]}
 
 
 def serve(call: ModelCall) -> Response:
@@ -40,6 +41,7 @@ def serve(call: ModelCall) -> Response:
         "/": {"get": _operation("The current model and its columns.")},
         "/healthz": {"get": _probe("Whether the server runs.")},
         "/readyz": {"get": _probe("Whether the server has a model.")},
+        "/metrics": {"get": {"summary": "Metrics for Prometheus.", "responses": _METRICS}},
         "/v2": {"get": _operation("Open Inference Protocol: the server.")},
         "/v2/health/live": {"get": _probe("Open Inference Protocol: as /healthz.")},
         "/v2/health/ready": {"get": _probe("Open Inference Protocol: as /readyz.")},
