@@ -35,6 +35,7 @@ from polyshare.operations.retraining.listing import round_of_model, with_rules
 from polyshare.page import formats
 from polyshare.page.answers import Page
 from polyshare.page.views import charts, curves, sections, trial
+from polyshare.page.views.recalls import recalls_among
 from polyshare.page.visitors import wants_json
 from polyshare.toolkit import pickled
 from polyshare.toolkit.reports import MESSAGES
@@ -91,8 +92,7 @@ def asset(call: Call[None, AssetQuery]) -> Answer:
         if tab == "leaderboard":
             values |= _leaderboard(call, status)
         if tab == "aliases":
-            values["aliases"] = with_rules(ports, caller, status.id)
-            values["is_admin"] = caller.role(status.organisation) == Role.ADMIN
+            values |= _aliases(call, status)
         if tab == "lineage":
             values["family"] = lineage(ports, caller, status.id)
         if tab == "files":
@@ -234,6 +234,15 @@ def _leaderboard(call: Call[None, AssetQuery], status: api.Status) -> dict[str, 
     ranked = {place.evaluation.id for ranking in found.rankings for place in ranking.places}
     listed = evaluations(call.ports, call.caller, status.id).evaluations
     return {"leaderboard": found, "unranked": [one for one in listed if one.id not in ranked]}
+
+
+def _aliases(call: Call, status: api.Status) -> dict[str, Any]:
+    found = with_rules(call.ports, call.caller, status.id)
+    return {
+        "aliases": found,
+        "recalls": recalls_among(call.ports, {move.asset for move in found.moves}),
+        "is_admin": call.caller.role(status.organisation) == Role.ADMIN,
+    }
 
 
 def _training(call: Call, status: api.Status) -> dict[str, Any]:
