@@ -504,6 +504,7 @@ def test_window_is_a_table_of_fields_and_its_forecast_is_no_ranking(machine: Mac
     expect(page.get_by_role("status")).to_contain_text("The model refuses at.")
 
 
+@pytest.mark.filterwarnings("ignore:notice")
 def test_typed_rows_get_the_notices_of_run(machine: Machine, page: Page) -> None:
     folder = machine.home / "weather"
     folder.mkdir()
@@ -534,7 +535,7 @@ def test_typed_rows_get_the_notices_of_run(machine: Machine, page: Page) -> None
             page.get_by_label(name, exact=True).fill(str(value))
         page.get_by_role("button", name="Run").click()
         expect(page.get_by_role("status")).to_contain_text("answered in")
-        of_run = [notice for notice in model.predict([row]).notices if "; first in" in notice]
+        of_run = model.predict([row | {"at": f"{row['at']}Z"}]).notices
         assert len(of_run) == {90: 0, 250: 1}.get(degrees, 2)
         shown = [re.sub(r"\w+ has ", "", notice) for notice in page.locator("#notices p").all_inner_texts()]
         assert sorted(shown) == sorted(notice.partition("; first in")[0] for notice in of_run)

@@ -12,7 +12,8 @@ def test_newest_matching_versions_have_their_summaries(database):
     world.settle()
     world.govern("alias", old, {"alias": "best"})
     view = View(per_name=True, translations=False, state="usable", by="name")
-    assert [(one.name, one.version) for one in listing(world.ports, ALICE, view=view).assets] == [("d", 2), ("m", 1)]
+    listed = listing(world.ports, ALICE, view=view).assets
+    assert [(one.name, one.version) for one in listed] == [("d", 2), ("d", 1), ("m", 1)], "d@1 has an alias"
     found = listing(world.ports, ALICE, where=["f1>0.8"], sort="f1", view=view).assets
     assert summaries(world.ports, found) == {old: Summary({"f1": 0.9}, "MIT", ["best"])}
     world.catalogue.close()

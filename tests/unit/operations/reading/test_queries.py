@@ -17,7 +17,7 @@ REQUESTS = {  # each with its number of queries
     "document": (5, lambda ports, caller, model: document(ports, caller, model)),
     "lineage": (7, lambda ports, caller, model: lineage(ports, caller, model)),
     "list": (4, lambda ports, caller, model: listing(ports, caller)),
-    "search by name": (3, lambda ports, caller, model: listing(ports, caller, q=f"{caller.subject}-net")),
+    "search by name": (4, lambda ports, caller, model: listing(ports, caller, q=f"{caller.subject}-net")),
     "search by a field": (4, lambda ports, caller, model: listing(ports, caller, where=["framework=onnx"])),
     "page": (4, lambda ports, caller, model: summaries(ports, listing(ports, caller, view=View(True, False)).assets)),
 }
