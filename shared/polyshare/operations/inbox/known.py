@@ -17,6 +17,10 @@ from polyshare.operations.inbox.sources import MarkerVersion, Objects
 from polyshare.operations.inbox.status import OUTCOMES
 from polyshare.ports import StoredObject
 
+# Each listing runs these for each source, and building them takes longer than running them.
+_EXACT = OUTCOMES.where(inbox_drops.c.prefix == sa.bindparam("prefix"), inbox_drops.c.etag == sa.bindparam("etag"))
+_MARKERS = sa.select(inbox_drops.c.etag).where(inbox_drops.c.asset == sa.bindparam("asset"))
+
 
 def known_drop(connection: sa.Connection, marker: StoredObject, objects: Objects) -> sa.Row[Any] | None:
     """The outcome of this drop if it was handled. A marker that is uploaded again is new if its version is outdated."""
@@ -44,7 +48,7 @@ def note_repetition(ports: Ports, marker: StoredObject, objects: Objects, known:
 
 def is_repetition(connection: sa.Connection, marker: StoredObject, known: sa.Row[Any]) -> bool:
     """Whether an earlier upload of a marker made the version."""
-    versions = connection.scalars(sa.select(inbox_drops.c.etag).where(inbox_drops.c.asset == known.asset)).all()
+    versions = connection.scalars(_MARKERS, {"asset": known.asset}).all()
     return any(MarkerVersion.parse(version).uploaded < marker.modified for version in versions)
 
 
@@ -78,4 +82,4 @@ def is_superseded(connection: sa.Connection, asset: str, uploaded: float, before
 
 def _exact_drop(connection: sa.Connection, marker: StoredObject, objects: Objects) -> sa.Row[Any] | None:
     """The drop with this very upload of the marker."""
-    return connection.execute(drops_of(objects).where(inbox_drops.c.etag == objects.identity(marker)["etag"])).first()
+    return connection.execute(_EXACT, {"prefix": objects.source, "etag": objects.identity(marker)["etag"]}).first()
