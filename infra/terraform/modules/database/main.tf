@@ -4,6 +4,11 @@ locals {
 
   url = local.is_own ? "postgresql://polyshare@postgres.${var.namespace}.svc/polyshare" : var.url
 
+  # Each host of the URL can have its own port. The destination's port can differ, for example behind a Service.
+  hosts     = split(",", regex("@([^/]+)/", local.url)[0])
+  url_ports = [for host in local.hosts : try(tonumber(regex(":([0-9]+)$", host)[0]), 5432)]
+  ports     = distinct(concat(local.url_ports, var.destination[*].port))
+
   container_security = {
     allowPrivilegeEscalation = false
     capabilities             = { drop = ["ALL"] }
@@ -121,7 +126,7 @@ module "migration" {
   namespace = var.namespace
   placement = var.placement
   secret    = var.secret
-  server    = { app = local.is_own ? "postgres" : null, cidr = try(var.destination.cidr, null), port = try(var.destination.port, 5432) }
+  server    = { app = local.is_own ? "postgres" : null, cidr = try(var.destination.cidr, null), ports = local.ports }
   container = {
     image = var.images.migrate
     args  = ["polyshare.catalogue", "upgrade"]

@@ -9,7 +9,7 @@ output "destination" {
     namespace = local.is_own ? var.namespace : null
     labels    = local.is_own ? { app = "postgres" } : {}
     cidr      = local.is_own ? null : try(var.destination.cidr, "0.0.0.0/0")
-    ports     = [try(var.destination.port, 5432)]
+    ports     = local.ports
   }
 }
 

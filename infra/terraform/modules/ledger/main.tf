@@ -191,7 +191,7 @@ module "deployment" {
   namespace = var.namespace
   placement = var.placement
   secret    = var.secrets.owner
-  server    = { app = "validator", port = 8545 }
+  server    = { app = "validator", ports = [8545] }
   container = { image = var.images.deploy, args = local.deploying, env = { HOME = "/tmp" } }
 }
 

@@ -15,7 +15,7 @@ locals {
       policyTypes = ["Ingress", "Egress"]
       egress = [
         { ports = [{ port = 53, protocol = "UDP" }, { port = 53, protocol = "TCP" }] }, # DNS, at any address
-        { to = [local.peers[var.server.app == null ? "outside" : "inside"]], ports = [{ port = var.server.port, protocol = "TCP" }] },
+        { to = [local.peers[var.server.app == null ? "outside" : "inside"]], ports = [for port in var.server.ports : { port = port, protocol = "TCP" }] },
       ]
     }
   }

@@ -30,6 +30,6 @@ variable "secret" {
 
 variable "server" {
   description = "The only destination of the pod, apart from DNS: the pods with this label `app`, or with null, the addresses of `cidr`."
-  type        = object({ app = string, port = number, cidr = optional(string, "0.0.0.0/0") })
+  type        = object({ app = string, ports = list(number), cidr = optional(string, "0.0.0.0/0") })
   nullable    = false
 }

@@ -155,7 +155,7 @@ module "buckets" {
   namespace = var.namespace
   placement = var.placement
   secret    = var.secrets.keys
-  server    = { app = local.is_own ? "store" : null, cidr = try(var.destination.cidr, null), port = local.port }
+  server    = { app = local.is_own ? "store" : null, cidr = try(var.destination.cidr, null), ports = [local.port] }
   container = { image = var.images.buckets, args = local.making }
 }
 

@@ -46,6 +46,23 @@ run "an_existing_one_is_migrated_and_not_run" {
   }
 }
 
+run "each_host_is_reached_at_its_port" {
+  command = plan
+
+  variables {
+    url = "postgresql://polyshare@a.example.org:5433,b.example.org,c.example.org:5434/polyshare"
+  }
+
+  assert {
+    condition     = output.destination.ports == tolist([5433, 5432, 5434])
+    error_message = "The functions can't reach all hosts."
+  }
+  assert {
+    condition     = output.manifests["policy/migrate"].spec.egress[1].ports[*].port == [5433, 5432, 5434]
+    error_message = "The migration can't reach all hosts."
+  }
+}
+
 run "another_image_is_another_migration" {
   command = plan
 
