@@ -11,8 +11,8 @@ import pytest
 
 from harness.servers.http_server import free_port
 from harness.worlds.ledger_world import CHAINS, Assets, Chain, Deployed, chain, qbft, read_contract_of
-from polyshare.errors import Conflict, Forbidden, Misconfigured, Mismatch, Unavailable
-from polyshare.ledger.chain.contract import call_data, created_address, is_writer, wait_for_receipt
+from polyshare.errors import Conflict, Forbidden, Misconfigured, Mismatch, TooLarge, Unavailable
+from polyshare.ledger.chain.contract import call_data, created_address, is_writer, send_raw, wait_for_receipt
 from polyshare.ledger.chain.deploy import DeploymentStep, allow, deploy, plan, send
 from polyshare.ledger.chain.keys import make_key
 from polyshare.ledger.chain.read import check_trust_root, read_registry
@@ -323,6 +323,18 @@ def test_logs_are_complete_or_refused(anvil: Chain) -> None:
     assert len(logs(anvil, 15)["result"]) == 16
     assert "no longer has" in logs(anvil, 14, "0x20")["error"]["message"]
     assert read_rights(anvil.rpc, registry).writers is None
+
+
+class LimitedSize(Rpc):
+    """A node that refuses each transaction with Besu's words for one that is too large."""
+
+    def call(self, method: str, *params: Any) -> object:
+        raise NodeRefused("Transaction size exceeds the maximum allowed size")
+
+
+def test_besus_limit_of_size_is_recognised() -> None:
+    with LimitedSize("http://127.0.0.1:1") as rpc, pytest.raises(TooLarge):
+        send_raw(rpc, b"transaction")
 
 
 class LimitedLogs(Rpc):

@@ -6,7 +6,7 @@ from datetime import date
 import pytest
 
 from harness.paths import ROOT
-from polyshare.stack.doctor.parts import check_support, read_parts
+from polyshare.stack.doctor.parts import check_ledger_client, check_support, read_parts
 
 CONTROLLERS = ROOT / "infra/terraform/modules/controllers"
 
@@ -28,6 +28,26 @@ def test_a_part_gets_a_warning_after_its_last_day(name, version, today, warns):
     findings = list(check_support(name, version, today))
     assert bool(findings) == warns
     assert all(finding.well and finding.warning and finding.advice for finding in findings)
+
+
+@pytest.mark.parametrize(
+    ("client", "warned"),
+    [
+        ("besu/v26.8.0/linux-x86_64/openjdk-java-25", ["support of Besu"]),
+        ("besu/validator-1/v26.11.3/linux-x86_64/openjdk-java-25", ["support of Besu"]),
+        ("besu/v25.12.0/linux-x86_64/openjdk-java-21", ["support of Besu"]),
+        ("besu/v26.12.1/linux-x86_64/openjdk-java-25", []),
+        ("Geth/v1.10.3-stable-1(quorum-v24.4.1)/linux-amd64/go1.22", ["support of GoQuorum"]),
+        ("anvil/v1.3.0", []),
+    ],
+)
+def test_the_client_of_a_ledger_is_recognised(client, warned):
+    assert [finding.what for finding in check_ledger_client(client, date(2027, 1, 10))] == warned
+
+
+def test_the_manual_names_the_supported_besu():
+    besu = read_parts()["Besu"]
+    assert f"VALIDATOR={besu.image}:{besu.installed} " in (ROOT / "docs/reference/cluster-versions.md").read_text()
 
 
 def test_terraform_and_the_images_install_these_versions():

@@ -1,8 +1,12 @@
 # Validator number I of the network: its key is nodekey-I, its peers are the other Services.
 set -eu
 i=${HOSTNAME##*-}
-if [ -d /data/geth/chaindata ]; then
-  echo "This volume has the chain of GoQuorum, which Besu can't read: set the client to goquorum." >&2
+if [ -f /data/chain.rlp ]; then # GoQuorum's export; an interrupted import continues
+  besu --profile=ENTERPRISE --data-path=/data --genesis-file=/config/genesis.json --node-private-key-file=/keys/nodekey-"$i" \
+    blocks import --from=/data/chain.rlp
+  rm /data/chain.rlp
+elif [ -d /data/geth/chaindata ] && [ ! -d /data/database ]; then
+  echo "This volume has the chain of GoQuorum: set the client to goquorum, and export it as in docs/reference/cluster-versions.md." >&2
   exit 1
 fi
 # The profile ENTERPRISE has free gas, all old states, and a transaction pool that accepts senders without funds.

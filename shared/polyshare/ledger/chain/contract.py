@@ -37,7 +37,10 @@ from polyshare.waiting import polls
 
 # Errors of geth, GoQuorum, Besu and anvil for a known transaction, or another one with the same nonce.
 _KNOWN = ("already known", "known transaction", "already imported", "nonce too low", "underpriced")
-_TOO_LARGE = ("oversized data", "block gas limit", "gas limit too high", "gas limit cap", "gas too high")
+_TOO_LARGE = (
+    *("oversized data", "exceeds the maximum allowed size"),
+    *("block gas limit", "gas limit too high", "gas limit cap", "gas too high"),
+)
 _FIRST_POLL, _LONGEST_POLL = 0.005, 0.25  # seconds
 _BESU_LOG_RANGE = 5000  # blocks: the default of --rpc-max-logs-range
 _SMALLEST_LOG_RANGE = 100  # blocks: with a lower limit, the search of a chain takes too many requests

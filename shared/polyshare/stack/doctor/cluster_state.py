@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 import time
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, closing, suppress
@@ -23,11 +22,10 @@ from polyshare.operations.recovery.outdated import is_outdated
 from polyshare.settings import Settings
 from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.machine import Finding, older_translations
-from polyshare.stack.doctor.parts import check_support
+from polyshare.stack.doctor.parts import check_ledger_client, check_support
 from polyshare.store.probe import Service, as_store, probe
 
 _OLD_BLOCK = 120.0  # seconds
-_GOQUORUM = re.compile(r"\(quorum-v([\d.]+)")  # in the name of its client
 
 
 class Servers(Protocol):
@@ -126,5 +124,5 @@ def ledger(servers: Servers) -> Iterator[Finding]:
         age = time.time() - int(block["timestamp"], 16)
         found = f"block {int(block['number'], 16)}, {max(age, 0):.0f} s old; its contracts match the trust root"
         yield Finding(name, age < _OLD_BLOCK, found, advice)
-    for version in sorted(set(_GOQUORUM.findall(" ".join(clients)))):
-        yield from check_support("GoQuorum", version)
+    warnings = [warning for client in sorted(clients) for warning in check_ledger_client(client)]
+    yield from dict.fromkeys(warnings)  # nodes with other names can have the same version

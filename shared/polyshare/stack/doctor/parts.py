@@ -11,6 +11,11 @@ import msgspec
 
 from polyshare.stack.doctor.machine import Finding
 
+_LEDGER_CLIENTS = {
+    "GoQuorum": re.compile(r"\(quorum-v(?P<version>[\d.]+)"),
+    "Besu": re.compile(r"^besu/([^/]+/)?v(?P<version>\d+\.[\d.]+)"),  # an operator can give the node a name
+}
+
 
 class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """See `parts.toml`."""
@@ -38,6 +43,13 @@ def check_support(name: str, version: str, today: date | None = None) -> Iterato
                 found = f"{version} has had no security fixes since {end} at the latest"
                 yield Finding(f"support of {name}", True, found, part.remedy, warning=True)
             return
+
+
+def check_ledger_client(client: str, today: date | None = None) -> Iterator[Finding]:
+    """As `check_support`, for a node's answer to web3_clientVersion."""
+    for name, pattern in _LEDGER_CLIENTS.items():
+        if found := pattern.search(client):
+            yield from check_support(name, found["version"], today)
 
 
 def _numbers(version: str) -> tuple[int, ...]:
