@@ -117,6 +117,7 @@ def test_the_current_proof_is_that_of_the_download_beside_it(world: InThread, pa
     world.settle()
     assert current_proof("onnx")["id"] == proof["id"]
     expect(page.get_by_role("link", name="with proof")).to_have_count(0)
+    expect(page.get_by_role("main")).to_contain_text("its ONNX translation revoked")
 
 
 def test_an_open_tab_gets_the_whole_outcome_of_a_round_and_an_admin_approves_it(world: InThread, page: Page) -> None:

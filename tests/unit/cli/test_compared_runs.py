@@ -32,5 +32,9 @@ def test_each_user_compares_only_readable_logs_and_evaluations(late, capsys, mon
         assert second[ACCURACY] == second[ACCURACY.replace(")", ", missing=lost)")] == GOOD_ACCURACY
         page = get(late.server, "/compare", caller, query={"refs": "acme/net@1,acme/net@2"}).body.decode()
         assert ACCURACY in page
+        twin = get(
+            late.server, "/compare", caller, query={"refs": "acme/net@2"}, headers={"accept": "application/json"}
+        )
+        assert len(twin.json["charts"]) == reads_all
         assert ['class="run1"' in page, "0.4321" in page, "secret" in page] == [reads_all] * 3
         assert ["0.4321" in printed, "secret" in printed] == [reads_all] * 2

@@ -39,7 +39,7 @@ async function update() {
   } else {
     for (const part of document.querySelectorAll("[data-live]")) part.replaceWith(page.getElementById(part.id) ?? part);
   }
-  document.querySelector(".log")?.scrollTo(0, 1e9);
+  document.querySelector("[data-live] .log")?.scrollTo(0, 1e9);
 }
 
 async function follow() {
