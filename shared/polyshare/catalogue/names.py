@@ -24,9 +24,7 @@ _IS_LIKE = assets.c.name.like(sa.bindparam("pattern"), escape="/")
 _NAMES: sa.Select[Any] = sa.select(assets.c.organisation, assets.c.name).where(_IS_LIKE).distinct().limit(_MOST)
 _index = sa.table("asset_names", sa.column("organisation"), sa.column("name"))
 _NAMES_IN_SQLITE_INDEX = sa.select(_index).where(_index.c.name.match(sa.bindparam("phrase"))).limit(_MOST)
-_NAMES_WITH_ALIAS: sa.Select[Any] = _MOVES_OF_ALIAS.with_only_columns(aliases.c.organisation, aliases.c.name).limit(
-    _MOST
-)
+_NAMES_WITH_ALIAS: sa.Select[Any] = _MOVES_OF_ALIAS.with_only_columns(*aliases.c["organisation", "name"]).limit(_MOST)
 
 
 def with_alias(connection: sa.Connection, text: str, most: int) -> Sequence[sa.Row[Any]]:
