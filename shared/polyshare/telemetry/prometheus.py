@@ -1,26 +1,23 @@
-"""Prometheus's text format. It is short enough to write here, which saves each device a dependency."""
+"""Metrics in Prometheus's text format."""
 
 from __future__ import annotations
 
-import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+from prometheus_client import Metric as Family
+from prometheus_client import generate_latest
+from prometheus_client.registry import Collector
 
 from polyshare.telemetry.metrics import SERVER, STATE, Metric, Sample
 
 MEDIA_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 _UNITS = {"s": "_seconds", "By": "_bytes"}
-_ESCAPES = str.maketrans({"\\": r"\\", '"': r"\"", "\n": r"\n"})
 
 
 def exposition(metrics: Mapping[str, Metric], samples: Sequence[Sample]) -> bytes:
     """The answer to a scrape of these metrics."""
-    lines = []
-    for name, metric in metrics.items():
-        exposed = prometheus_name(name)
-        lines.append(f"# HELP {exposed} {metric.description}\n")
-        lines.append(f"# TYPE {exposed} {metric.kind}\n")
-        lines += [_line(exposed, sample) for sample in samples if sample.name == name]
-    return "".join(lines).encode(errors="replace")
+    return generate_latest(_Samples(metrics, samples))
 
 
 def prometheus_name(name: str) -> str:
@@ -30,12 +27,16 @@ def prometheus_name(name: str) -> str:
     return name.replace(".", "_") + suffix
 
 
-def number(value: float) -> str:
-    """A sample's value, or the bound of a bucket."""
-    return "+Inf" if value == math.inf else repr(float(value))
+@dataclass(frozen=True)
+class _Samples(Collector):
+    metrics: Mapping[str, Metric]
+    samples: Sequence[Sample]
 
-
-def _line(exposed: str, sample: Sample) -> str:
-    labels = ",".join(f'{name}="{value.translate(_ESCAPES)}"' for name, value in sorted(sample.labels.items()))
-    braces = f"{{{labels}}}" if labels else ""
-    return f"{exposed}{sample.suffix}{braces} {number(sample.value)}\n"
+    def collect(self) -> Iterator[Family]:
+        for name, metric in self.metrics.items():
+            exposed = prometheus_name(name)
+            family = Family(exposed.removesuffix("_total"), metric.description, metric.kind)
+            for sample in self.samples:
+                if sample.name == name:
+                    family.add_sample(exposed + sample.suffix, dict(sample.labels), sample.value)
+            yield family

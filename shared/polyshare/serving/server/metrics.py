@@ -75,7 +75,7 @@ class _Histogram:
 
     def samples(self, labels: dict[str, str]) -> Iterator[Sample]:
         for bound, count in zip(_BOUNDS, accumulate(self._counts), strict=True):
-            yield Sample(_DURATION, count, labels | {"le": prometheus.number(bound)}, "_bucket")
+            yield Sample(_DURATION, count, labels | {"le": str(bound).replace("inf", "+Inf")}, "_bucket")
         yield Sample(_DURATION, self._seconds, labels, "_sum")
         yield Sample(_DURATION, sum(self._counts), labels, "_count")
 
