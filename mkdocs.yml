@@ -27,6 +27,7 @@ nav:
       - docs/tutorials/model-to-device.md
       - docs/tutorials/photos-to-camera.md
       - docs/tutorials/detector-to-device.md
+      - docs/tutorials/site-to-site.md
       - docs/tutorials/join-a-team.md
       - docs/install.md
       - docs/concepts.md
@@ -47,6 +48,7 @@ nav:
       - docs/translation.md
       - docs/pretrained.md
       - docs/serving.md
+      - docs/deliveries.md
       - docs/folders.md
       - docs/access.md
   - Trust:

@@ -21,6 +21,7 @@ from polyshare.cli.examples import examples_of
 from polyshare.cli.table import COMMANDS
 from polyshare.client import Profile
 from polyshare.client.topics.credentials import Credentials
+from polyshare.client.topics.deliveries import Deliveries
 from polyshare.client.topics.evaluation import Evaluation
 from polyshare.client.topics.governance import Governance
 from polyshare.client.topics.queries import Queries
@@ -41,7 +42,7 @@ from tools.definitions import Definition
 
 FOLDER = ROOT / "docs" / "reference"
 _COMMON = 3  # an option of this many commands is described once
-_TOPICS = (Registration, Translation, Evaluation, Queries, Reading, Governance, Credentials, Subscriptions)
+_TOPICS = (Registration, Translation, Evaluation, Queries, Reading, Governance, Deliveries, Credentials, Subscriptions)
 # The types whose parts have a schema of their own.
 _SPECIFIED_ELSEWHERE = (AssetDocument, Certificate, Conformance, LedgerProof, TrustRootDocument)
 # The variables that are not fields of Settings.

@@ -1,21 +1,21 @@
 """fetch_asset: an asset's document, which verifies it, and its files: singly, as an archive, or by signed URLs."""
 
+from functools import partial
 from typing import Annotated
 
 from msgspec import Meta
 
 from polyshare import api
-from polyshare.disk import tar
-from polyshare.domain.assets import Kind, check_name
-from polyshare.errors import Conflict
+from polyshare.domain.assets import check_name
 from polyshare.operations.reading.archive import translation_of
-from polyshare.operations.reading.content import open_content, read
 from polyshare.operations.reading.fetch_asset import document, sign, work_files
 from polyshare.operations.reading.log import log_piece
-from polyshare.web.files.downloads import ArchiveQuery, FileQuery, file, proven
+from polyshare.web.files.downloads import ArchiveQuery, FileQuery, attachment, file, proven, when_on_ledger
 from polyshare.web.function import ApiFunction
 from polyshare.web.query import LARGEST_INTEGER, Query
 from polyshare.web.route import Answer, Call, Content, Route
+
+_TAR = "application/x-tar"
 
 
 class LogQuery(Query, frozen=True):
@@ -52,15 +52,29 @@ async def onnx(call: Call[None, ArchiveQuery]) -> Answer:
     return await proven(call, lambda: translation_of(call.ports, call.caller, call.path["ref"]))
 
 
-def triton(call: Call) -> Answer:
-    """An ONNX model as a tar archive in Triton's layout, <name>/1/model.onnx, which KServe unpacks."""
-    ref, folder = call.path["ref"], f"{check_name(call.path['name'])}/1"
-    _, blobs = open_content(call.ports, call.caller, ref, Kind.MODEL, Kind.IMPORTED_MODEL, Kind.TRANSLATION)
-    files = [(f"{folder}/{entry.path}", entry.size, key) for entry, key in blobs if entry.path.startswith("model.onnx")]
-    if not files:
-        raise Conflict(f"{ref} has no model.onnx: use its translation")
-    pieces = tar.pieces((path, size, read(call.ports, key, size)) for path, size, key in files)
-    return Answer(200, Content(pieces, tar.size_of([file[:2] for file in files]), "application/x-tar"))
+async def triton(call: Call[None, ArchiveQuery]) -> Answer:
+    """An ONNX model with its labels, certificate and proof, in Triton's layout <name>/1/, which KServe unpacks."""
+    from polyshare.operations.deliveries.triton import triton_archive  # late: the other routes need no verifier
+
+    work = partial(triton_archive, call.ports, call.caller, call.path["ref"], check_name(call.path["name"]))
+    size, pieces = await when_on_ledger(call, work)
+    return Answer(200, Content(pieces, size, _TAR))
+
+
+def delivery(call: Call[api.Deliver]) -> Answer:
+    """The document of a delivery, for those who govern the model. 503 until the ledger has all its parts."""
+    from polyshare.operations.deliveries.making import deliver  # late: the other routes need no verifier
+
+    return Answer(200, deliver(call.ports, call.caller, call.path["ref"], call.body))
+
+
+def delivery_archive(call: Call[api.Deliver]) -> Answer:
+    """A delivery's folder as a tar archive, for those who govern the model. 503 until the ledger has all its parts."""
+    from polyshare.operations.deliveries import making  # late: the other routes need no verifier
+
+    made = making.deliver(call.ports, call.caller, call.path["ref"], call.body)
+    size, pieces = making.archive(call.ports, call.caller, made)
+    return Answer(200, Content(pieces, size, _TAR, attachment("delivery.tar")))
 
 
 function = ApiFunction(
@@ -73,7 +87,9 @@ function = ApiFunction(
         Route("GET", "/{ref}/files/{path:path}", file, {200: Content, 206: Content}, auth="anyone", query=FileQuery),
         Route("GET", "/{ref}/archive.tar", archive, {200: Content}, auth="anyone", query=ArchiveQuery),
         Route("GET", "/{ref}/onnx.tar", onnx, {200: Content}, auth="anyone", query=ArchiveQuery),
-        Route("GET", "/{ref}/triton/{name}.tar", triton, {200: Content}, auth="anyone"),
+        Route("GET", "/{ref}/triton/{name}.tar", triton, {200: Content}, auth="anyone", query=ArchiveQuery),
+        Route("POST", "/{ref}/delivery", delivery, {200: api.Delivery}, body=api.Deliver),
+        Route("POST", "/{ref}/delivery.tar", delivery_archive, {200: Content}, body=api.Deliver),
     ],
 )
 fetch_asset = function.serve

@@ -10,6 +10,7 @@ from polyshare import api
 from polyshare.domain.assets import LATEST_TIME, Visibility
 from polyshare.errors import NotFound, Unavailable
 from polyshare.operations.audit import matching
+from polyshare.operations.deliveries import origins
 from polyshare.operations.governance import aliases, attestations, people, recall, tokens
 from polyshare.operations.governance import govern as operations
 from polyshare.operations.governance.impact import full_impact
@@ -184,6 +185,16 @@ def set_role(call: Call[api.SetRole]) -> Answer:
     return Answer(200, found)
 
 
+def list_origins(call: Call[None, OrganisationQuery]) -> Answer:
+    """The origins whose deliveries an organisation accepts."""
+    return Answer(200, origins.listed(call.ports, call.caller, call.query.organisation or None))
+
+
+def trust_origin(call: Call[api.TrustOrigin]) -> Answer:
+    """Accept the deliveries of an organisation on another ledger, or stop accepting them. Only for admins."""
+    return Answer(200, origins.set_trust(call.ports, call.caller, call.body))
+
+
 def audit(call: Call[None, AuditQuery]) -> Answer:
     """The audit log of an organisation or an asset, newest first."""
     query = call.query
@@ -202,6 +213,8 @@ function = ApiFunction(
     "govern",
     [
         Route("GET", "/audit", audit, {200: api.AuditLog}, query=AuditQuery),
+        Route("GET", "/origins", list_origins, {200: api.TrustedOrigins}, query=OrganisationQuery),
+        Route("POST", "/origins", trust_origin, {200: api.TrustedOrigins}, body=api.TrustOrigin),
         Route("GET", "/people", list_people, {200: api.People}, query=OrganisationQuery),
         Route("POST", "/people", set_role, {200: api.People}, body=api.SetRole),
         Route("GET", "/tokens", list_tokens, {200: api.MachineTokens}, query=OrganisationQuery),

@@ -32,6 +32,18 @@ def imported(call: Call[api.RegisterImportedModel | None]) -> Answer:
     return register_request(call, Kind.IMPORTED_MODEL, register_imported)
 
 
+def delivery(call: Call[api.ImportDelivery | None]) -> Answer:
+    """Import a delivery from a trusted origin, or apply its recalls and newer proofs to an earlier import."""
+    # Late, because the other routes need no verifier.
+    from polyshare.operations.deliveries.importing import import_delivery
+    from polyshare.web.files.form_delivery import import_form
+
+    if call.body is None:
+        return Answer(200, import_form(call))
+    found = import_delivery(call.ports, call.caller, call.body, call.idempotency_key)
+    return Answer(200, found) if isinstance(found, api.Imported) else uploads.registration(found)
+
+
 def environment(call: Call[None, EnvironmentQuery]) -> Answer:
     """The Python version, platform and packages of a uv: environment, to resolve requirements for it."""
     return Answer(200, describe(call.query.image))
@@ -60,6 +72,9 @@ function = ApiFunction(
     [
         Route("POST", "/", post, _REGISTRATION, body=api.RegisterModel, file="source"),
         Route("POST", "/imported", imported, _REGISTRATION, body=api.RegisterImportedModel, file="file"),
+        Route(
+            "POST", "/delivery", delivery, {200: api.Imported, **_REGISTRATION}, body=api.ImportDelivery, file="file"
+        ),
         Route("GET", "/environment", environment, {200: api.Environment}, query=EnvironmentQuery),
         Route("GET", "/environment/{ref}", environments_of, {200: api.Definitions}, auth="anyone"),
         Route("POST", "/{id}/urls", uploads.upload_urls, {200: api.UploadUrls}, body=api.AskUploadUrls),

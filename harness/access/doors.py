@@ -50,6 +50,10 @@ def administers(caller, facts):
     return caller.role("acme") == Role.ADMIN
 
 
+def reads(caller, facts):
+    return facts.reads(caller)
+
+
 REQUIRE = {"alias": "gated", "dataset": "<rows>", "where": ["f1>0"]}
 TRAINING = {"developer_id": "1", "organization_id": "acme", "train_image": IMAGE}
 DOORS = {
@@ -68,6 +72,8 @@ DOORS = {
     "fetch_asset GET /{ref}/archive.tar": Door("use", query={"wait": "0"}),
     "fetch_asset GET /{ref}/onnx.tar": Door("use", (MODEL, TRANSLATION), query={"wait": "0"}),
     "fetch_asset GET /{ref}/triton/{name}.tar": Door("use", ONNX),
+    "fetch_asset POST /{ref}/delivery": Door("govern", body={}, needs=reads),
+    "fetch_asset POST /{ref}/delivery.tar": Door("govern", body={}, needs=reads),
     "register_model GET /environment/{ref}": Door("standing"),
     "govern GET /audit": Door("govern", query={"asset": "<id>"}),
     "govern GET /{ref}/grants": Door("govern"),

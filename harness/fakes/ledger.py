@@ -59,7 +59,12 @@ class FakeLedger:
     """
 
     def __init__(
-        self, *, mining: bool = True, gas_limit: int = 30_000_000, now: Callable[[], float] | None = None
+        self,
+        *,
+        mining: bool = True,
+        gas_limit: int = 30_000_000,
+        now: Callable[[], float] | None = None,
+        chain_id: int = 1337,
     ) -> None:
         self.mining = mining
         self.poisoned: set[bytes] = set()
@@ -72,7 +77,7 @@ class FakeLedger:
         self._receipts: dict[bytes, Receipt] = {}
         self._assets: dict[bytes, tuple[int, bytes]] = {}  # kind and address by id, in order
         self._trust_root = TrustRoot(
-            1337,
+            chain_id,
             keccak256(b"registry")[12:],
             {int(k): keccak256(b"definition %d" % k)[12:] for k in Kind if k == k.definition},
         )

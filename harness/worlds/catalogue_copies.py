@@ -19,6 +19,7 @@ _OF_AN_ASSET = (
     "requirements",
     "retraining",
     "attestations",
+    "made_deliveries",
 )
 
 

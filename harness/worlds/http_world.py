@@ -58,7 +58,7 @@ class Reply:
 class HttpWorld:
     """Every function as a separate ASGI application, with shared fakes and a database file."""
 
-    def __init__(self, folder: Path, seed: object = 0) -> None:
+    def __init__(self, folder: Path, seed: object = 0, chain_id: int = 1337) -> None:
         self.key = ECKey.generate_key("P-256", {"kid": "first"})
         jwks, token = folder / "jwks.json", folder / "event.token"
         jwks.write_text(json.dumps(KeySet([self.key]).as_dict(private=False)))
@@ -71,6 +71,7 @@ class HttpWorld:
                 "jwt_issuer": ISSUER,
                 "jwks_file": str(jwks),
             },
+            chain_id=chain_id,
         )
         self.store, self.ledger, self.clock = self.world.store, self.world.ledger, self.world.clock
         self.use(

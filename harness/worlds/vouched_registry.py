@@ -19,9 +19,9 @@ from polyshare.ports import Validators
 
 
 @contextmanager
-def vouched_registry(folder: Path, by: str = "log") -> Iterator[tuple[WorldServer, Profile]]:
+def vouched_registry(folder: Path, by: str = "log", chain_id: int = 1337) -> Iterator[tuple[WorldServer, Profile]]:
     """`by` is `log` or `validators`. The server's clock starts at the real time."""
-    with serving(folder) as server:
+    with serving(folder, chain_id) as server:
         server.clock.time = time.time()
         log, prove_state = HeaderLog(folder / "log"), server.ledger.prove
         server.log = log

@@ -203,11 +203,12 @@ class World:
 
     seed: object = 0
     settings: dict[str, Any] = field(default_factory=dict)
+    chain_id: int = 1337
 
     def __post_init__(self) -> None:
         self.clock = ManualClock()
         self.store = MemoryStore(self.clock)
-        self.ledger = FakeLedger(now=self.clock.now)
+        self.ledger = FakeLedger(now=self.clock.now, chain_id=self.chain_id)
         self.bus = MemoryBus()
         self.hosts = {"127.0.0.1": ["127.0.0.1"]}  # the only names that can be resolved
         self.runner = FakeRunner(RunnerTransport(lambda: self.ports, self.store), self.clock.now)

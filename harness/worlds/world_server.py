@@ -24,9 +24,9 @@ _STORE = "/store/"
 class WorldServer(HttpWorld):
     """All events are delivered before a request is answered, so a registered asset is on the ledger."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, chain_id: int = 1337) -> None:
         folder.mkdir(exist_ok=True)
-        super().__init__(folder, seed=folder)
+        super().__init__(folder, seed=folder, chain_id=chain_id)
         self.downloaded = 0  # bytes from the store
         self.lock = threading.Lock()  # for tests that change the world while clients run
         self.http = server_for(lambda request, body: reply(request, *self.answer(request, body)))
@@ -82,7 +82,7 @@ class WorldServer(HttpWorld):
 
 
 @contextmanager
-def serving(folder: Path) -> Iterator[WorldServer]:
-    server = WorldServer(folder)
+def serving(folder: Path, chain_id: int = 1337) -> Iterator[WorldServer]:
+    server = WorldServer(folder, chain_id)
     with running(server.http):
         yield server

@@ -101,9 +101,11 @@ def test_upgrade_command_needs_a_backup_of_an_earlier_release(tmp_path, monkeypa
 
 def drop_format_10(connection):
     added = {"retrained_for": "assets", "is_linked_by_weights": "assets", "is_auditor": "roles", "evidence": "aliases"}
+    added |= {"origin_contracts": "assets", "origin_proofs": "assets"}
     for column, table in added.items():
         connection.execute(sa.text(f"ALTER TABLE {table} DROP COLUMN {column}"))
-    tables.lost_versions.drop(connection)
+    for table in (tables.lost_versions, tables.made_deliveries, tables.origins, tables.origin_recalls):
+        table.drop(connection)
 
 
 def test_migration_finds_the_set_visibilities_in_the_audit_log(empty_database):

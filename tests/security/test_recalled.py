@@ -103,6 +103,7 @@ OTHER_METHODS = {
     *("set_visibility", "share", "share_to_evaluate", "unshare", "people", "set_role"),
     *("create_token", "tokens", "revoke_token", "inbox_credentials", "invitation", "issuer", "web_link"),
     *("add_webhook", "webhooks", "test_webhook", "remove_webhook"),
+    *("deliver", "import_delivery", "trust_origin", "origins"),  # see tests/unit/deliveries/test_recalls.py
     *("chain", "close", "profile", "proofs", "trust_root", "trusted"),
 }
 

@@ -68,6 +68,7 @@ register_dataset POST /inbox
 register_dataset POST /notifications
 register_dataset POST /{id}/urls
 register_dataset POST /{id}/confirm
+register_model POST /delivery
 register_model POST /{id}/urls
 register_model POST /{id}/confirm
 # Aliases, for those who can both use and govern a version: see tests/unit/integrations/huggingface/test_refs.py.
@@ -79,6 +80,8 @@ webhooks POST /
 webhooks POST /{webhook}/test
 webhooks POST /{webhook}/remove
 register_model GET /environment
+govern GET /origins
+govern POST /origins
 govern GET /people
 govern POST /people
 govern GET /tokens

@@ -19,6 +19,7 @@ lock: .make/dev  ## resolve requirements/*.txt anew
 	$(LOCK) --group oldest-runtime -o requirements/oldest-runtime.txt
 	$(LOCK) --only-binary :none: --group formats -o requirements/formats.txt
 	$(LOCK) --group inference --override requirements/inference.overrides -o requirements/inference.txt
+	$(LOCK) --group kserve-storage -o requirements/kserve-storage.txt
 	$(LOCK) --group datasets -o requirements/datasets.txt
 	$(LOCK) --group transformers --override shared/environments/translator-torch/overrides.txt -o requirements/transformers.txt
 	$(LOCK) pyproject.toml --extra functions --extra postgres --extra telemetry --extra inbox --extra azure --extra google --extra cluster -o requirements/functions.txt

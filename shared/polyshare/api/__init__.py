@@ -7,6 +7,7 @@ Digests are `sha256:<hex>`, other byte strings hexadecimal, times Unix seconds, 
 from polyshare.api.catalogue import *
 from polyshare.api.common import *
 from polyshare.api.complete_job import *
+from polyshare.api.delivery import *
 from polyshare.api.evaluate import *
 from polyshare.api.fetch_asset import *
 from polyshare.api.govern import *

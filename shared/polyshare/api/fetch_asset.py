@@ -7,7 +7,7 @@ from typing import Annotated, Any
 from msgspec import UNSET, Meta, Struct, UnsetType
 from msgspec.structs import replace
 
-from polyshare.api.catalogue import Relative
+from polyshare.api.catalogue import DisclosedField, Relative, RelativeResult
 from polyshare.api.common import Address, Hex32, Id, Name, Request, Shown, Size, Skipped, Time, Version
 from polyshare.api.govern import Attestation, SealedMove
 from polyshare.api.prove import Chain, LedgerProof
@@ -121,6 +121,44 @@ class SkippedVersion(Struct):
     cause: Skipped
 
 
+class ProvenMove(Struct, kw_only=True):
+    """The move of an alias to a delivered model."""
+
+    move: SealedMove
+    proof: LedgerProof
+
+
+class DeliveredScores(Struct, kw_only=True):
+    """The overall scores of an evaluation, without its other fields and its files."""
+
+    address: Address
+    fields: Annotated[list[DisclosedField], Meta(max_length=256)]
+    """Of the evaluation's record."""
+    result: RelativeResult
+    measured: Annotated[list[DisclosedField], Meta(max_length=256)]
+    """Of its result."""
+    proof: LedgerProof
+
+
+class DeliveredLicence(Struct, kw_only=True):
+    """The licence in the record of a source."""
+
+    address: Address
+    field: DisclosedField
+
+
+class Delivered(Struct, kw_only=True):
+    """A model and its translation as their origin proves them, with the evidence that approved them there."""
+
+    model: AssetDocument
+    translation: AssetDocument
+    move: ProvenMove | None = None
+    scores: Annotated[list[DeliveredScores], Meta(max_length=100)] = []
+    licences: Annotated[list[DeliveredLicence], Meta(max_length=1000)] = []
+    row_values: Annotated[str, Meta(max_length=8000)] = ""
+    """The values of its data's rows that the model is known to contain, one finding on each line."""
+
+
 class AssetDocument(Shown, kw_only=True):
     """Everything needed to check an asset against the ledger. `polyshare fetch` saves it as polyshare.json."""
 
@@ -162,6 +200,8 @@ class AssetDocument(Shown, kw_only=True):
     """Whose code a training runs. Only the user of a personal registry gets it, also if the request records none."""
     skipped: list[SkippedVersion] | UnsetType = UNSET
     """The next 100 readable versions that the plain name skips, if there are any."""
+    delivered: Delivered | UnsetType = UNSET
+    """Only of an asset that was imported from a delivery: the newest proofs of its origin."""
 
     def to_pass_on(self) -> AssetDocument:
         """The document for a folder or a proof. The names in a training's report can quote its data."""

@@ -220,6 +220,8 @@ class Require(Request, kw_only=True):
     """Only the scores of this program count. `where` and `no_worse` then use their names."""
     approval: bool = False
     """Let only an admin who didn't register a version by hand give it the alias. This holds until `unrequire`."""
+    max_origin_age: Annotated[int, Meta(ge=1, le=10**10)] | None = None
+    """Accept only delivered versions whose origin's proof is at most this many seconds old. This needs no dataset."""
 
 
 class Unrequire(Request):
@@ -227,7 +229,9 @@ class Unrequire(Request):
     dataset: Ref | None = None
     """Only the requirement on this dataset."""
     approval: bool = False
-    """Only the demand for approvals. Without this and `dataset`, all requirements end."""
+    """Only the demand for approvals."""
+    max_origin_age: bool = False
+    """Only the limit on the age of the origin's proof. Without any of these three fields, all requirements end."""
 
 
 class Requirement(Struct, kw_only=True):
@@ -319,6 +323,8 @@ class Aliases(Struct):
     """Only for members, in the answers of `aliases` and `retrain`."""
     need_approval: list[Name] = []
     """The aliases that demand approvals. Only for members."""
+    max_origin_ages: dict[Name, int] = {}
+    """By alias, the limit on the age of the origin's proof, in seconds. Only for members."""
     held: list[Holding] = []
     """If the request has a time: the versions that had the aliases then, if the caller can read them."""
 
@@ -375,6 +381,15 @@ class WorkLoss(Struct):
     """The number of the others."""
 
 
+class MadeDelivery(Struct, kw_only=True):
+    """The deliveries of one translation. The audit log names their makers."""
+
+    model: str
+    translation: Id
+    count: Size
+    last: Time
+
+
 class Governed(Struct):
     """An asset, and what its revocation or erasure affects."""
 
@@ -401,6 +416,8 @@ class Governed(Struct):
     """Only in the answer of `impact`: the listed descendants that are known to contain rows of their data."""
     warnings: list[str] = []
     """Imports that `descendants` leaves out, and retraining rules that the request has stopped."""
+    deliveries: list[MadeDelivery] = []
+    """Of the asset and the descendants that the caller governs. An erasure can't reach them, but a recall can."""
 
 
 class Grant(Struct):

@@ -3,6 +3,7 @@
 `_BEFORE` lists the allowed changes of the state:
 
     uploading → registering → registered                       datasets and imported models
+                            → translated                       the translations of deliveries
                             → queued → running → publishing → trained | translated | evaluated | failed
 
 Revocation, erasure and anchoring are separate from the state. The functions change only this table, except that
@@ -16,11 +17,12 @@ from typing import Any, Literal, NotRequired, TypedDict
 
 import sqlalchemy as sa
 
-from polyshare.catalogue.assets import ERASED_COLUMNS, Asset, JobResult
+from polyshare.catalogue.assets import ERASED_COLUMNS, Asset, JobResult, OriginProofs
 from polyshare.catalogue.stages import ERASURE_COMPLETE, PURGED, add_stage, remove_stage
 from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets
 from polyshare.domain.assets import Access, Kind, State, Visibility
+from polyshare.domain.delivery import OriginContracts
 from polyshare.domain.row_values import Reveal
 from polyshare.domain.scores import KEPT_SCORES
 
@@ -32,7 +34,7 @@ _BEFORE: Mapping[State, tuple[State, ...]] = {
     State.RUNNING: (State.QUEUED, State.RUNNING, State.PUBLISHING),
     State.PUBLISHING: (State.QUEUED, State.RUNNING, State.PUBLISHING),
     State.TRAINED: (State.PUBLISHING,),
-    State.TRANSLATED: (State.PUBLISHING,),
+    State.TRANSLATED: (State.PUBLISHING, State.REGISTERING),
     State.EVALUATED: (State.PUBLISHING,),
     State.FAILED: (State.UPLOADING, State.PUBLISHING),  # an expired upload; a failed job
 }
@@ -58,6 +60,8 @@ class NewAsset(TypedDict):
     revealed: NotRequired[Sequence[Reveal] | None]
     retrained_for: NotRequired[str | None]
     is_linked_by_weights: NotRequired[bool]
+    origin_contracts: NotRequired[OriginContracts]
+    origin_proofs: NotRequired[OriginProofs]
 
 
 class FrozenColumns(TypedDict):
@@ -145,6 +149,10 @@ def change_visibility(connection: sa.Connection, asset: Asset, visibility: Visib
 
 def confirm_row_values(connection: sa.Connection, asset: str, kinds: Sequence[Reveal]) -> None:
     _update(connection, asset, revealed=list(kinds))
+
+
+def store_origin_proofs(connection: sa.Connection, asset: str, proofs: OriginProofs) -> None:
+    _update(connection, asset, origin_proofs=proofs)
 
 
 def limit_visibility(connection: sa.Connection, asset: str, visibility: Visibility) -> None:

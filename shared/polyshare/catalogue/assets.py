@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
-from typing import Any
+from typing import Any, TypedDict
 
 import msgspec
 import sqlalchemy as sa
 
+from polyshare.api import Delivered
 from polyshare.catalogue.statements import in_list
 from polyshare.catalogue.tables import assets
 from polyshare.domain import decoding
 from polyshare.domain.assets import COMPLETE, Access, Kind, State, Visibility, reference_of
+from polyshare.domain.delivery import OriginContracts
 from polyshare.domain.job_request import (
     EVALUATION_SCHEMA,
     TRAINING_SCHEMA,
@@ -25,7 +27,7 @@ from polyshare.domain.row_values import Reveal
 
 ERASED_COLUMNS: Mapping[str, Any] = {
     "fields": {},
-    **dict.fromkeys(("metadata", "salt", "content_root", "reason", "source_copies")),
+    **dict.fromkeys(("metadata", "salt", "content_root", "reason", "source_copies", "origin_proofs")),
     **dict.fromkeys(("result_salt", "result_root", "result_metadata", "run")),
 }
 
@@ -47,6 +49,13 @@ class JobResult(msgspec.Struct, frozen=True):
     metadata: dict[str, Any]
     run: dict[str, Any]
     provenance: bytes
+
+
+class OriginProofs(TypedDict):
+    """The newest proofs that deliveries have brought for an imported asset."""
+
+    proven_at: int  # the time until which the origin has not recalled it, in Unix seconds
+    delivered: dict[str, Any]  # an api.Delivered
 
 
 class BriefAsset(msgspec.Struct, frozen=True, kw_only=True):
@@ -104,6 +113,13 @@ class Asset(BriefAsset, frozen=True, kw_only=True):
     source_copies: list[str] | None = None
     erases_reports: bool | None = None
     is_linked_by_weights: bool | None = None
+    origin_contracts: OriginContracts | None = None
+    origin_proofs: OriginProofs | None = None
+
+    @property
+    def delivered(self) -> Delivered | None:
+        """The origin's evidence, if the asset was imported from a delivery and is not erased."""
+        return decoding.convert(self.origin_proofs["delivered"], Delivered) if self.origin_proofs else None
 
     @property
     def is_finished(self) -> bool:

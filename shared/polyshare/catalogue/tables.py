@@ -7,7 +7,7 @@ import sqlalchemy as sa
 from polyshare.catalogue.engine import purpose
 from polyshare.telemetry.tracing import traceparent
 
-REVISION = "1002"  # the newest of migrations/versions, which results in these tables
+REVISION = "1003"  # the newest of migrations/versions, which results in these tables
 metadata = sa.MetaData()
 
 
@@ -95,6 +95,8 @@ assets = sa.Table(
     sa.Column("erases_reports", sa.Boolean),  # of the trainings that read it; erasures before format 9 left them
     sa.Column("retrained_for", _word(64)),  # the alias whose retraining rule registered this model
     sa.Column("is_linked_by_weights", sa.Boolean),  # of an import; null before format 10, see operations.originals
+    sa.Column("origin_contracts", _Json),  # of an asset from a delivery: see domain.delivery
+    sa.Column("origin_proofs", _Json),  # likewise: see catalogue.assets
     sa.UniqueConstraint("organisation", "name", "version"),
     sa.Index("assets_by_organisation", "organisation", "created", "id"),
     _part("assets_public", "visibility", "created", "id", where="visibility = 'public'"),
@@ -388,6 +390,37 @@ lost_versions = sa.Table(
     sa.Column("name", _word(64), primary_key=True),
     sa.Column("after", sa.Integer, primary_key=True),
     sa.Column("visibility", _word(16), primary_key=True),
+)
+
+made_deliveries = sa.Table(
+    "made_deliveries",
+    metadata,
+    sa.Column("row", Key, primary_key=True),
+    sa.Column("asset", Id, nullable=False),  # the translation
+    sa.Column("at", sa.Double, nullable=False),
+    sa.Column("contents", _word(64)),  # a digest; only with proofs that later deliveries may repeat
+    sa.Column("proofs", _Json),
+    sa.Index("made_deliveries_by_asset", "asset"),
+)
+
+origins = sa.Table(
+    "origins",  # see operations.deliveries.origins, also for the next table
+    metadata,
+    sa.Column("organisation", _word(64), primary_key=True),
+    sa.Column("ledger", _word(128), primary_key=True),
+    sa.Column("origin", _word(64), primary_key=True),
+    sa.Column("trust_root", _Json),
+    sa.Column("by", _word(255), nullable=False),
+    sa.Column("at", sa.Double, nullable=False),
+)
+
+origin_recalls = sa.Table(
+    "origin_recalls",
+    metadata,
+    sa.Column("organisation", _word(64), primary_key=True),
+    sa.Column("ledger", _word(128), primary_key=True),
+    sa.Column("address", _word(42), primary_key=True),
+    sa.Column("reason", sa.Text, nullable=False),
 )
 
 audit = sa.Table(

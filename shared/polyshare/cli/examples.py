@@ -65,6 +65,7 @@ verifier -o verify.html
 audit-ledger
 trust accept
 trust diff trust.json
+trust origin trust.json acme
 trust pin trust.json
 trust show
 trust signer alice alice.pub

@@ -56,7 +56,7 @@ COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
         "prove": ("cli.use.verify:prove", "write a proof of an asset, to send along with its files"),
         "export": (
             "integrations.exports.commands:export",
-            "describe an asset for other tools: signatures, provenance, SBOM, Croissant",
+            "write a delivery for another site, or a signature, provenance or SBOM",
         ),
         "reproduce": (
             "cli.use.reproduce:reproduce",

@@ -22,7 +22,7 @@ def duration(limit: str | None) -> int | None:
     return found
 
 
-def _max_age(_context: click.Context, _option: click.Parameter, text: str | None) -> int | None:
+def read_age(_context: click.Context, _option: click.Parameter, text: str | None) -> int | None:
     if text is None:
         return None
     if not (found := read_seconds(text)):
@@ -33,7 +33,7 @@ def _max_age(_context: click.Context, _option: click.Parameter, text: str | None
 max_age_option = click.option(
     "--max-age",
     metavar="DURATION",
-    callback=_max_age,
+    callback=read_age,
     help="Refuse an older proof, which may hide a revocation or a move of the alias; for example 10min.",
 )
 

@@ -62,6 +62,10 @@ class AsyncClient:
 
     add_dataset = _awaitable(Client.add_dataset)
     import_model = _awaitable(Client.import_model)
+    deliver = _awaitable(Client.deliver)
+    import_delivery = _awaitable(Client.import_delivery)
+    trust_origin = _awaitable(Client.trust_origin)
+    origins = _awaitable(Client.origins)
     add_model = _awaitable(Client.add_model)
     trial = _awaitable(Client.trial)
     edit = _awaitable(Client.edit)

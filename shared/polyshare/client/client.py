@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from polyshare.client.topics.credentials import Credentials
+from polyshare.client.topics.deliveries import Deliveries
 from polyshare.client.topics.evaluation import Evaluation
 from polyshare.client.topics.governance import Governance
 from polyshare.client.topics.registration import Registration
 from polyshare.client.topics.subscriptions import Subscriptions
 
 
-class Client(Registration, Evaluation, Governance, Credentials, Subscriptions):
+class Client(Registration, Evaluation, Governance, Deliveries, Credentials, Subscriptions):
     """A client of one registry. Methods raise polyshare.errors.PolyshareError.
 
     These arguments mean the same in all methods that don't describe them.

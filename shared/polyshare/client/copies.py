@@ -16,13 +16,15 @@ from polyshare.client.proofs.ledger import proof_source, trusted
 from polyshare.client.untranslated import why_untranslated
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Kind, reference_of
+from polyshare.domain.delivery import ONNX_FOLDER
 from polyshare.domain.translations import without_standalone
 from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, PolyshareError, Undecided
 from polyshare.ledger.record import Record
 from polyshare.ports import TrustRoot
 from polyshare.verify import LocalFiles, Outcome, Report, verify, verify_document
 from polyshare.verify.accepted_logs import with_accepted_log
-from polyshare.verify.document import files_of
+from polyshare.verify.delivery_files import is_delivery
+from polyshare.verify.document import DOCUMENT, files_of
 from polyshare.verify.freshness import check_freshness, with_freshness
 from polyshare.verify.lineage import proven_name
 from polyshare.verify.proof import Rewritten
@@ -209,9 +211,24 @@ class CopiedRegistry:
 
 
 def verified(folder: Path, trust_root: TrustRoot, policy: Policy) -> Copy:
-    """Verify a fetched folder with the proof in it. Raises Revoked, Mismatch or Undecided."""
+    """Verify a fetched folder, or a delivery, with the proofs in it. Raises Revoked, Mismatch or Undecided.
+
+    The copy of a delivery is its translation.
+    """
     report = verify(folder, with_accepted_log(trust_root), allow_revoked=policy.allow_revoked)
-    return _copy(folder, report, policy)
+    if not is_delivery(folder):
+        return _copy(folder, report, policy)
+    from polyshare.verify.delivery import DeliveryReport
+
+    assert isinstance(report, DeliveryReport)
+    if report.translation is None and report.revoked is not None:
+        raise Revoked(f"the delivery {folder} has only a recall: {report.revoked.reason}")
+    return replace(_copy(folder, replace(report, document=report.translation), policy), folder=folder / ONNX_FOLDER)
+
+
+def has_proofs(folder: Path) -> bool:
+    """Whether this is a fetched folder or a delivery."""
+    return (folder / DOCUMENT).is_file() or is_delivery(folder)
 
 
 def required(trust_root: TrustRoot | None) -> TrustRoot:
@@ -232,7 +249,8 @@ def _copy(folder: Path, report: Report, policy: Policy) -> Copy:
         raise Mismatch(f"{folder} is not verified: {_reason(report, Outcome.REFUTED)}")
     document = report.document
     if document is None:
-        raise Undecided(f"{folder} is not a fetched folder: {_reason(report, Outcome.OPEN)}")
+        problem = "is not verified" if is_delivery(folder) else "is not a fetched folder"
+        raise Undecided(f"{folder} {problem}: {_reason(report, Outcome.OPEN)}")
     version, contract = identify(document)
     policy.refuse_revoked(version, report)
     if report.verdict != "verified" or report.time is None:

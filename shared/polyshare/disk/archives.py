@@ -41,13 +41,13 @@ def is_archive(name: str) -> bool:
 
 
 def files_in(
-    name: str, pieces: Iterator[bytes], limits: Limits, takes: Callable[[str], bool]
+    name: str, pieces: Iterator[bytes], limits: Limits, takes: Callable[[str], bool], *, is_compressed: bool = True
 ) -> Iterator[tuple[str, Iterator[bytes]]]:
     """The path and the content of each file that `takes` selects. Raises Invalid or TooLarge.
 
     Read each content before the next file, and read all files: only the end shows that the archive is intact.
     """
-    stream = _Decompressed(name, pieces)
+    stream = _Decompressed(name, pieces, is_compressed=is_compressed)
     paths = _Paths(name, limits)
     with _reading(name), tarfile.open(fileobj=cast(IO[bytes], stream), mode="r|", bufsize=tarfile.BLOCKSIZE) as archive:
         for member in _members(name, archive, stream, limits):
@@ -154,6 +154,9 @@ class _Compressed(io.RawIOBase):
         self._rest = memoryview(b"")
         self.count = 0
 
+    def readable(self) -> bool:
+        return True
+
     def readinto(self, buffer: Any) -> int:
         self._rest = self._rest or memoryview(next(self._pieces, b""))
         size = min(len(buffer), len(self._rest))
@@ -166,10 +169,12 @@ class _Compressed(io.RawIOBase):
 class _Decompressed:
     """The tar file inside a gzip stream. It can be read up to the position `allowed`."""
 
-    def __init__(self, name: str, pieces: Iterator[bytes]) -> None:
+    def __init__(self, name: str, pieces: Iterator[bytes], *, is_compressed: bool) -> None:
         self._name = name
         self._compressed = _Compressed(pieces)
-        self._file = gzip.GzipFile(fileobj=self._compressed, mode="rb")
+        self._file: io.BufferedIOBase = (
+            gzip.GzipFile(fileobj=self._compressed, mode="rb") if is_compressed else io.BufferedReader(self._compressed)
+        )
         self._position = 0
         self._last = b""
         self.allowed = _MAX_HEADER_BYTES

@@ -4,14 +4,24 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from polyshare.domain import migrated
+from polyshare.domain import delivery, migrated
 from polyshare.domain.card import Card
 from polyshare.domain.metadata import Scalar
 
 Fields = Mapping[str, Scalar]
 
 # The registry sets these for each version.
-DERIVED = ("name", "version", "organisation", "registrant", "kind", "files", "bytes", *migrated.FIELDS)
+DERIVED = (
+    "name",
+    "version",
+    "organisation",
+    "registrant",
+    "kind",
+    "files",
+    "bytes",
+    *migrated.FIELDS,
+    *delivery.FIELDS,
+)
 _SIGNATURE = "signature"  # it covers all metadata of one version
 # These say how exactly these files were made, so they would be false for others.
 _OF_THE_FILES = "origin_commit", "commit_message", "commit_description"

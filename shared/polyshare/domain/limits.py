@@ -44,8 +44,8 @@ def size_limit(field: str, value: int | str | None) -> int | None:
 
 
 def show_seconds(seconds: float) -> str:
-    """Write a time such as 2h, 90min or 45s."""
-    for size, unit in (3600, "h"), (60, "min"):
+    """Write a time such as 30d, 2h, 90min or 45s."""
+    for size, unit in (86400, "d"), (3600, "h"), (60, "min"):
         if seconds % size == 0:
             return f"{seconds // size:.0f}{unit}"
     return f"{seconds:g}s"

@@ -17,6 +17,7 @@ from typing import Any
 
 import rfc8785
 
+from polyshare.domain import delivery
 from polyshare.errors import Invalid, Mismatch
 
 FIELD = "signature"
@@ -29,7 +30,7 @@ _OF_ORDER_8 = 0x7A03AC9277FDC74EC6CC392CFA53202A0F67100D760B3CBA4FD84D3D706A17C7
 _SMALL_ORDER = {0, 1, _FIELD - 1, _OF_ORDER_8, _FIELD - _OF_ORDER_8}  # keys of small order fit signatures of anything
 # Fields that the registry adds, for all kinds and for some.
 _FROM_SERVER = {"kind", "organisation", "registrant", "name", "version", "files", "bytes", FIELD}
-_MORE_FROM_SERVER = {"model": {"environment"}, "imported_model": {"trained_by_platform"}}
+_MORE_FROM_SERVER = {"model": {"environment"}, "imported_model": {"trained_by_platform", *delivery.FIELDS}}
 _TRAINING = ("environment", "inputs", "parameters", "program", "source")  # fields of a job's request
 
 

@@ -26,7 +26,8 @@ from polyshare.domain.metadata import Metadata
 from polyshare.domain.scores import KEPT_SCORES
 from polyshare.operations.rule import PARTNER
 
-_FILES = sa.select(files).where(files.c.asset == sa.bindparam("asset")).order_by(files.c.position)
+_UPLOADED = files.c.part != "result"  # a delivered translation has its result by then, but in a change of its own
+_FILES = sa.select(files).where(files.c.asset == sa.bindparam("asset"), _UPLOADED).order_by(files.c.position)
 _DROP = sa.select(inbox_drops).where(inbox_drops.c.asset == sa.bindparam("asset"))
 _KEYS = sa.select(idempotency).where(idempotency.c.asset == sa.bindparam("asset"))
 _JOB = sa.select(jobs.c.action, jobs.c.organisations).where(jobs.c.asset == sa.bindparam("asset"))
@@ -42,13 +43,15 @@ _REQUIREMENT = ("alias", "dataset", "terms", "by", "at")  # fields of a change o
 
 # Fields of a registration that remain after the asset is erased.
 PERMANENT = ("id", "kind", "organisation", "owner", "name", "version", "supersedes", "visibility", "created")
-MARKS = "retrained_for", "is_linked_by_weights"  # these remain too, but a document has them only if they are set
+# These remain too, but a document has them only if they are set.
+MARKS = "retrained_for", "is_linked_by_weights", "origin_contracts"
 
 
 def registration_document(connection: sa.Connection, row: Asset) -> dict[str, Any]:
     """The journal document of a registration."""
     mine = {"asset": row.id}
     keys = connection.execute(_KEYS, mine).mappings()
+    has_job = row.request is not None and row.origin_contracts is None
     return {
         **_permanent(row, links_of(connection, row)),
         "salt": row.sealed.salt.hex(),
@@ -57,7 +60,8 @@ def registration_document(connection: sa.Connection, row: Asset) -> dict[str, An
         "request": row.request,
         "revealed": row.revealed,
         "source_copies": row.source_copies,
-        "job": dict(connection.execute(_JOB, mine).mappings().one()) if row.request is not None else None,
+        "job": dict(connection.execute(_JOB, mine).mappings().one()) if has_job else None,
+        **({"origin_proofs": row.origin_proofs} if row.origin_proofs else {}),
         "files": files_document(connection.execute(_FILES, mine).mappings()),
         # Idempotency keys work also after a rebuild.
         "idempotency": [{**_only(key, "subject", "key", "at"), "request": key["request"].hex()} for key in keys],

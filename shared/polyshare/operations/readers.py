@@ -1,6 +1,7 @@
 """Compares the readers of a model with those of its data.
 
-Its data are its inputs and those of the trainings that it resumes, without packages. Erased data have no readers.
+Its data are its inputs and those of the trainings that it resumes, without packages. Erased data have no readers,
+and neither have those of a model from a delivery.
 A translation that was calibrated for int8 also contains values of its own dataset.
 """
 
@@ -19,7 +20,8 @@ from polyshare.context import Ports
 from polyshare.domain import row_values
 from polyshare.domain.assets import ANONYMOUS, Caller, Kind, Role, State, Visibility
 from polyshare.domain.channels import PACKAGES
-from polyshare.domain.metadata import Metadata
+from polyshare.domain.delivery import ORIGIN_ROW_VALUES
+from polyshare.domain.metadata import Metadata, stored_values
 from polyshare.domain.row_values import Finding, Reveal
 from polyshare.domain.saved import RESUMED
 from polyshare.domain.weights import Weights
@@ -61,7 +63,7 @@ class Audience(NamedTuple):
         return bool(readable_among(connection, self._caller, [asset], now))
 
     def reads_data(self, connection: sa.Connection, model: str, now: float) -> bool:
-        return not self.hidden_data(connection, model, now)
+        return not self.hidden_data(connection, model, now) and not _is_delivered(connection, model)
 
     def hidden_data(self, connection: sa.Connection, model: str, now: float) -> set[str]:
         """The ids of those data of a model that this audience can't read."""
@@ -69,14 +71,26 @@ class Audience(NamedTuple):
 
     def reads_calibration_data(self, connection: sa.Connection, translation: str, now: float) -> bool:
         values = {"translation": translation, **caller_values(self._caller, now)}
-        return connection.scalar(_HIDDEN_CALIBRATION_DATA, values) is None
+        return connection.scalar(_HIDDEN_CALIBRATION_DATA, values) is None and not _is_delivered(
+            connection, translation
+        )
 
     @property
     def _caller(self) -> Caller:
         return Caller("", {self.organisation: Role.READER}) if self.organisation else ANONYMOUS
 
 
+class _Receivers(Audience):
+    def __str__(self) -> str:
+        return "the receivers of the delivery"
+
+
 EVERYBODY = Audience()
+RECEIVERS = _Receivers()  # they can pass a delivery on to anybody
+
+
+def _is_delivered(connection: sa.Connection, asset: str) -> bool:
+    return bool(connection.scalar(sa.select(assets.c.origin_contracts.is_not(None)).where(assets.c.id == asset)))
 
 
 def audiences_of(connection: sa.Connection, asset: Asset, now: float) -> list[Audience]:
@@ -146,6 +160,8 @@ def _organisations_with_access(connection: sa.Connection, ids: Collection[str]) 
 def recorded_row_values(model: Asset) -> list[Finding]:
     """The findings of a model's registration and training. Those before format 9 have recorded none."""
     findings = row_values.in_source(model.source_copies or [])
+    if model.origin_contracts and model.metadata is not None:
+        findings += row_values.from_field(str(stored_values(model.metadata).get(ORIGIN_ROW_VALUES, "")))
     if model.kind == Kind.MODEL and model.result_metadata is not None:
         result = Metadata.from_json(model.result_metadata).values()
         findings += row_values.from_field(str(result.get(row_values.FIELD, "")))
@@ -158,6 +174,8 @@ def row_values_of_import(connection: sa.Connection, model: Asset) -> list[Findin
         return []
     rows = file_rows(connection, model.id, MAIN)
     findings = row_values.in_unsearched_tables(row.path for row in rows)
+    if model.origin_contracts:  # its origin has searched its tables
+        findings = recorded_row_values(model)
     holders = sa.select(files.c.asset).where(files.c.digest.in_(Weights.of(rows).digests))
     originals = sa.select(assets).where(assets.c.id.in_(holders), assets.c.kind == Kind.TRANSLATION)
     if any(map(is_calibrated, find_assets(connection, originals))):

@@ -11,6 +11,7 @@ from starlette.requests import Request
 from starlette.responses import Response
 
 from polyshare.domain.assets import ANONYMOUS, reference_of, shown_state
+from polyshare.domain.limits import show_seconds
 from polyshare.domain.scores import show_ranks, show_score
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import PolyshareError, Unauthenticated
@@ -115,6 +116,7 @@ def _templates() -> Environment:
         "reference": reference_of,
         "report_line": Line.parse,
         "rounded": show_score,
+        "seconds": show_seconds,
         "size": show_bytes,
     }
     found.globals["shown_state"] = shown_state

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from polyshare.client.connection import Connection
-from polyshare.client.copies import CopiedRegistry, Copy, Policy, required, verified
+from polyshare.client.copies import CopiedRegistry, Copy, Policy, has_proofs, required, verified
 from polyshare.client.files.cache import Cache
 from polyshare.client.notebook import default_progress
 from polyshare.client.plain_values import parameter_texts
@@ -23,7 +23,6 @@ from polyshare.ledger.record import pinned_trust_root
 from polyshare.ports import TrustRoot
 from polyshare.serving.runtime import Download, RuntimeOptions, VerifiedFiles
 from polyshare.toolkit.reports import Refused, respelled
-from polyshare.verify.document import DOCUMENT
 from polyshare.verify.report import minute
 
 if TYPE_CHECKING:
@@ -130,8 +129,8 @@ def load_from(connection: Connection, model: str | PathLike[str], policy: Policy
 
 
 def is_folder(model: str | PathLike[str]) -> bool:
-    """Whether an argument means a fetched folder. Otherwise it is a reference."""
-    return not isinstance(model, str) or Path(model, DOCUMENT).is_file() or model.startswith((".", "/"))
+    """Whether an argument means a fetched folder or a delivery. Otherwise it is a reference."""
+    return not isinstance(model, str) or has_proofs(Path(model)) or model.startswith((".", "/"))
 
 
 def from_folder(folder: Path, trust_root: TrustRoot | None, policy: Policy, hardware: RuntimeOptions) -> Model:

@@ -18,12 +18,14 @@ import msgspec
 from polyshare.advice.installing import install_extra
 from polyshare.api import AssetDocument
 from polyshare.client.copies import Copy
+from polyshare.disk.progress import Silent
 from polyshare.errors import Invalid, Misconfigured, Mismatch, NotFound
 from polyshare.hardware.providers import named
 from polyshare.translation import certificate
 from polyshare.verify import Outcome
+from polyshare.verify.delivery_files import is_delivery, read_delivery
 from polyshare.verify.document import listed_files
-from polyshare.verify.local_files import identify
+from polyshare.verify.local_files import compare_folder, identify
 
 if TYPE_CHECKING:
     from polyshare.toolkit.inference import Predictor
@@ -86,7 +88,8 @@ class VerifiedFiles:
                 f"the files of {self.version} are not in {folder}: on another machine, or after the end of the process "
                 "that loaded the model, call polyshare.load again"
             )
-        found = identify(folder, None, None)
+        delivered = read_delivery(folder.parent).delivered if is_delivery(folder.parent) else None
+        found = compare_folder(folder, delivered.translation, Silent()) if delivered else identify(folder, None, None)
         match_document = all(check.outcome == Outcome.PROVEN for check in found.checks)
         if found.document is None or not match_document or _digest(found.document, folder) != self.digest:
             raise Mismatch(f"{folder} has changed since {self.version} was verified: call polyshare.load again")

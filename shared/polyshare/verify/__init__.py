@@ -16,6 +16,7 @@ every value in it is checked.
 10. lineage    each link in the record is the address of an ancestor's record, which is on the ledger and not revoked
 11. since      whether there is a newer version (verify.versions), who got the same result (verify.attestations), and
                whether the alias by which the asset was fetched still points to it (verify.aliases)
+12. origin     for an asset that was imported from a delivery, the same steps on its origin's ledger (verify.delivery)
 
 Steps 7 to 11 read the ledger's state from a proof, which leads to the state root in the block header. The proof is in
 the document. A registry or a node can supply a newer one, which shows whether the asset was revoked since.
@@ -23,21 +24,25 @@ the document. A registry or a node can supply a newer one, which shows whether t
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from polyshare.api import AssetDocument, LedgerProof
-from polyshare.disk.progress import Progress
+from polyshare.disk.progress import Progress, Silent
+from polyshare.domain.delivery import ORIGIN_CONTRACT
+from polyshare.domain.metadata import Metadata
 from polyshare.errors import Invalid, Mismatch, PolyshareError
 from polyshare.ledger.moves import move_address
 from polyshare.ports import TrustRoot, Validators
 from polyshare.toolkit import pickled
+from polyshare.verify.delivery_files import is_delivery
 from polyshare.verify.document import content_of, files_of
 from polyshare.verify.freshness import with_freshness
 from polyshare.verify.local_files import LocalFiles as LocalFiles
 from polyshare.verify.local_files import identify
 from polyshare.verify.lookup import DocumentSource, Profile
+from polyshare.verify.proof import ProofSource as ProofSource
 from polyshare.verify.proof import ProvenState, Rewritten, Vouched, check_block
 from polyshare.verify.report import Check as Check
 from polyshare.verify.report import CheckName
@@ -46,17 +51,6 @@ from polyshare.verify.report import Report as Report
 from polyshare.verify.steps import Steps
 
 _WORST_FIRST = ("mismatch", "revoked", "undecided", "verified")
-
-
-@dataclass(frozen=True, slots=True)
-class ProofSource:
-    """A supplier of new proofs. It can add newer attestations and revocations to a document.
-
-    `trusted` names a node that the user trusts, if the trust root has no validators or log.
-    """
-
-    prove: Callable[[AssetDocument], LedgerProof | None]
-    trusted: str = ""
 
 
 def node_source(url: str, trust_root: TrustRoot) -> ProofSource:
@@ -112,7 +106,7 @@ def verify(
     A refuted claim raises nothing: check the report's `verdict`. Raises Invalid if `path` does not exist.
 
     Args:
-        path: A file or folder.
+        path: A file, a folder, or a delivery.
         trust_root: The ledger and keys to trust, such as `Profile.read().trust_root()`, or a profile.
         client: A client that finds files without a document by their content.
         source: Supplies a newer proof than the document's, such as `client.proofs()`.
@@ -126,6 +120,13 @@ def verify(
     """
     if client is not None and client.profile in (trust_root, profile):  # it follows upgraded contracts
         trust_root = client.trusted()
+    if proof is None and is_delivery(path):
+        from polyshare.verify.delivery import verify_delivery  # late: it verifies its parts with this module
+
+        root, rpc = _root_and_node(trust_root or profile, rpc)
+        source = source or (node_source(rpc, root) if rpc and root else None)
+        report = verify_delivery(path, root, source, progress or Silent(), allow_revoked=allow_revoked)
+        return with_freshness(report, max_age)
 
     def check(files: LocalFiles) -> Report:
         if files.document is None:
@@ -173,6 +174,7 @@ def verify_document(
     state = ProvenState(proof, block.header)
     if steps.check_ledger(state.asset):
         steps.check_since(state, block.time)
+        steps.guard(CheckName.ORIGIN, lambda: steps.checks.extend(_of_origin(steps.document)))
     return Report(
         path,
         tuple(steps.checks),
@@ -186,6 +188,15 @@ def verify_document(
         _pickles(found, found.document),
         tuple(steps.revoked_sources),
     )
+
+
+def _of_origin(document: AssetDocument) -> list[Check]:
+    """Step 12."""
+    if ORIGIN_CONTRACT not in Metadata.from_json(document.metadata).values():
+        return []
+    from polyshare.verify.delivery import check_origin  # late: it verifies the origin's assets with this module
+
+    return check_origin(document)
 
 
 def _root_and_node(trusted: TrustRoot | Profile | None, rpc: str | None) -> tuple[TrustRoot | None, str | None]:

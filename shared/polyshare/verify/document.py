@@ -13,6 +13,7 @@ import msgspec
 
 from polyshare.api import AssetDocument, ContentDocument, FileDocument, FileProof, Relative
 from polyshare.domain.assets import reference_of
+from polyshare.domain.delivery import ORIGIN_TRUST
 from polyshare.domain.hashing import Digest
 from polyshare.domain.job_request import TRAINING_SCHEMA, JobRequest, read_request
 from polyshare.domain.like import limit_fields, portable_parameters
@@ -199,7 +200,7 @@ def facts(document: AssetDocument) -> dict[str, Any]:
     if document.request is not None and document.result is None:
         return found  # the fields of the registration are others
     sealed = Metadata.from_json(document.result.metadata if document.result else document.metadata).values()
-    hidden = (FIELD, DATA_REPORT) if document.result else (FIELD,)
+    hidden = (FIELD, DATA_REPORT) if document.result else (FIELD, ORIGIN_TRUST)
     if rows := data_report(document).scored_on():
         found[_SCORED_ON] = rows
     shown = [name for name in sorted(sealed) if name not in hidden and not name.startswith(CLASS)]

@@ -96,6 +96,14 @@ def _used_by_jobs(record: Record, ancestors: Sequence[Ancestor]) -> set[bytes]:
     return used
 
 
+def record_at(state: AssetState, address: bytes, pinned: TrustRoot) -> Record:
+    """The record in the contract at an address. Raises Mismatch unless it is an asset of the pinned registry."""
+    record = _ancestor(state, address, pinned)
+    if isinstance(record, str):
+        raise Mismatch(f"0x{address.hex()} is not an asset of the registry that you trust")
+    return record
+
+
 def _ancestor(state: AssetState, address: bytes, pinned: TrustRoot) -> Record | str:
     """The record in the contract at an address, or the reason why it is invalid."""
     try:

@@ -107,6 +107,19 @@ def _documented(
     document = _read(file or folder / DOCUMENT, client)
     if isinstance(document, Check):
         return LocalFiles(None, [document])
+    return compare_folder(folder, document, progress, inner, file or folder / DOCUMENT, partial=partial)
+
+
+def compare_folder(
+    folder: Path,
+    document: AssetDocument,
+    progress: Progress,
+    inner: str = "",
+    file: Path | None = None,
+    *,
+    partial: bool = False,
+) -> LocalFiles:
+    """Compare a folder, or only its part `inner`, with a document. `file` is the document's own, if it has one."""
     try:
         expected = listed_files(document, file.parent if file else folder)
     except (PolyshareError, OSError) as error:
@@ -155,7 +168,7 @@ def _compare(
     def is_meant(path: str) -> bool:
         return not inner or path == inner or path.startswith(inner + "/")
 
-    regular, special = _below(folder)
+    regular, special = files_below(folder)
     present, missing = list[ListedFile](), list[str]()
     for file in expected:
         if not is_meant(file.path):
@@ -173,7 +186,7 @@ def _compare(
 
 def _own_files(document: AssetDocument, folder: Path, file: Path | None) -> set[str]:
     """The paths in a folder that describe the asset: its document, its list of files, and the `file` of a proof."""
-    own = {DOCUMENT}
+    own = {DOCUMENT} if file else set()
     if any(one.path == LIST for one in files_of(document)):
         own.add(LIST)
     if file is not None and file.resolve().is_relative_to(folder.resolve()):
@@ -288,7 +301,7 @@ def _sha256(path: Path, progress: Progress) -> str:
     return found.hex()
 
 
-def _below(folder: Path) -> tuple[dict[str, str], list[str]]:
+def files_below(folder: Path) -> tuple[dict[str, str], list[str]]:
     """The regular files below a folder, and its links and special files. Incomplete downloads are skipped."""
     regular: dict[str, str] = {}
     others: list[str] = []

@@ -7,11 +7,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
-from polyshare.api import LedgerProof, LogProof, SealedHeader
+from polyshare.api import AssetDocument, LedgerProof, LogProof, SealedHeader
 from polyshare.domain import tree
 from polyshare.domain.assets import LATEST_TIME
 from polyshare.domain.metadata import keccak256
@@ -36,6 +36,17 @@ class Vouched:
     header: Header
     by: str
     time: int  # Unix seconds
+
+
+@dataclass(frozen=True, slots=True)
+class ProofSource:
+    """A supplier of new proofs. It can add newer attestations and revocations to a document.
+
+    `trusted` names a node that the user trusts, if the trust root has no validators or log.
+    """
+
+    prove: Callable[[AssetDocument], LedgerProof | None]
+    trusted: str = ""
 
 
 def check_block(proof: LedgerProof, trust_root: TrustRoot, node: str = "") -> Vouched:

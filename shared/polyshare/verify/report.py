@@ -57,6 +57,10 @@ class CheckName(enum.StrEnum):
     FRESH = "fresh"
     SAME_CONTENT = "same content"
     ASSET = "asset"  # of a disclosure
+    ORIGIN = "origin"  # of an asset that was imported from a delivery
+    SCORES = "scores"  # this and the next two are of a delivery
+    LICENCES = "licences"
+    RECALL = "recall"
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,6 +93,10 @@ class FieldCheck(Check):
         return False
 
 
+class OriginCheck(Check):
+    """A claim that the origin of an imported delivery proves on its own ledger."""
+
+
 USED = "; the job used its content"  # in the details of the checks of a model's inputs
 DECLARED = " (declared at import, not proven)"  # in those of an imported model's sources
 _JOB_CLAIMS = {Kind.MODEL.label: "training", Kind.TRANSLATION.label: "agreement", Kind.EVALUATION.label: "scores"}
@@ -104,6 +112,7 @@ _SHOWN_AS_CLAIMS = (
     CheckName.FRESH,
     CheckName.SAME_CONTENT,
     CheckName.NEWER_PROOF,
+    CheckName.ORIGIN,
 )
 
 
@@ -246,6 +255,7 @@ def _claims(report: Report) -> Iterator[Check]:
     yield _claim(report, "not revoked", (CheckName.BLOCK, CheckName.LEDGER, CheckName.REVOCATION), f"as of {at}")
     for name in _SHOWN_AS_CLAIMS:
         yield from _checks(report, name)
+    yield from (check for check in report.checks if isinstance(check, OriginCheck))
 
 
 def _job_claims(report: Report, document: AssetDocument) -> Iterator[Check]:
@@ -257,9 +267,11 @@ def _job_claims(report: Report, document: AssetDocument) -> Iterator[Check]:
     elif document.kind == Kind.IMPORTED_MODEL.label:
         yield Check("training", Outcome.OPEN, "imported: the platform did not train it", needed=False)
     elif document.kind == Kind.TRANSLATION.label:
-        yield _agreement(report, document)
+        if not _checks(report, CheckName.ORIGIN):  # else the origin has compared it, and claims that itself
+            yield _agreement(report, document)
     elif document.kind == Kind.EVALUATION.label:
-        yield _claim(report, "scores", _RESULT, _scores(document))
+        scores = describe_scores(_sealed(document.result), _sealed(document).get(OVERLAP))
+        yield _claim(report, "scores", _RESULT, scores)
 
 
 def _weak_isolation(document: AssetDocument) -> Iterator[Check]:
@@ -306,7 +318,7 @@ def _origin(report: Report, document: AssetDocument) -> Iterator[Check]:
     warning = _IGNORED.search(str(_sealed(document.result).get("warnings")))
     ignored = warning[1].split(", ") if warning else []
     proven = [one for one in sources if not one.endswith(DECLARED)]
-    if document.request is not None:
+    if document.request is not None and not _checks(report, CheckName.ORIGIN):  # else no job of this registry made it
         request = document.request.request
         parameters = request.get("parameters")
         stated = parameters.items() if isinstance(parameters, dict) else ()
@@ -338,16 +350,16 @@ def _agreement(report: Report, document: AssetDocument) -> Check:
     return claim if measured.get("agreement") == "agrees" and has_real_rows else _unproven(claim)
 
 
-def _scores(document: AssetDocument) -> str:
-    measured = _sealed(document.result)
+def describe_scores(measured: Mapping[str, Scalar], overlap: Scalar) -> str:
+    """`measured` are the fields of an evaluation's result, and `overlap` is that field of its record."""
     if SCORER_HASH in measured:
-        return _program_scores(measured, _sealed(document).get(OVERLAP))
+        return _program_scores(measured, overlap)
     values = {metric: measured.get(f"metric_{metric}") for metric in METRICS}
     scores = [f"{metric} {value:.4f}" for metric, value in values.items() if isinstance(value, int | float)]
     detail = f"{', '.join(scores)} on {measured.get('rows')} rows; the platform measured them"
     if seen := measured.get(SEEN_ROWS):
         detail += f"; the model was trained on {seen} of the rows"
-    elif overlap := _sealed(document).get(OVERLAP):
+    elif overlap:
         detail += f"; the model was trained on {overlap}"
     return detail
 

@@ -48,12 +48,12 @@ class Steps:
         except (Invalid, ValueError) as error:
             self.add(CheckName.RECORD, Outcome.REFUTED, f"the document's record is malformed: {error}")
             return False
-        self._guard(CheckName.CONTENT, self._content)
-        self._guard(CheckName.DOCUMENT, lambda: self._claims(self._packed))
-        self._guard(CheckName.RECORD, lambda: self._record(self._packed))
+        self.guard(CheckName.CONTENT, self._content)
+        self.guard(CheckName.DOCUMENT, lambda: self._claims(self._packed))
+        self.guard(CheckName.RECORD, lambda: self._record(self._packed))
         if _kind(self.document.kind) not in (Kind.TRANSLATION, Kind.EVALUATION):  # nobody else makes their files
-            self._guard(CheckName.SIGNATURE, self._signature)
-        self._guard(CheckName.ALIAS, self._move)
+            self.guard(CheckName.SIGNATURE, self._signature)
+        self.guard(CheckName.ALIAS, self._move)
         return self._contract(self._packed)
 
     def check_ledger(self, read: Read) -> bool:
@@ -63,7 +63,7 @@ class Steps:
             state = read(self._address)
             if self._ledger(state):
                 if self._packed.kind.is_made_by_job:
-                    self._guard(CheckName.RESULT, lambda: self._result(state))
+                    self.guard(CheckName.RESULT, lambda: self._result(state))
                 digests = revocations(self._address, self._packed, read)
                 check, self.revoked = check_revocation(self.document, digests, state.block)
                 self.checks.append(check)
@@ -80,8 +80,8 @@ class Steps:
 
     def check_since(self, state: ProvenState, time: int) -> None:
         """Step 11. `time` is that of the proof."""
-        self._guard(CheckName.NEWEST, lambda: self._newest(state))
-        self._guard(CheckName.REPRODUCED, lambda: self._reproduced(state))
+        self.guard(CheckName.NEWEST, lambda: self._newest(state))
+        self.guard(CheckName.REPRODUCED, lambda: self._reproduced(state))
         self._alias(state, time)
 
     def count_revocations(self, read: Read) -> tuple[int, int]:
@@ -281,7 +281,7 @@ class Steps:
     def _source_root(self) -> str:
         return manifest_of(self.document.source).content_root.hex()
 
-    def _guard(self, name: CheckName, step: Callable[[], None]) -> None:
+    def guard(self, name: CheckName, step: Callable[[], None]) -> None:
         """Run a step. It fails if the document is malformed."""
         try:
             step()

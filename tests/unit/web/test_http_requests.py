@@ -150,6 +150,15 @@ def about_translation(prepared: Prepared, example: Mapping[str, Any]) -> dict[st
     return {**example, "path": {"ref": translation}, "body": body}
 
 
+def with_delivery(prepared: Prepared, example: Mapping[str, Any]) -> dict[str, Any]:
+    """The example with a delivery from the same registry, which then trusts itself."""
+    http = prepared.http
+    trust = {"trust_root": http.call("prove", "GET", "/trust-root").json, "origin": "acme"}
+    assert http.call("govern", "POST", "/origins", trust, caller=ADMIN).status == 200
+    delivery = http.call("fetch_asset", "POST", "/acme%2Fscored/delivery", {}).json
+    return {**example, "body": {**example["body"], "delivery": delivery}}
+
+
 def put_missing(prepared: Prepared, function: str) -> None:
     """Upload the example's files."""
     contents = {"train/part-1.csv": b"5.1,3.5,0\n6.2,2.9,1\n", "test/part-1.csv": b"5.9,3.0,1\n"}
@@ -178,10 +187,12 @@ def test_example_request_gets_its_response_and_events(request: pytest.FixtureReq
     example = openapi.example(function, name)
     if name == "conform":
         example = about_translation(prepared, example)
+    if (function, name) == ("register_model", "delivery"):
+        example = with_delivery(prepared, example)
     before = {row.id for row in prepared.http.world.rows(sa.select(outbox))}
     reply = send(prepared, function, name, example)
     assert reply.status == example["status"], reply
-    if name in ("triton", "archive", "onnx"):
+    if name in ("triton", "archive", "onnx", "delivery_archive"):
         assert reply.headers["content-type"] == "application/x-tar"
     elif name == "file":
         assert reply.body == b"1,2\n"

@@ -45,6 +45,7 @@ _SHOWN_ELSEWHERE = (
 
 def print_overview(client: Client, document: AssetDocument, aliases: Sequence[str], *, hashes: bool) -> None:
     print_summary(document, [("aliases", ", ".join(aliases) or None)])
+    _print_origin(document)
     _print_scores(document)
     report = whole_report(client, document)
     _print_warnings(document, report)
@@ -79,6 +80,15 @@ def _optional(section: str) -> Iterator[None]:
     except PolyshareError as error:
         heading(section)
         echo(f"not available: {error.message}")
+
+
+def _print_origin(document: AssetDocument) -> None:
+    if not document.delivered:
+        return
+    from polyshare.verify.delivery import origin_facts  # late: few assets need the whole verifier here
+
+    heading("origin: its claims, not those of this registry")
+    fields(origin_facts(document))
 
 
 def _of_run(document: AssetDocument) -> Mapping[str, Scalar]:

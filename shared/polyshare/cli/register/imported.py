@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +14,7 @@ from polyshare.cli.output import (
     Output,
     with_json,
 )
+from polyshare.cli.register.delivery import print_imported
 from polyshare.cli.register.options import (
     ALLOW_STALE,
     META,
@@ -26,6 +28,8 @@ from polyshare.cli.register.options import (
 )
 from polyshare.cli.register.registered import print_registered
 from polyshare.domain.assets import reference_of
+
+_OF_DELIVERIES = "name", "organisation", "visibility", "sign", "allow_revoked"  # the options that apply to them
 
 
 @click.command("import")
@@ -58,8 +62,16 @@ def import_model(
     """Register a model that was trained elsewhere. It is always labelled as imported.
 
     PATH can be a URL: hf://ORG/NAME, s3://BUCKET/FOLDER, or https://…#sha256=HEX.
+
+    PATH can also be a delivery from `polyshare export --as delivery`, which keeps its translation and its proofs, and
+    starts private. A later delivery of the same model brings newer proofs or a recall.
     """
+    from polyshare.client.deliveries.importing import is_meant_as_delivery
+
     given_fields = pairs(metadata, "--meta")
+    if is_meant_as_delivery(Path(path)):
+        _import_delivery(out, Path(path), given_fields, options | {"example": example})
+        return None
     with out.client() as client:
         registered = client.import_model(path, metadata=given_fields, progress=out.progress, **options)
         if example is not None:
@@ -71,3 +83,12 @@ def import_model(
             return follow_asset(out, client, translation.id, is_announced=True)
     out.answer(registered, lambda: print_registered(registered, f"polyshare show {reference_of(registered)}"))
     return None
+
+
+def _import_delivery(out: Output, path: Path, metadata: Mapping[str, Any], options: Mapping[str, Any]) -> None:
+    chosen = {name: value for name, value in options.items() if value}
+    if others := sorted(chosen.keys() - set(_OF_DELIVERIES)):
+        raise click.UsageError(f"a delivery is imported as it is: leave out --{others[0].replace('_', '-')}")
+    with out.client() as client:
+        imported = client.import_delivery(path, metadata=metadata, progress=out.progress, **chosen)
+    out.answer(imported, lambda: print_imported(imported))

@@ -13,8 +13,9 @@ from polyshare.cli.evaluate.metric import METRIC
 from polyshare.cli.evaluate.scorer import ScorerOptions, describe, with_scorer
 from polyshare.cli.options import reading_parameters
 from polyshare.cli.output import Output, cut, echo, fields, heading, table, warn, when, with_json
-from polyshare.cli.units import moment
+from polyshare.cli.units import moment, read_age
 from polyshare.domain.assets import Reference
+from polyshare.domain.limits import show_seconds
 from polyshare.domain.scores import METRIC_NAMES, show_score
 
 if TYPE_CHECKING:
@@ -103,6 +104,12 @@ def list_(out: Output, ref: str, at: str | None) -> None:
 @reading_parameters
 @with_scorer
 @click.option("--approval", is_flag=True, help="Only an admin who didn't register a version can give it the alias.")
+@click.option(
+    "--max-origin-age",
+    metavar="DURATION",
+    callback=read_age,
+    help="Only a delivered version whose origin's proof is at most this old; for example 30d.",
+)
 @with_json
 def require(
     out: Output,
@@ -113,12 +120,20 @@ def require(
     parameters: dict[str, str],
     scorer: ScorerOptions,
     approval: bool,
+    max_origin_age: int | None,
 ) -> None:
     """Let an alias move only to versions with good scores on a dataset, or with an approval. Only for admins."""
     with out.client() as client:
         program = scorer.register(out, client, dataset, Reference.parse(ref).organisation)
         found = client.require(
-            ref, dataset, where=where, no_worse=no_worse, parameters=parameters, scorer=program, approval=approval
+            ref,
+            dataset,
+            where=where,
+            no_worse=no_worse,
+            parameters=parameters,
+            scorer=program,
+            approval=approval,
+            max_origin_age=max_origin_age,
         )
     out.answer(found, lambda: _print(found))
 
@@ -127,11 +142,12 @@ def require(
 @click.argument("ref", metavar="ORG/NAME@ALIAS")
 @click.option("--dataset", metavar="REF", help="Only the requirement on this dataset.")
 @click.option("--approval", is_flag=True, help="Only the demand for approvals.")
+@click.option("--max-origin-age", is_flag=True, help="Only the limit on the age of the origin's proof.")
 @with_json
-def unrequire(out: Output, ref: str, dataset: str | None, approval: bool) -> None:
+def unrequire(out: Output, ref: str, dataset: str | None, approval: bool, max_origin_age: bool) -> None:
     """Remove the requirements of an alias. Only for admins."""
     with out.client() as client:
-        found = client.unrequire(ref, dataset, approval=approval)
+        found = client.unrequire(ref, dataset, approval=approval, max_origin_age=max_origin_age)
     out.answer(found, lambda: _print(found))
 
 
@@ -180,7 +196,7 @@ def _warn_of_recalls(client: Client, moves: Sequence[AliasMove]) -> None:
 
 def _print(found: Aliases) -> None:
     _print_moves(found.moves)
-    if not (found.moves or found.requirements or found.need_approval):
+    if not (found.moves or found.requirements or found.need_approval or found.max_origin_ages):
         echo("none")
     for one in found.requirements:
         terms = [*one.where, *(f"no worse {metric}" for metric in one.no_worse)]
@@ -192,6 +208,8 @@ def _print(found: Aliases) -> None:
             echo(f"  met by the translation {one.met_by}")
     for name in found.need_approval:
         echo(f"{name} requires an approval")
+    for name, age in found.max_origin_ages.items():
+        echo(f"{name} requires a proof of the origin that is at most {show_seconds(age)} old")
     for rule in found.rules:
         _print_rule(rule)
     for warning in found.warnings:

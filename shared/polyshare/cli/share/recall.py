@@ -21,6 +21,7 @@ from polyshare.cli.output import (
     style,
     table,
     warn,
+    when,
     with_json,
 )
 from polyshare.domain.assets import reference_of
@@ -241,6 +242,11 @@ def _print(found: Governed, others: str = "in use") -> None:
             ("fetched by", f"{', '.join(readers) or 'nobody'} ({counted})"),
         ]
     )
+    for made in found.deliveries:
+        warn(
+            f"{made.model} has left in a delivery, last on {when(made.last)}. No erasure reaches that copy."
+            f" After a revocation, send it the recall: polyshare export {made.translation} --as delivery -o FOLDER"
+        )
     for warning in found.warnings:
         warn(warning)
 

@@ -30,7 +30,7 @@ from polyshare.domain.translations import without_standalone
 from polyshare.errors import Invalid
 from polyshare.stack.layout import Layout
 from polyshare.toolkit.reports import Line
-from polyshare.verify.document import DOCUMENT, files_of, inputs_of
+from polyshare.verify.document import files_of, inputs_of
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -137,9 +137,9 @@ def run(
 ) -> None:
     """Predict with a model on this machine's hardware.
 
-    MODEL is a .onnx file or an asset, which is fetched and verified first. The model runs in a sandbox. On a machine
-    without one, only translations run, in this process. A node that the provider does not support is an error, unless
-    you pass --allow-cpu.
+    MODEL is a .onnx file, a fetched folder, a delivery, or an asset, which is fetched and verified first. The model
+    runs in a sandbox. On a machine without one, only translations run, in this process. A node that the provider does
+    not support is an error, unless you pass --allow-cpu.
     """
     from polyshare.hardware import unsandboxed
     from polyshare.hardware.run import FORMATS
@@ -284,13 +284,13 @@ def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) 
             raise Invalid(f"{_ONLY_TRANSLATIONS.format(no_sandbox)}: pass a name or a fetched folder, not {model}")
         yield Path(model)
         return
-    if Path(model, DOCUMENT).is_file():
+    from polyshare.client.copies import for_predictor, has_proofs
+
+    if has_proofs(Path(model)):
         yield _fetched_translation(out, Path(model), allow_revoked)
         return
     if model.endswith(".onnx"):
         raise Invalid(f"{model} does not exist")
-    from polyshare.client.copies import for_predictor
-
     # After an error, ONNX Runtime can still have a model's weights open, which Windows then can't delete.
     temporary = tempfile.TemporaryDirectory(prefix="polyshare-fetch-", ignore_cleanup_errors=True)
     with temporary as folder, out.client(cache=True) as client:
@@ -306,7 +306,7 @@ def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) 
 
 
 def _fetched_translation(out: Output, folder: Path, allow_revoked: bool) -> Path:
-    """The ONNX file in a folder from `fetch --onnx`, which is verified without a network."""
+    """The ONNX file in a folder from `fetch --onnx` or in a delivery, which is verified without a network."""
     from polyshare.client.copies import Policy, required, verified
 
     copy = verified(folder, required(pinned()), Policy(allow_revoked=allow_revoked))

@@ -10,7 +10,7 @@ from typing import Any
 import click
 import msgspec
 
-from polyshare.cli.output import Output, echo, fields, following, style, when, with_json
+from polyshare.cli.output import Output, echo, fields, following, style, table, when, with_json
 from polyshare.cli.use.trust_root import pinned, profile_with, read_trust
 from polyshare.client.profile import profile_path, read_profile, template
 from polyshare.client.proofs.memory import CheckpointMemory
@@ -71,6 +71,29 @@ def signer(out: Output, name: str, key: Path) -> None:
     signers = {**(saved["ledger"].get("signers") or {}), name: " ".join(line.split()[:2])}
     write_json(profile_path(os.environ), {**saved, "ledger": {**saved["ledger"], "signers": signers}})
     out.answer({"name": name, "key": found}, lambda: echo(f"{name} signs with {found}"))
+
+
+@trust.command()
+@click.argument("source", required=False, type=click.Path(exists=True, dir_okay=False, path_type=Path), metavar="[FILE")
+@click.argument("name", required=False, metavar="ORIGIN]")
+@click.option("--remove", is_flag=True, help="Accept no more deliveries of this origin. Imported models stay.")
+@click.option("--organisation", help="Your own organisation, if you belong to several.")
+@with_json
+def origin(out: Output, source: Path | None, name: str | None, remove: bool, organisation: str | None) -> None:
+    """Let your organisation import deliveries from another registry. Without arguments, list the trusted origins.
+
+    FILE is that registry's trust root, and ORIGIN is the organisation there that makes the deliveries. Get FILE through
+    a channel that you trust, and not with a delivery. Only admins can change the origins.
+    """
+    if (source is None) != (name is None) or (remove and source is None):
+        raise click.UsageError("pass the origin's trust root and its organisation, as in: trust origin acme.json acme")
+    with out.client() as client:
+        if source is None or name is None:
+            found = client.origins(organisation=organisation)
+        else:
+            found = client.trust_origin(source, name, trusted=not remove, organisation=organisation)
+    rows = [(one.origin, one.ledger, one.by, when(one.at)) for one in found.origins]
+    out.answer(found, lambda: table(["ORIGIN", "LEDGER", "TRUSTED BY", "SINCE"], rows) if rows else echo("none"))
 
 
 @trust.command()

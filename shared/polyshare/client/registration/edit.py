@@ -60,6 +60,10 @@ def _editable(connection: Connection, ref: str) -> api.AssetDocument:
             f"{ref} was made by a job, so its metadata can't be edited. "
             f"To train a model again with other metadata, run polyshare model add --like {ref} --meta KEY=VALUE"
         )
+    if document.delivered:
+        raise Invalid(
+            f"{ref} came in a delivery, and an edited version would lose its translation and its origin's proofs"
+        )
     if document.name is None:
         raise Invalid(f"{ref} has no name, so it has no next version: fetch it, and register the folder with --name")
     document.refuse_revoked(ref)

@@ -188,6 +188,7 @@ class Evaluation(Translation, Reading):
         parameters: Mapping[str, object] | None = None,
         scorer: api.Scorer | None = None,
         approval: bool = False,
+        max_origin_age: int | None = None,
     ) -> api.Aliases:
         """Let an alias move only to versions with good scores, or with an approval. Only for admins.
 
@@ -203,6 +204,7 @@ class Evaluation(Translation, Reading):
             parameters: Only evaluations with exactly these parameters count.
             scorer: A scoring program from `add_scorer`. `where` and `no_worse` then use its named scores.
             approval: Let only an admin who didn't register a version by hand give it the alias. This needs no dataset.
+            max_origin_age: Accept only delivered versions whose origin's proof is at most this many seconds old.
         """
         name, alias = _split_alias(ref)
         body = api.Require(
@@ -212,20 +214,24 @@ class Evaluation(Translation, Reading):
             no_worse=as_list(no_worse),
             scorer=scorer,
             approval=approval,
+            max_origin_age=max_origin_age,
             parameters=parameter_texts(parameters),
         )
         return self._govern(name, "require", api.Aliases, body)
 
-    def unrequire(self, ref: str, dataset: str | None = None, *, approval: bool = False) -> api.Aliases:
+    def unrequire(
+        self, ref: str, dataset: str | None = None, *, approval: bool = False, max_origin_age: bool = False
+    ) -> api.Aliases:
         """Remove the requirements of an alias. Raises Forbidden unless you are an admin.
 
         Args:
             ref: `org/name@alias`.
             dataset: Only the requirement on this dataset.
             approval: Only the demand for approvals.
+            max_origin_age: Only the limit on the age of the origin's proof.
         """
         name, alias = _split_alias(ref)
-        body = api.Unrequire(alias=alias, dataset=dataset, approval=approval)
+        body = api.Unrequire(alias=alias, dataset=dataset, approval=approval, max_origin_age=max_origin_age)
         return self._govern(name, "unrequire", api.Aliases, body)
 
     def retrain(

@@ -181,7 +181,7 @@ class Reading(Queries):
         Raises Conflict if the model is revoked or has no translation, and Mismatch or Undecided if it is not verified.
 
         Args:
-            model: A reference, or a folder from `polyshare fetch --onnx`, which needs no network.
+            model: A reference, or a folder from `polyshare fetch --onnx` or a delivery, which need no network.
             provider: `cpu`, `openvino`, `cuda` or `migraphx`. The installed ONNX Runtime must have it.
             options: The provider's options, such as `{"device_id": "1"}`.
             allow_cpu: Run nodes that the provider does not support on the CPU.

@@ -19,6 +19,7 @@ from polyshare.disk import archives
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Visibility
 from polyshare.domain.selection import Selection
+from polyshare.errors import Invalid
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -95,7 +96,8 @@ class Registration(Translation, Reading):
     ) -> api.Registered:
         """Register a model that was trained elsewhere. It is always labelled as imported.
 
-        Its framework is detected, unless `metadata` has the field `framework`.
+        Its framework is detected, unless `metadata` has the field `framework`. A delivery is imported as by
+        `import_delivery`. If it has only a recall, that is applied, and Conflict is raised.
 
         Args:
             trained_on: References to its datasets. Only you vouch for them. A copy of a registered model also
@@ -104,12 +106,20 @@ class Registration(Translation, Reading):
             unpack: Register the files of a .tar.gz archive, such as SageMaker's `model.tar.gz`, instead of the archive.
             example: Also start a translation with this example, which stays private. See `translate`.
         """
+        from polyshare.client.deliveries import importing as deliveries
         from polyshare.client.registration import folders
         from polyshare.client.registration.request import Details
         from polyshare.integrations import origins
 
         details = Details(name, organisation, metadata or {}, visibility, sign, unset, allow_stale)
         selection, progress = Selection(include, exclude), progress or default_progress()
+        if deliveries.is_meant_as_delivery(Path(path)):
+            if trained_on or example or include or exclude:
+                raise Invalid("a delivery is imported as it is: leave out trained_on, example, include and exclude")
+            found = deliveries.import_delivery(
+                self._connection, Path(path), details, progress, allow_revoked=allow_revoked
+            )
+            return deliveries.model_of(found)
         with ExitStack() as stack:
             origin = stack.enter_context(origins.local(path, progress, selection, all_formats=all_formats))
             if unpack:

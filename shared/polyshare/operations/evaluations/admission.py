@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from datetime import UTC, datetime
 
 import msgspec
 import sqlalchemy as sa
@@ -17,11 +18,18 @@ from polyshare.catalogue.tables import assets, parents
 from polyshare.context import Ports
 from polyshare.domain.assets import ANONYMOUS, Caller, Role, State, alias_reference
 from polyshare.domain.channels import TRANSLATION
+from polyshare.domain.limits import show_seconds
 from polyshare.errors import Conflict, Forbidden
 from polyshare.operations.audit import note
 from polyshare.operations.evaluations import pins
 from polyshare.operations.evaluations.evidence import Candidate, Shortfall, counting_evaluation, is_live, shortfall
-from polyshare.operations.evaluations.requirements import guarded_aliases, is_guarded, requirements_for
+from polyshare.operations.evaluations.requirements import (
+    guarded_aliases,
+    guarding_names,
+    is_guarded,
+    max_origin_ages,
+    requirements_for,
+)
 from polyshare.operations.rule import PARTNER, READABLE, caller_values, models_of, translates
 
 REPLACEMENT = "replacement"  # a field of a translation that an admin requested instead of a pinned one
@@ -244,9 +252,28 @@ def _first_shortfall(
     """Why a candidate fails a requirement of these aliases; None if it meets them all. An unproven one comes last."""
     found = []
     for alias in aliases:
+        if outdated := _why_origin_is_outdated(connection, candidate, alias, now):
+            found.append(Shortfall(outdated, "refuted"))
         for requirement in requirements_for(connection, candidate.model, alias):
             if problem := shortfall(connection, caller, requirement, candidate, now, alias):
                 name = alias_reference(candidate.model, alias)
                 problem.message = f"{name} has a requirement on {requirement.dataset}: {problem.message}"
                 found.append(problem)
     return min(found, key=lambda problem: problem.kind == "unproven", default=None)
+
+
+def _why_origin_is_outdated(connection: sa.Connection, candidate: Candidate, alias: str, now: float) -> str:
+    """Empty if the candidate meets the alias's limit on the age of its origin's proof, or there is none."""
+    model = candidate.model
+    limits = [age for name, age in max_origin_ages(connection, model).items() if name in guarding_names(alias)]
+    if not limits:
+        return ""
+    age = min(limits)
+    required = f"{alias_reference(model, alias)} requires a proof of the origin that is at most {show_seconds(age)} old"
+    proofs = (candidate.translation and candidate.translation.origin_proofs) or model.origin_proofs
+    if proofs is None:
+        return f"{required}, but {model.reference} was not imported from a delivery"
+    if now - proofs["proven_at"] <= age:
+        return ""
+    proven = datetime.fromtimestamp(proofs["proven_at"], UTC).strftime("%Y-%m-%d %H:%M UTC")
+    return f"{required}, but that of {model.reference} is from {proven}: import a newer delivery of it"

@@ -1,7 +1,7 @@
 """Requirements of aliases: the scores that a version needs on a dataset before an alias can point to it.
 
-Each row of `requirements` is a change. The newest one for an alias and a dataset holds. The demand for approvals is a
-row of its own, so that it outlasts a change of the dataset.
+Each row of `requirements` is a change. The newest one for an alias and a dataset holds. The demand for approvals and
+the limit on the age of an origin's proof are rows of their own, so that they outlast a change of the dataset.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ from polyshare.operations.evaluations.grants import find_evaluable, grant_for_pa
 from polyshare.operations.evaluations.required_classes import check_classes, scored_classes
 from polyshare.operations.journal.changes import RequirementSet
 
-_APPROVAL = "approval"  # in the place of a dataset
+_APPROVAL, _ORIGIN = "approval", "origin"  # in the place of a dataset
 _later = requirements.alias()
 _SAME = [_later.c[name] == requirements.c[name] for name in ("organisation", "name", "alias", "dataset")]
 HOLDS = requirements.c.terms.is_not(None) & ~sa.exists().where(*_SAME, _later.c.at > requirements.c.at)
@@ -50,8 +50,12 @@ def require(
     """
     if body.dataset is not None:
         _require_scores(connection, ports, caller, model, body, classes)
-    elif body.where or body.no_worse or body.parameters or body.scorer or not body.approval:
-        raise Invalid("a requirement needs the dataset of its scores, or must demand only an approval")
+    elif body.where or body.no_worse or body.parameters or body.scorer or not (body.approval or body.max_origin_age):
+        raise Invalid(
+            "a requirement needs the dataset of its scores, or must demand only an approval or a recent origin"
+        )
+    if body.max_origin_age:
+        _change(connection, ports, caller, model, body.alias, _ORIGIN, {"max_origin_age": body.max_origin_age})
     if body.approval:
         _change(connection, ports, caller, model, body.alias, _APPROVAL, {})
 
@@ -122,7 +126,7 @@ def _terms_of_scorer(scorer: Scorer, bounds: Sequence[ScoreBound], no_worse: Seq
 
 def unrequire(connection: sa.Connection, ports: Ports, caller: Caller, model: Asset, body: Unrequire) -> None:
     """Remove an alias's requirements, or only the named ones. Locks as for `require`. Raises NotFound."""
-    ends_all = body.dataset is None and not body.approval
+    ends_all = body.dataset is None and not body.approval and not body.max_origin_age
     ended = []
     for one in requirements_of(connection, model):
         is_named = body.dataset in (one.dataset_id, one.dataset, one.dataset.partition("@")[0])
@@ -130,6 +134,8 @@ def unrequire(connection: sa.Connection, ports: Ports, caller: Caller, model: As
             ended.append(one.dataset_id)
     if (ends_all or body.approval) and body.alias in needing_approval(connection, model):
         ended.append(_APPROVAL)
+    if (ends_all or body.max_origin_age) and body.alias in max_origin_ages(connection, model):
+        ended.append(_ORIGIN)
     if not ended:
         raise NotFound(f"{alias_reference(model, body.alias)} has no such requirement: see alias list")
     for dataset in ended:
@@ -143,7 +149,7 @@ def requirements_of(connection: sa.Connection, model: Asset) -> list[Requirement
             {**row.terms, "alias": row.alias, "dataset_id": row.dataset, "by": row.by, "at": row.at}, Requirement
         )
         for row in connection.execute(_OF_NAME, _of_name(model))
-        if row.dataset != _APPROVAL
+        if row.dataset not in (_APPROVAL, _ORIGIN)
     ]
 
 
@@ -152,12 +158,18 @@ def needing_approval(connection: sa.Connection, model: Asset) -> list[str]:
     return [row.alias for row in connection.execute(_OF_NAME, _of_name(model)) if row.dataset == _APPROVAL]
 
 
+def max_origin_ages(connection: sa.Connection, model: Asset) -> dict[str, int]:
+    """By the aliases of a model's name that limit it, the age in seconds that an origin's proof may have."""
+    rows = connection.execute(_OF_NAME, _of_name(model))
+    return {row.alias: row.terms["max_origin_age"] for row in rows if row.dataset == _ORIGIN}
+
+
 def demands_approval(connection: sa.Connection, model: Asset, alias: str) -> bool:
     return any(name in guarding_names(alias) for name in needing_approval(connection, model))
 
 
 def is_guarded(connection: sa.Connection, model: Asset, alias: str) -> bool:
-    """Whether an alias requires scores or approvals."""
+    """Whether an alias has any requirement."""
     return any(row.alias in guarding_names(alias) for row in connection.execute(_OF_NAME, _of_name(model)))
 
 

@@ -30,7 +30,8 @@ def history(connection: sa.Connection, caller: Caller, asset: Asset, now: float)
         return found
     required = requirements.requirements_of(connection, asset)
     need_approval = requirements.needing_approval(connection, asset)
-    if not required and not need_approval:
+    max_origin_ages = requirements.max_origin_ages(connection, asset)
+    if not (required or need_approval or max_origin_ages):
         return found
     current = connection.execute(current_moves(asset, READABLE), caller_values(caller, now)).all()
     holders = {move.alias: get_asset(connection, move.asset) for move in current}
@@ -41,7 +42,9 @@ def history(connection: sa.Connection, caller: Caller, asset: Asset, now: float)
     for alias, holder in sorted(holders.items()):
         if alias in requirements.guarded_aliases(connection, holder):
             warnings += admission.warnings_of(connection, caller, holder, alias, now)
-    return replace(found, requirements=required, need_approval=need_approval, warnings=warnings)
+    return replace(
+        found, requirements=required, need_approval=need_approval, max_origin_ages=max_origin_ages, warnings=warnings
+    )
 
 
 def held_at(connection: sa.Connection, caller: Caller, asset: Asset, time: float, now: float) -> list[Holding]:

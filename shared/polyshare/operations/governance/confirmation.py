@@ -54,8 +54,10 @@ def confirm(
     audience: Audience,
     findings: Sequence[Finding],
     confirmed: Collection[Reveal],
+    *,
+    name: str = "",
 ) -> None:
-    """Record the caller's confirmation, before a locked asset gets this audience.
+    """Record the caller's confirmation, before a locked asset gets this audience. `name` stands for it in a message.
 
     Raises Conflict if the audience would newly get values of other kinds. Its field `reveal` has all the kinds.
     """
@@ -69,8 +71,9 @@ def confirm(
     if not all(audience.reads(connection, form.id, now) for form in calibrated):
         needed.add(Reveal.EXTREMES)
     if needed - set(confirmed):
+        values = describe(connection, caller, asset, revealed, now).removeprefix(asset.reference)
         raise Conflict(
-            f"{describe(connection, caller, asset, revealed, now)}. This would reveal these values to {audience},"
+            f"{name or asset.reference}{values}. This would reveal these values to {audience},"
             f" beyond the readers of its data: to confirm that, add {row_values.as_options(kinds)}"
             f" (in Python or HTTP, `reveal` with {json.dumps(kinds)}; on the page, tick the box)",
             reveal=kinds,

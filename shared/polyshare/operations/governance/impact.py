@@ -8,10 +8,10 @@ from contextlib import suppress
 import sqlalchemy as sa
 from msgspec.structs import replace
 
-from polyshare.api import Descendant, Governed, InboxCopy, WorkLoss
+from polyshare.api import Descendant, Governed, InboxCopy, MadeDelivery, WorkLoss
 from polyshare.catalogue.assets import Asset, get_asset, get_assets, read_asset
 from polyshare.catalogue.moves import current_aliases
-from polyshare.catalogue.tables import aliases, assets, audit
+from polyshare.catalogue.tables import aliases, assets, audit, made_deliveries
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind, alias_reference, reference_of
 from polyshare.errors import Unavailable
@@ -88,8 +88,10 @@ def impact(ports: Ports, caller: Caller, reach: Reach, versions: Sequence[str]) 
             .distinct(),
             values,
         ).all()
+        deliveries = _deliveries(connection, caller, affected, now)
     return Governed(
         asset.id,
+        deliveries=deliveries,
         descendants=descendants,
         versions=other_versions,
         warnings=[f"{reference_of(model)} {_SPARED}" for model in spared],
@@ -99,6 +101,22 @@ def impact(ports: Ports, caller: Caller, reach: Reach, versions: Sequence[str]) 
         fetched_by=sorted({read.organisation for read in reads if read.organisation}),
         fetched_by_users=sorted({read.subject for read in reads if not read.organisation}),
     )
+
+
+def _deliveries(
+    connection: sa.Connection, caller: Caller, affected: sa.ColumnElement[bool], now: float
+) -> list[MadeDelivery]:
+    governed = sa.select(assets.c.id).where(affected, GOVERNABLE_WITH_EVALUATIONS)
+    made = made_deliveries.c
+    query = sa.select(made.asset, sa.func.count(), sa.func.max(made.at)).where(made.asset.in_(governed))
+    rows = connection.execute(
+        query.group_by(made.asset).order_by(made.asset).limit(_MOST_LISTED), caller_values(caller, now)
+    ).all()
+    models = models_of(connection, get_assets(connection, [row.asset for row in rows])) if rows else {}
+    return [
+        MadeDelivery(model=models[translation].reference, translation=translation, count=count, last=last)
+        for translation, count, last in rows
+    ]
 
 
 def _listed(

@@ -23,11 +23,10 @@ from polyshare.catalogue.jobs import STARTED, JobRow, JobState, find_job, get_jo
 from polyshare.catalogue.locks import lock_job
 from polyshare.catalogue.stages import add_stage
 from polyshare.catalogue.tables import files, jobs
-from polyshare.catalogue.writes import queue_write
 from polyshare.context import Ports
 from polyshare.domain.assets import COMPLETED_STATE, Action, State
 from polyshare.domain.job_request import inputs_of
-from polyshare.domain.manifest import Manifest, commitment
+from polyshare.domain.manifest import Manifest
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
 from polyshare.domain.saved import SAVED, SAVED_CHECKPOINTS, SAVED_MODEL, with_fetch_advice
@@ -51,6 +50,7 @@ from polyshare.operations.jobs.stopping import stop_reason
 from polyshare.operations.journal.changes import JobEnded
 from polyshare.operations.readers import withhold
 from polyshare.operations.registration.declare import manifest_of
+from polyshare.operations.registration.ledger_results import queue_result
 from polyshare.operations.registration.register import acknowledge, freeze
 from polyshare.operations.uploads.blobs import Stored
 from polyshare.operations.uploads.checks import check_contents
@@ -58,7 +58,7 @@ from polyshare.operations.uploads.damage import Blob, find_damaged, mark
 from polyshare.operations.uploads.lifecycle import collect, drop
 from polyshare.operations.uploads.reuse import stored_already
 from polyshare.operations.webhooks.queue import announce
-from polyshare.ports import Bucket, Result
+from polyshare.ports import Bucket
 
 
 class _Replaced(Exception):
@@ -171,31 +171,6 @@ def finish(ports: Ports, job: str) -> None:
         outbox.append(connection, events.RESULT_RECORDED, subject=asset.id, ports=ports)
         if end == State.FAILED:
             announce(connection, ports, "failed", [asset.id])
-
-
-def queue_result(connection: sa.Connection, ports: Ports, asset: Asset) -> None:
-    """Queue an asset's result for the ledger, after the asset itself."""
-    result = ledger_result(asset)
-    entry = {
-        "id": result.id.hex(),
-        "outcome": result.outcome,
-        "commitment": result.commitment.hex(),
-        "metadata_root": result.metadata_root.hex(),
-        "provenance": result.provenance.hex(),
-    }
-    queue_write(connection, asset.id, "result", entry, after=[asset.id], now=ports.clock.now())
-
-
-def ledger_result(asset: Asset) -> Result:
-    """An asset's result in the form that the ledger stores."""
-    result = _result_of(asset)
-    return Result(
-        id=bytes.fromhex(asset.id.replace("-", "")),
-        outcome=result.outcome,
-        commitment=commitment(result.salt, result.root),
-        metadata_root=Metadata.from_json(result.metadata).root,
-        provenance=result.provenance,
-    )
 
 
 def _digest_of(body: CompleteJob) -> bytes:

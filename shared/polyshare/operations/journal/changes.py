@@ -21,9 +21,10 @@ from polyshare.catalogue.asset_transitions import (
     extend_erasure,
     mark_retrained,
     revoke_asset,
+    store_origin_proofs,
     store_result,
 )
-from polyshare.catalogue.assets import Asset, JobResult
+from polyshare.catalogue.assets import Asset, JobResult, OriginProofs
 from polyshare.catalogue.files import PRUNABLE_WORK, REPORT, WORK, FileRow, insert_files
 from polyshare.catalogue.stages import CONFIRMED, WITHHELD, add_stage, forget_details
 from polyshare.catalogue.tables import (
@@ -33,6 +34,7 @@ from polyshare.catalogue.tables import (
     files,
     grants,
     jobs,
+    made_deliveries,
     requirements,
     retraining,
 )
@@ -199,6 +201,25 @@ class Attested(Change, frozen=True, kw_only=True, tag="attest"):
             connection.execute(attestations.insert().values(asset=asset.id, statement=self.attestation))
 
 
+class DeliveryMade(Change, frozen=True, kw_only=True, omit_defaults=True, tag="deliver"):
+    """A translation has left the registry in a delivery: see the table `made_deliveries`."""
+
+    contents: str | None = None
+    proofs: list[dict[str, Any]] | None = None
+
+    def apply(self, connection: sa.Connection, asset: Asset) -> None:
+        connection.execute(made_deliveries.insert().values(asset=asset.id, **asdict(self)))
+
+
+class OriginProven(Change, frozen=True, kw_only=True, tag="origin proofs"):
+    """A later delivery has brought newer proofs of an imported asset."""
+
+    proofs: OriginProofs
+
+    def apply(self, connection: sa.Connection, asset: Asset) -> None:
+        store_origin_proofs(connection, asset.id, self.proofs)
+
+
 class JobEnded(Change, frozen=True, kw_only=True, omit_defaults=True, tag="result"):
     """The result of the asset's job. The asset's state changes only after this is in the journal."""
 
@@ -302,6 +323,8 @@ KINDS: tuple[type[Change], ...] = (
     Pinned,
     Unpinned,
     Attested,
+    DeliveryMade,
+    OriginProven,
     JobEnded,
     WorkPruned,
     Repaired,

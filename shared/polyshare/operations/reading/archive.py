@@ -21,7 +21,7 @@ from polyshare.operations.reading.status import status
 
 def proven_archive(ports: Ports, caller: Caller, reference: str) -> tuple[AssetDocument, int, Iterator[bytes]]:
     """The document, and the archive's size and pieces. Raises as `open_content`, and Unavailable until it is ready."""
-    asset, _ = _finished(ports, caller, reference)
+    asset, _ = finished_asset(ports, caller, reference)
     found, text = proven_document(ports, caller, asset)
     _, blobs = content.open_content(ports, caller, asset, *Kind)
     own = [(LIST, entry.size, content.read(ports, key, entry.size)) for entry, key in blobs if entry.path == LIST]
@@ -45,12 +45,16 @@ def proven_document(ports: Ports, caller: Caller, reference: str) -> tuple[Asset
     except NotFound as error:  # the node lags behind
         raise Unavailable(error.message) from error
     found.proof.nodes += list(outcome_nodes(found.proof, found, result_of))
-    return found, msgspec.json.format(msgspec.json.encode(found.to_pass_on()), indent=2) + b"\n"
+    return found, as_file(found)
+
+
+def as_file(found: AssetDocument) -> bytes:
+    return msgspec.json.format(msgspec.json.encode(found.to_pass_on()), indent=2) + b"\n"
 
 
 def translation_of(ports: Ports, caller: Caller, reference: str) -> str:
     """The id of a model's translation. Raises Unavailable while one is expected, otherwise Conflict."""
-    asset, translates = _finished(ports, caller, reference)
+    asset, translates = finished_asset(ports, caller, reference)
     with ports.catalogue.reading() as connection:
         if translates and not was_translated(connection, asset):
             raise Unavailable(f"the translation of {reference} has not started yet: try again")
@@ -65,7 +69,7 @@ def translation_of(ports: Ports, caller: Caller, reference: str) -> str:
     return found.translation
 
 
-def _finished(ports: Ports, caller: Caller, reference: str) -> tuple[str, bool]:
+def finished_asset(ports: Ports, caller: Caller, reference: str) -> tuple[str, bool]:
     """The id of an asset whose files are on the ledger, and whether it is translated automatically."""
     with ports.catalogue.reading() as connection:
         asset = find_content(connection, caller, reference, ports.clock.now(), allow_revoked=False)

@@ -79,6 +79,7 @@ def document_of(
     request = asset.request
     is_personal_user = bool(caller.subject) and caller.subject == ports.settings.personal_user
     origin = origin_of(connection, asset) if is_personal_user else None
+    reads_model = asset.kind != Kind.TRANSLATION or not family[1].withheld  # the origin's evidence describes the model
     return AssetDocument(
         schema=SCHEMA,
         id=asset.id,
@@ -109,6 +110,7 @@ def document_of(
         alias=alias,
         origin=origin or UNSET,
         skipped=_skipped_after(connection, caller, asset, ports.clock.now()) or UNSET,
+        delivered=(reads_model and asset.delivered) or UNSET,
     )
 
 
@@ -133,10 +135,10 @@ def _find_with_move(
         if move is None:
             return asset, None
         if move.asset == asset.id and not move.removed:  # otherwise it moved between the two queries
-            return asset, _alias_document(move)
+            return asset, alias_document(move)
 
 
-def _alias_document(move: Move) -> AliasDocument | None:
+def alias_document(move: Move) -> AliasDocument | None:
     """None until a move of an earlier release has its record."""
     if move.sealed is None:
         return None

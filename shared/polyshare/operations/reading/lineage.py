@@ -130,7 +130,7 @@ def _relative(row: Asset, links: Sequence[sa.Row[Any]] | None) -> Relative:
         state=row.state,
         revoked=row.revoked is not None,
         record=row.record.hex() if row.record else None,
-        result=_result(row),
+        result=relative_result(row),
         parents=[link.address for link in links],
         roles=[link.role for link in links],
     )
@@ -143,7 +143,7 @@ def _named(row: Asset) -> list[DisclosedField]:
     return [DisclosedField.of(sealed, field) for field in ("organisation", "name", "version")]
 
 
-def _result(row: Asset) -> RelativeResult | None:
+def relative_result(row: Asset) -> RelativeResult | None:
     if (result := row.result) is None:
         return None
     return RelativeResult(

@@ -42,10 +42,10 @@ from polyshare.domain.migrated import FORMER_ADDRESS
 from polyshare.errors import Conflict
 from polyshare.ledger.record import FAILED, result_digest
 from polyshare.operations import journal
+from polyshare.operations.deliveries import origins
 from polyshare.operations.documents import MARKS, PERMANENT, own_fields
 from polyshare.operations.governance import attestations, moves, people
 from polyshare.operations.governance.following import restore_visibilities
-from polyshare.operations.jobs.results import queue_result
 from polyshare.operations.journal.changes import (
     AliasMoved,
     Change,
@@ -56,6 +56,7 @@ from polyshare.operations.journal.changes import (
 )
 from polyshare.operations.recovery.outdated import REBUILDING, newest_mark
 from polyshare.operations.registration import lost_versions
+from polyshare.operations.registration.ledger_results import queue_result
 from polyshare.operations.registration.register import queue_registration
 from polyshare.operations.revocation import queue_revocation
 from polyshare.ports import AssetState
@@ -84,6 +85,7 @@ def rebuild(ports: Ports) -> Rebuilt:
     rebuilt = rebuild_from(ports, journal.replay(ports))
     people.restore_decisions(ports)
     lost_versions.restore(ports)
+    origins.restore(ports)
     marked = newest_mark(ports.store())
     with ports.catalogue.transaction() as connection:
         position.set_position(connection, marked)
@@ -227,6 +229,7 @@ def _content_values(registration: Mapping[str, Any]) -> dict[str, Any]:
         "fields": own_fields(registration["metadata"]),
         "metadata": registration["metadata"],
         "request": registration["request"],
+        "origin_proofs": registration.get("origin_proofs"),
     }
 
 
@@ -298,7 +301,7 @@ def _requeue(connection: sa.Connection, ports: Ports, row: Asset) -> int:
 
 
 def _rerun(connection: sa.Connection, ports: Ports, row: Asset, registration: Mapping[str, Any]) -> int:
-    if row.request is None or row.erased is not None:
+    if row.request is None or row.erased is not None or row.origin_contracts:
         return 0
     unfinished = row.outcome is None
     ended = JobState.FAILED if row.outcome == FAILED else JobState.DONE

@@ -15,7 +15,7 @@ import sqlalchemy as sa
 
 from polyshare.api import MAX_INLINE_BYTES, MAX_INLINE_FILES, File, Registered, Registration, Uploading
 from polyshare.catalogue.asset_transitions import NewAsset, add_asset
-from polyshare.catalogue.assets import Asset
+from polyshare.catalogue.assets import Asset, OriginProofs
 from polyshare.catalogue.jobs import add_job
 from polyshare.catalogue.locks import lock, lock_asset
 from polyshare.catalogue.stages import add_stage
@@ -23,6 +23,7 @@ from polyshare.catalogue.tables import idempotency, parents
 from polyshare.catalogue.uploads import open_upload
 from polyshare.context import Ports
 from polyshare.domain.assets import Access, Action, Caller, Kind, State, Visibility, check_name
+from polyshare.domain.delivery import OriginContracts
 from polyshare.domain.hashing import hash_bytes
 from polyshare.domain.inheritance import DERIVED
 from polyshare.domain.job_request import JobRequest
@@ -68,6 +69,7 @@ class Declaration:
     reveal: Sequence[Reveal] = ()  # the confirmed kinds of row values
     allow_revoked: bool = False  # accept revoked files, and those of a recalled model
     retrained_for: str | None = None  # the alias whose rule registers this model
+    origin: tuple[OriginContracts, OriginProofs] | None = None  # of an asset from a delivery
 
 
 def manifest_of(listed: Sequence[File]) -> Manifest:
@@ -118,6 +120,8 @@ def declare(ports: Ports, caller: Caller, declaration: Declaration, key: str | N
         "revealed": declaration.reveal or None,
         "retrained_for": declaration.retrained_for,
     }
+    if declaration.origin:
+        values["origin_contracts"], values["origin_proofs"] = declaration.origin
     request = _fingerprint(declaration, organisation)
     # It needs no flush, because nothing is acknowledged yet.
     with counting_refusal(ports), ports.catalogue.transaction(flushed=False) as connection:

@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from copy import copy
 from dataclasses import replace
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -44,13 +45,13 @@ from polyshare.operations.access import organisation_of
 from polyshare.operations.audit import note
 from polyshare.operations.documents import links_of, registration_document
 from polyshare.operations.readers import withhold
-from polyshare.operations.registration import definitions
+from polyshare.operations.registration import definitions, received
 from polyshare.operations.registration.card import uploaded_card
 from polyshare.operations.registration.names import check_still_admitted
 from polyshare.operations.registration.reserve import is_reserved
 from polyshare.operations.registration.visibility import visibility_note
 from polyshare.operations.uploads.blobs import Stored
-from polyshare.operations.uploads.checks import check_contents
+from polyshare.operations.uploads.checks import check_contents, in_background
 from polyshare.operations.uploads.lifecycle import StillChecking, collect, missing, put_inline, sign_first
 from polyshare.operations.uploads.repair import repair_with
 from polyshare.operations.uploads.reuse import drop_damaged, drop_erased, erased_blobs
@@ -152,11 +153,29 @@ def _confirm(
         contents = check_contents(ports, row.id, stored, upload.reused, _CHECK_SECONDS)
         if contents is None:
             return unfinished
-        copies = source_copies(ports, row.id, StoredFiles.of_upload(stored)) if row.kind == Kind.MODEL else None
-        row = freeze(ports, row.id, stored, contents, upload.reused, copies=copies)
+        if row.origin_contracts is None:
+            copies = source_copies(ports, row.id, StoredFiles.of_upload(stored)) if row.kind == Kind.MODEL else None
+            row = freeze(ports, row.id, stored, contents, upload.reused, copies=copies)
+        elif frozen := _freeze_received(ports, row, stored, contents, upload.reused):
+            row = frozen
+        else:
+            return unfinished
     if row.state == State.REGISTERING:
         row = acknowledge(ports, row)
     return registered(row)
+
+
+def _freeze_received(
+    ports: Ports, row: Asset, stored: Sequence[Stored], contents: Contents, reused: Mapping[str, str]
+) -> Asset | None:
+    """`freeze` for an asset from a delivery. None while its operators are still being checked."""
+    received.check_contents(row, contents)
+    admit = partial(received.admit, ports=ports, asset=row, stored=stored)
+    if row.kind != Kind.TRANSLATION:
+        return freeze(ports, row.id, stored, contents, reused, admit)
+    if not in_background((row.id, contents.root), partial(received.check_operators, ports, stored), _CHECK_SECONDS):
+        return None
+    return freeze(ports, row.id, [], replace(contents, files=0), reused, admit)  # the files are no source
 
 
 def freeze(
@@ -214,22 +233,32 @@ def acknowledge(ports: Ports, row: Asset) -> Asset:
     journal.register(ports, row.id, document)
     with ports.catalogue.transaction(flushed=False) as connection:
         now = ports.clock.now()
-        state = State.QUEUED if row.request is not None else State.REGISTERED
+        state = _acknowledged_state(row)
+        model = received.lock_model(connection, row) if state == State.TRANSLATED else None
         if not move_asset(connection, row.id, state, only_from=State.REGISTERING):
             return get_asset(connection, row.id)
         add_stage(connection, row.id, State.REGISTERED, now)
         note(connection, Caller(row.owner), "register", row, now)
-        if row.source_copies or (row.kind == Kind.IMPORTED_MODEL and links_of(connection, row)):
+        has_data = row.kind == Kind.IMPORTED_MODEL and (row.origin_contracts or links_of(connection, row))
+        if row.source_copies or has_data:
             withhold(connection, ports, get_asset(connection, row.id))
         queue_registration(connection, ports, row)
         outbox.append(connection, events.ASSET_REGISTERED, subject=row.id, ports=ports)
-        if row.request is not None:
+        if model is not None:
+            received.publish(connection, ports, model, row)
+        if state == State.QUEUED:
             connection.execute(
                 jobs.update().where(jobs.c.asset == row.id).values(traceparent=traceparent() or jobs.c.traceparent)
             )
             outbox.append(connection, events.JOB_READY, subject=row.id, ports=ports)
     repair_with(ports, row.id, row.organisation)
     return row
+
+
+def _acknowledged_state(row: Asset) -> State:
+    if row.request is None:
+        return State.REGISTERED
+    return State.TRANSLATED if row.origin_contracts else State.QUEUED
 
 
 def queue_registration(connection: sa.Connection, ports: Ports, row: Asset) -> None:

@@ -144,6 +144,7 @@ def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> 
         "document": document,
         "title": formats.label(document, document.lineage),
         "signer": sections.signer(document),
+        "origin": sections.origin(document),
         "facts": sections.described(document),
         "data_report": (_reader_messages(call, status) or data_report(document).text).splitlines(),
         "scored_on": data_report(document).scored_on(),

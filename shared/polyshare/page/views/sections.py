@@ -88,6 +88,15 @@ def generations(family: Sequence[Relative], address: str) -> list[list[Relative]
     return [one for one in reversed(found) if one]
 
 
+def origin(document: AssetDocument) -> list[tuple[str, str]]:
+    """What the origin of a delivered asset proves."""
+    if not document.delivered:
+        return []
+    from polyshare.verify.delivery import origin_facts  # late: few assets need the whole verifier
+
+    return origin_facts(document)
+
+
 def signer(document: AssetDocument) -> str | None:
     """The fingerprint of the registrant's SSH key, if it signed the asset."""
     try:

@@ -77,7 +77,7 @@ def serve(
     """Serve a model's predictions over HTTP.
 
     The server verifies each version, switches when the alias moves, and stops using a version that is revoked.
-    MODEL can also be a folder from `polyshare fetch --onnx`, which needs no registry.
+    MODEL can also be a folder from `polyshare fetch --onnx` or a delivery, which need no registry.
 
     If POLYSHARE_SERVE_TOKEN is set, callers must send it as a bearer token. Another --host than loopback needs it.
     """

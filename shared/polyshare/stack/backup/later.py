@@ -22,6 +22,7 @@ from polyshare.catalogue.migrate import upgrade
 from polyshare.catalogue.tables import deliveries
 from polyshare.context import Ports
 from polyshare.errors import Conflict, Invalid, Mismatch
+from polyshare.operations.deliveries import origins
 from polyshare.operations.governance.people import copy_decisions
 from polyshare.operations.recovery import withdrawals
 from polyshare.stack.backup.folder import Backup, copy_damage, locked
@@ -63,6 +64,7 @@ def repeat_withdrawals(later: Layout, ports: Ports) -> list[str]:
         with ports.catalogue.reading() as before:
             found = list(withdrawals.of_assets(before, after))
         copy_decisions(after, ports)
+        origins.copy_from(after, ports)
     with ports.catalogue.transaction() as connection:
         connection.execute(deliveries.delete().where(deliveries.c.asset.not_in(withdrawals.REGISTERED)))
     for withdrawal in found:

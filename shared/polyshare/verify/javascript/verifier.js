@@ -24,6 +24,9 @@ const MAX_VERSIONS = 100
 const FAILED = 2 // a job's outcome
 const SOURCES = 'sources not revoked'
 const DECLARED = ' (declared at import, not proven)'
+const ORIGIN_CONTRACT = 'polyshare_origin_contract'
+const ORIGIN_TRUST = 'polyshare_origin_trust'
+const ORIGIN_FIELDS = ['polyshare_origin_name', ORIGIN_CONTRACT, ORIGIN_TRUST, 'polyshare_origin_row_values']
 const LATEST_TIME = 1e11 // Unix seconds
 const DEEPEST = 8 // nested lists in RLP
 
@@ -36,7 +39,8 @@ class Open extends Error {}
  *
  * `document` and `trust` are the parsed JSON of polyshare.json and of `polyshare trust show --json`. `files` has the size
  * and the SHA-256 (hexadecimal) of each file, by its path. `listing` is the text of polyshare.files.gz, if there is one.
- * `partial` accepts missing files. `allowRevoked` accepts revoked sources, but no revoked asset.
+ * `partial` accepts missing files. `allowRevoked` accepts revoked sources, but no revoked asset. If `files` is null, only
+ * the document is checked.
  */
 export function verify(given, trust, files, listing = null, { partial = false, allowRevoked = false } = {}) {
   const document = listing === null ? given : withListing(given, listing)
@@ -66,7 +70,7 @@ export function verify(given, trust, files, listing = null, { partial = false, a
   }
   let block = null
   let ancestors = []
-  step('files', () => checkFiles(document, files, partial))
+  if (files !== null) step('files', () => checkFiles(document, files, partial))
   let record = null
   if (step('record', () => checkRecord(document, (record = decodeRecord(document.kind, bytes(document.record)))))) {
     step('content', () => checkContent(document))
@@ -87,6 +91,7 @@ export function verify(given, trust, files, listing = null, { partial = false, a
         aside('reproduced', () => checkAttestations(document, trust.signers ?? {}, state))
         const isForged = checks.some(({ name }) => name === 'alias')
         if (document.alias && !isForged) aside('alias', () => checkAlias(document.alias.move, trust, state, block.time))
+        if (ORIGIN_CONTRACT in sealedValues(document)) checks.push(...guarded('origin', () => checkOrigin(document)))
       }
     }
   }
@@ -95,17 +100,46 @@ export function verify(given, trust, files, listing = null, { partial = false, a
   const verdict = verdictOf(checks)
   const isRefuted = (name) => checks.some((check) => check.name === name && check.outcome === 'refuted')
   const limits = [
-    verdict === 'verified' && totalOf(document) !== Object.keys(files).length && "only some of the asset's files",
+    verdict === 'verified' && files !== null && totalOf(document) !== Object.keys(files).length && "only some of the asset's files",
     ancestors.some((one) => one.isRevoked) && 'a source is revoked, which you allowed',
     isRefuted('reproduced') && 'a repetition contradicts it',
   ].filter(Boolean)
+  return { ...conclusionOf(checks, limits), subject: subjectOf(document, claims), claims, checks, vouched: block && block.by, time }
+}
+
+/**
+ * Like `verify`, for a delivery. `delivery` is the parsed JSON of polyshare-delivery.json. `files` has all other files, by
+ * their paths in the delivery. `listings` has the text of polyshare.files.gz, by the name of a folder that has one.
+ */
+export function verifyDelivery(delivery, trust, files, listings = {}, { allowRevoked = false } = {}) {
+  if (delivery?.schema !== 'polyshare/delivery/1') throw new Error('this is not a polyshare-delivery.json')
+  const { chain, delivered, recalls } = delivery
+  if (ledgerName(chain) !== ledgerName(trust)) throw new Error(`the delivery is from another ledger than the trust root: ${ledgerName(chain)}`)
+  if (!delivered && !recalls.length) throw new Error('the delivery has neither a model nor a recall')
+  const report = delivered
+    ? checkDelivered(delivered, trust, files, listings, allowRevoked)
+    : { subject: null, claims: [], checks: [], vouched: null, time: null }
+  const others = delivered ? Object.keys(files).filter((path) => !/^(model|onnx)\//.test(path)) : []
+  const added = recalls.flatMap((recall) => guarded('recall', () => [checkRecall(recall, delivered, trust)]))
+  if (others.length) added.push(checkOf('files', 'refuted', `not files of the delivery: ${others.slice(0, 5).join(', ')}`))
+  const checks = [...report.checks, ...added]
+  const isSourceRevoked = checks.some(({ name, outcome }) => name === SOURCES && outcome !== 'proven')
+  const limits = isSourceRevoked ? ['a source is revoked, which you allowed'] : []
+  const subject = report.subject ? `delivery of the ${report.subject}` : 'delivery without a model'
+  return { ...report, ...conclusionOf(checks, limits), subject, claims: [...report.claims, ...added], checks }
+}
+
+/** `limits` are those of the verdict "verified". */
+function conclusionOf(checks, limits) {
+  const verdict = verdictOf(checks)
+  const isRevoked = checks.some((check) => check.name === 'revocation' && check.outcome === 'refuted')
   const [exitCode, summary] = {
     verified: [0, limits.length ? `VERIFIED: ${limits.join('; ')}` : 'VERIFIED'],
-    revoked: [1, isRefuted('revocation') ? 'REVOKED' : 'SOURCE REVOKED'],
+    revoked: [1, isRevoked ? 'REVOKED' : 'SOURCE REVOKED'],
     mismatch: [1, 'NOT VERIFIED: a claim is refuted'],
     undecided: [2, 'NOT VERIFIED: a claim could not be checked'],
   }[verdict]
-  return { verdict, summary, subject: subjectOf(document, claims), claims, checks, vouched: block && block.by, time, exitCode }
+  return { verdict, summary, exitCode }
 }
 
 /** Like JSON.parse, but refuses an object with a key twice: another reader could use the value that was not checked. */
@@ -179,7 +213,7 @@ function claimsOf(document, checks, time, ancestors) {
     claims.push(claim('training', result, 'the platform ran it'))
   } else if (document.kind === 'imported_model') {
     claims.push({ name: 'training', outcome: 'open', detail: 'imported: the platform did not train it', needed: false })
-  } else if (document.kind === 'translation') {
+  } else if (document.kind === 'translation' && !detail('origin')) { // else the origin has compared it, and claims that itself
     const measured = sealedValues(document.result)
     const verdict = agreement(measured)
     const caveat = measured.preprocessing === 'prepared' ? '; it takes prepared values, not raw data' : ''
@@ -188,7 +222,7 @@ function claimsOf(document, checks, time, ancestors) {
     const found = claim('agreement', result, 'agreement' in measured ? compared + answers : 'unknown')
     claims.push(verdict === 'agrees' ? found : unproven(found))
   } else if (document.kind === 'evaluation') {
-    claims.push(claim('scores', result, scores(document)))
+    claims.push(claim('scores', result, scores(sealedValues(document.result), sealedValues(document).trained_on)))
   }
   const sandbox = document.result?.run?.predicate?.buildDefinition?.internalParameters?.sandbox
   if (sandbox?.name === 'a process without namespaces' && Array.isArray(sandbox.gaps)) {
@@ -196,7 +230,8 @@ function claimsOf(document, checks, time, ancestors) {
   }
   if (detail('signature')) claims.push(claim('signed', ['record', 'signature'], detail('signature')))
   const since = [SOURCES, 'newest', 'reproduced', 'alias', 'alias signed'].flatMap((name) => checks.filter((check) => check.name === name))
-  return [...claims, claim('not revoked', ['block', 'ledger', 'revocation'], `as of ${time}`), ...since]
+  const ofOrigin = checks.filter(({ name }) => name.startsWith('origin'))
+  return [...claims, claim('not revoked', ['block', 'ledger', 'revocation'], `as of ${time}`), ...since, ...ofOrigin]
 }
 
 /** The former address and registration time of an asset from format 1. See polyshare.verify.migrated. */
@@ -205,13 +240,15 @@ function migration(document) {
   return address === undefined ? null : `from ${address}, registered ${time}, according to the registry`
 }
 
-function scores(document) {
-  const measured = sealedValues(document.result)
-  if ('scorer_hash' in measured) return programScores(measured, sealedValues(document).trained_on)
-  const found = METRICS.filter((metric) => typeof measured[`metric_${metric}`] === 'number')
-  const listed = found.map((metric) => `${metric} ${measured[`metric_${metric}`].toFixed(4)}`).join(', ')
-  const detail = `${listed} on ${measured.rows} rows; the platform measured them`
-  const overlap = measured.seen_rows ? `${measured.seen_rows} of the rows` : sealedValues(document).trained_on
+function listMetrics(measured, prefix) {
+  const found = METRICS.filter((metric) => typeof measured[prefix + metric] === 'number')
+  return found.map((metric) => `${metric} ${measured[prefix + metric].toFixed(4)}`).join(', ')
+}
+
+function scores(measured, trainedOn) {
+  if ('scorer_hash' in measured) return programScores(measured, trainedOn)
+  const detail = `${listMetrics(measured, 'metric_')} on ${measured.rows} rows; the platform measured them`
+  const overlap = measured.seen_rows ? `${measured.seen_rows} of the rows` : trainedOn
   return overlap ? `${detail}; the model was trained on ${overlap}` : detail
 }
 
@@ -237,6 +274,140 @@ function sealedValues(holder) {
   } catch {
     return {}
   }
+}
+
+// --- deliveries: see polyshare.verify.delivery ----------------------------------------------------------------------
+
+const checkOf = (name, outcome, detail, needed = true) => ({ name, outcome, detail, needed, isRevocation: false })
+const ledgerName = ({ chain_id: chain, registry }) => `${chain}:${registry.toLowerCase()}`
+const describe = (record) => `${record.kind.replace('imported_', '')} ${uuidOf(record)}`
+const stateOf = (proof, trust) => provenState(proof, checkBlock(proof, trust).header)
+
+/** The checks that `run` returns, or else its failure. */
+function guarded(name, run) {
+  try {
+    return run()
+  } catch (error) {
+    return [checkOf(name, error instanceof Open ? 'open' : 'refuted', error.message)]
+  }
+}
+
+/** If `files` is null, only the documents count. */
+function checkDelivered(delivered, trust, files, listings, allowRevoked) {
+  const inFolder = (document, folder) => {
+    const inside = Object.entries(files ?? {}).filter(([path]) => path.startsWith(`${folder}/`))
+    const own = files && Object.fromEntries(inside.map(([path, file]) => [path.slice(folder.length + 1), file]))
+    return verify(document, trust, own, listings[folder] ?? null, { allowRevoked })
+  }
+  const model = inFolder(delivered.model, 'model')
+  const translation = inFolder(delivered.translation, 'onnx')
+  const isKnown = (claim) => model.claims.some((one) => ['name', 'outcome', 'detail'].every((part) => one[part] === claim[part]))
+  const isNews = (claim) => ['identity', 'agreement'].includes(claim.name) || (claim.outcome !== 'proven' && !isKnown(claim))
+  const ofTranslation = translation.claims.filter(isNews).map((claim) => ({ ...claim, name: `ONNX ${claim.name}` }))
+  const time = model.time && translation.time && [model.time, translation.time].sort()[0]
+  const parts = time ? checkParts(delivered, trust) : [] // they refer to the two assets
+  const checks = [...model.checks, ...translation.checks, ...parts]
+  return { subject: model.subject, claims: [...model.claims, ...ofTranslation, ...parts], checks, vouched: model.vouched, time }
+}
+
+function checkParts(delivered, trust) {
+  const { model, translation, move, scores: evaluations = [], licences = [] } = delivered
+  return [
+    ...guarded('document', () => checkPair(model, translation)),
+    ...(licences.length ? guarded('licences', () => [checkLicences(licences, translation, trust)]) : []),
+    ...evaluations.flatMap((one) => guarded('scores', () => [checkScores(one, translation, trust)])),
+    ...(move ? guarded('alias', () => checkProvenMove(move, model, trust)) : []),
+  ]
+}
+
+function checkPair(model, translation) {
+  demand(['model', 'imported_model'].includes(model.kind) && translation.kind === 'translation', 'a delivery has a model and a translation')
+  const [parent] = decodeRecord('translation', bytes(translation.record)).parents
+  demand(equal(parent, bytes(model.address, 20)), 'the translation was made from another model')
+  for (const document of [model, translation]) {
+    const content = contentOf(document)
+    demand(content?.files.length && (content.total ?? null) === null, `the document of ${document.id} doesn't list all its files`)
+  }
+  return []
+}
+
+/** An asset's contract, and then those of its ancestors. */
+function familyOf(address, trust, proven) {
+  const state = proven.asset(bytes(address, 20))
+  const record = recordOf(state.code, trust)
+  demand(equal(addressOf(record, trust), bytes(address, 20)), `${address} is not an asset of the registry that you trust`)
+  return [{ at: address.toLowerCase(), state, record }, ...ancestorsOf({ lineage: [] }, record, trust, proven)]
+}
+
+function checkLicences(licences, translation, trust) {
+  const family = familyOf(translation.address, trust, stateOf(translation.proof, trust))
+  const stated = licences.map(({ address, field }) => {
+    const record = family.find(({ at }) => at === address.toLowerCase())?.record
+    demand(record && ['licence', 'license'].includes(field.name) && isField(field, record.metadataRoot), `${address} is no source with this licence`)
+    return `${field.value} for the ${describe(record)}`
+  })
+  return checkOf('licences', 'proven', stated.join('; '))
+}
+
+function checkScores({ address, fields, result, measured: ofResult, proof }, translation, trust) {
+  const [evaluation, ...inputs] = familyOf(address, trust, stateOf(proof, trust))
+  const { parents, metadataRoot } = evaluation.record
+  const stated = disclosed(fields, metadataRoot)
+  const isOfTranslation = parents.length > 1 && equal(parents[0], bytes(translation.address, 20))
+  demand(stated.kind === 'evaluation' && isOfTranslation, `${address} is no evaluation of this translation`)
+  const [content, metadata, run] = [result.commitment, result.metadata_root, result.provenance].map((one) => bytes(one, 32))
+  demand(equal(resultDigest(1, content, metadata, run), evaluation.state.result), `the result of ${address} does not match the ledger`)
+  const measured = disclosed(ofResult, metadata)
+  const dataset = inputs.find(({ at }) => at === `0x${hex(parents[1])}`)
+  const unseen = listMetrics(measured, 'unseen_')
+  const detail = `on the ${describe(dataset.record)}: ${scores(measured, stated.trained_on)}${unseen && `; on the other rows: ${unseen}`}`
+  const isRevoked = [evaluation, dataset].some(({ state }) => state.revocation.some(Boolean))
+  return isRevoked ? checkOf('scores', 'open', `revoked: ${detail}`, false) : checkOf('scores', 'proven', detail)
+}
+
+function disclosed(fields, metadataRoot) {
+  for (const field of fields) demand(isField(field, metadataRoot), `the evaluation has another value of ${field.name}`)
+  return Object.fromEntries(fields.map(({ name, value }) => [name, value]))
+}
+
+/** Unlike in a fetched folder, a move that is not on the ledger is forged: the origin waits for it. */
+function checkProvenMove({ move, proof }, model, trust) {
+  const signed = []
+  checkMove({ ...model, alias: { move } }, trust.signers ?? {}, (...check) => signed.push(checkOf(...check)))
+  const block = checkBlock(proof, trust)
+  const [outcome, detail] = checkAlias(move, trust, provenState(proof, block.header), block.time)
+  demand(outcome !== 'open', detail)
+  return [...signed, checkOf('alias', outcome, detail, false)]
+}
+
+/** A recall of another version is no objection to the delivered one. */
+function checkRecall({ address, revoked: stated, proof }, delivered, trust) {
+  const revoked = familyOf(address, trust, stateOf(proof, trust)).filter(({ state }) => state?.revocation.some(Boolean))
+  demand(revoked.length, `the proof of the recall of ${address} shows no revocation`)
+  const reason = ({ state }) => (stated && equal(revocationDigest(stated), state.revocation) ? `: ${stated.reason}` : '')
+  const detail = revoked.map((one) => `the ${describe(one.record)} is revoked${reason(one)}`).join('; ')
+  const isOwn = !delivered || delivered.translation.lineage.some((one) => revoked.some(({ at }) => at === one.address.toLowerCase()))
+  if (!isOwn) return checkOf('recall', 'proven', `of an earlier delivery: ${detail}`)
+  return { ...checkOf('revocation', 'refuted', detail), isRevocation: true }
+}
+
+/** The origin's claims about an imported asset, under the trust root that the asset's own record commits to. */
+function checkOrigin(document) {
+  const { [ORIGIN_CONTRACT]: contract, [ORIGIN_TRUST]: pinned } = sealedValues(document)
+  const { delivered } = document
+  if (!delivered) return [checkOf('origin', 'open', `it was delivered as ${contract}, but this document lacks the origin's proofs`, false)]
+  const trust = JSON.parse(pinned)
+  const original = document.kind === 'translation' ? delivered.translation : delivered.model
+  const isSame = original.address.toLowerCase() === contract && contentOf(original).root === contentOf(document).root
+  demand(isSame, "the origin's proofs are of another asset")
+  const { claims, checks, vouched, time } = checkDelivered(delivered, trust, null, {}, false)
+  const problem = checks.find(({ needed, outcome }) => needed && outcome !== 'proven')
+  demand(!problem, `the origin's proofs don't verify it: ${problem?.detail}`)
+  const { organisation, name, version, id } = delivered.model
+  const files = `the same files as ${name ? `${organisation}/${name}@${version}` : id} on the ledger ${ledgerName(trust)}`
+  const detail = `${files}, as of ${time}; vouched for by ${vouched}, whom an admin of ${document.organisation} has pinned`
+  const ofOrigin = claims.filter((claim) => !['identity', 'ONNX identity'].includes(claim.name))
+  return [checkOf('origin', 'proven', detail), ...ofOrigin.map((claim) => checkOf(`origin: ${claim.name}`, claim.outcome, claim.detail, false))]
 }
 
 // --- the document -------------------------------------------------------------------------------------------------
@@ -348,7 +519,7 @@ function checkSignature(document, signers) {
   const { kind, organisation, name, content, request } = document
   if (typeof sealedSignature(document) !== 'string' || !(content || request)) throw new Open('no registrant signed it')
   const added = ['kind', 'organisation', 'registrant', 'name', 'version', 'files', 'bytes', 'signature']
-  added.push(...({ model: ['environment'], imported_model: ['trained_by_platform'] }[kind] ?? []))
+  added.push(...({ model: ['environment'], imported_model: ['trained_by_platform', ...ORIGIN_FIELDS] }[kind] ?? []))
   const metadata = Object.fromEntries(Object.entries(values).filter(([field]) => !added.includes(field)))
   const root = request ? trainingRoot(request.request) : content.root
   const key = signerOf(values.signature, utf8(canonical({ kind, organisation, name, metadata, content: root })))
@@ -701,8 +872,10 @@ function nameOf(relative, record) {
   const fields = (relative.named ?? []).filter((field) => isField(field, record.metadataRoot))
   const { organisation, name, version } = Object.fromEntries(fields.map((field) => [field.name, field.value]))
   if (organisation && name && version) return `${organisation}/${name}@${version}`
-  return hex(record.id).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
+  return uuidOf(record)
 }
+
+const uuidOf = (record) => hex(record.id).replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
 
 /** Returns the names of the ancestors that a chain of jobs leads to. */
 function checkLineage(document, own, ancestors) {

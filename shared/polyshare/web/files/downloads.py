@@ -6,7 +6,7 @@ import asyncio
 import re
 import time
 from collections.abc import Callable, Iterator, Mapping
-from typing import Annotated
+from typing import Annotated, TypeVar
 from urllib.parse import quote
 
 from polyshare.api import AssetDocument
@@ -19,6 +19,7 @@ from polyshare.web.threads import in_thread
 
 _BYTES = "application/octet-stream"
 _POLL_SECONDS = 0.5
+_T = TypeVar("_T")
 
 
 class FileQuery(Query, frozen=True):
@@ -51,17 +52,22 @@ def archive_name(found: AssetDocument) -> str:
 async def proven(
     call: Call[None, ArchiveQuery], ref: Callable[[], str], name_of: Callable[[AssetDocument], str] = archive_name
 ) -> Answer:
-    """An asset's archive. Waits a little, because a script downloads an asset before the ledger has it."""
+    """An asset's archive."""
+    found, size, pieces = await when_on_ledger(call, lambda: proven_archive(call.ports, call.caller, ref()))
+    return Answer(200, Content(pieces, size, "application/x-tar", attachment(f"{name_of(found)}.tar")))
+
+
+async def when_on_ledger(call: Call[None, ArchiveQuery], work: Callable[[], _T]) -> _T:
+    """Repeat `work` for a little while, because a script downloads an asset before the ledger has it."""
     end = time.monotonic() + call.query.wait
     while True:
         try:
-            found, size, pieces = await in_thread(lambda: proven_archive(call.ports, call.caller, ref()))
-            break
+            done: _T = await in_thread(work)
+            return done
         except Unavailable:
             if time.monotonic() >= end or call.ports.ending():
                 raise
         await asyncio.sleep(_POLL_SECONDS)
-    return Answer(200, Content(pieces, size, "application/x-tar", attachment(f"{name_of(found)}.tar")))
 
 
 def attachment(name: str) -> dict[str, str]:

@@ -25,6 +25,10 @@ FILE_FIELDS: Mapping[type[api.Request], Mapping[str, str]] = {  # with their des
     api.RegisterDataset: {"file": _FILE, "archive": _ARCHIVE},
     api.RegisterImportedModel: {"file": _FILE, "archive": _ARCHIVE},
     api.RegisterModel: {"source": _FILE, "archive": _ARCHIVE, "wheels": _WHEELS},
+    api.ImportDelivery: {
+        "file": "Each file's name is its path in the delivery.",
+        "archive": "The delivery's folder as a .tar or .tar.gz archive.",
+    },
     api.Translate: {"example": "Typical inputs of the model, as files.", "wheels": _WHEELS},
 }
 
@@ -42,30 +46,30 @@ class FormFiles:
         self.files: list[api.File] = []
 
     def add_file(self, part: FormPart) -> None:
-        self._add(_path_of(part), part.content)
+        self.add(path_of(part), part.content)
 
     def add_archive(self, part: FormPart) -> None:
         for path, content in self._unpack(part):
-            self._add(path, content)
+            self.add(path, content)
 
     def add_wheels(self, part: FormPart) -> None:
         """A wheel, or an archive of wheels."""
-        sent = _path_of(part)
+        sent = path_of(part)
         found = self._unpack(part) if archives.is_archive(sent) else [(sent, part.content)]
         for path, content in found:
             name = path.rpartition("/")[2]
             wheels.name_and_version(name)  # refuses a wrong file before it is stored
-            self._add(name, content)
+            self.add(name, content)
 
     def _unpack(self, part: FormPart) -> Iterator[tuple[str, Iterator[bytes]]]:
-        name = _path_of(part)
+        name = path_of(part)
         if self._has_archive:  # each would have the limits anew
             raise Invalid(f"the field {part.name} has a second archive, {name}: put all files into one")
         self._has_archive = True
         limits = archives.Limits(files=MOST_PARTS, size=LARGEST_STREAM)
         return archives.files_in(name, part.content, limits, Selection().takes)
 
-    def _add(self, path: str, content: Iterator[bytes]) -> None:
+    def add(self, path: str, content: Iterator[bytes]) -> None:
         if self.staging is None:
             call = self._call
             staging = Staging(call.ports, call.caller, self._kind, self._organisation(), announced=call.length)
@@ -75,7 +79,7 @@ class FormFiles:
         self.files.append(self.staging.add(path, content))
 
 
-def _path_of(part: FormPart) -> str:
+def path_of(part: FormPart) -> str:
     if part.filename is None:
         raise Invalid(f"the field {part.name} has text instead of a file: with curl, write {part.name}=@PATH")
     if part.filename in ("", "-"):

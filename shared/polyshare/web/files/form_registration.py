@@ -50,7 +50,7 @@ def register_request(call: Call[_Body | None], kind: Kind, register: RegisterFor
     assert call.stream is not None
     body_type, list_name = _FORMS[kind]
     fields = FormFields(body_type)
-    organisation = partial(_organisation, call, fields)
+    organisation = partial(organisation_in, call, fields)
     with ExitStack() as stack:
         content = FormFiles(call, stack, kind, organisation)
         wheels = FormFiles(call, stack, Kind.DATASET, organisation)
@@ -73,7 +73,7 @@ def register_request(call: Call[_Body | None], kind: Kind, register: RegisterFor
         return registration(answer)
 
 
-def _organisation(call: Call, fields: FormFields) -> str:
+def organisation_in(call: Call, fields: FormFields) -> str:
     """The organisation that stores the files. Also refuses a wrong name, before the files are sent."""
     for name in fields.texts.get("name", ()):
         check_name(name.rpartition("/")[2])

@@ -15,7 +15,7 @@ from polyshare.catalogue.assets import get_asset
 from polyshare.catalogue.tables import assets, files
 from polyshare.errors import Conflict, Mismatch
 from polyshare.operations import journal
-from polyshare.operations.journal.changes import KINDS, AliasMoved, read_change
+from polyshare.operations.journal.changes import KINDS, AliasMoved, DeliveryMade, OriginProven, read_change
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.ports import Bucket
 
@@ -44,6 +44,9 @@ STORED = [  # as releases wrote them, apart from `schema` and `at`
     {"change": "erase", "time": 7.5, "with_reports": True},
     {"change": "withhold", "visibility": "private", "partners": ["other"], "reason": "it contains rows"},
     {"change": "reveal", "kinds": ["rows", "extremes"]},
+    {"change": "deliver"},
+    {"change": "deliver", "contents": "01", "proofs": [{"nodes": []}]},
+    {"change": "origin proofs", "proofs": {"proven_at": 7, "delivered": {}}},
     {"change": "result", "outcome": 2, "reason": "failed", "salt": "00", "content_root": "01", "metadata": {}}
     | {"run": {}, "provenance": "02", "files": []},
 ]
@@ -109,6 +112,10 @@ def make_every_change(world):
     with world.catalogue.transaction() as connection:  # as an earlier release did: `sweep` adds the move's record
         move = AliasMoved(at=world.clock.time, alias="old", removed=False, by="alice")
         journal.record(connection, world.ports, get_asset(connection, other.id), move)
+    with world.catalogue.transaction() as connection:  # tests/unit/deliveries makes these with two registries
+        proven = OriginProven(at=world.clock.time, proofs={"proven_at": 7, "delivered": {}})
+        for change in (DeliveryMade(at=world.clock.time, contents="01", proofs=[]), proven):
+            journal.record(connection, world.ports, get_asset(connection, translation), change)
     (blob,) = world.rows(sa.select(files.c.key).where(files.c.asset == other.id))
     world.store.delete(Bucket.BLOBS, [blob.key])
     donor = world.dataset({"a": b"1"}, name="donor")

@@ -1,0 +1,23 @@
+"""Prints the answer to the import of a delivery."""
+
+from __future__ import annotations
+
+from polyshare.api import Imported
+from polyshare.cli.output import echo, fields, following, style, warn, when
+from polyshare.domain.assets import reference_of
+
+
+def print_imported(imported: Imported) -> None:
+    for recalled in imported.recalled:
+        echo(f"{style('revoked', fg='red', bold=True)} {recalled}, because its origin has recalled it")
+    if imported.recalled_unlisted:
+        echo(f"{style('revoked', fg='red', bold=True)} {imported.recalled_unlisted:,} imports that you can't read")
+    if imported.recalled or imported.recalled_unlisted:
+        warn("servers refuse the recalled versions; point each alias at a good version")
+    if imported.model is None:
+        return
+    name = reference_of(imported.model)
+    echo(f"{style('imported', fg='green', bold=True)} {name}, which is {imported.origin} at its origin")
+    proven = imported.proven_at and f"not recalled there as of {when(imported.proven_at)}"
+    fields([("id", imported.model.id), ("translation", imported.translation), ("proof", proven)])
+    following(f"polyshare alias set {name} production" if imported.model.name else f"polyshare show {name}")

@@ -1,0 +1,126 @@
+"""Import a delivery. The registry verifies its document first, and all files are checked before one is uploaded."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from polyshare import api
+from polyshare.client.connection import Connection
+from polyshare.client.files import upload
+from polyshare.client.registration import next_metadata
+from polyshare.client.registration.request import Details, declared_files, signed, split_name
+from polyshare.disk.folder import LocalSource, hash_found, pack
+from polyshare.disk.progress import Progress
+from polyshare.domain.delivery import DELIVERY, MODEL_FOLDER, ONNX_FOLDER
+from polyshare.domain.listing import ListedFile
+from polyshare.domain.manifest import LIST
+from polyshare.domain.selection import few
+from polyshare.errors import Conflict, Invalid, Mismatch, PolyshareError
+from polyshare.toolkit.onnx_operators import Refused, check_translation
+from polyshare.verify.delivery_files import (
+    check_same_files,
+    documents_of,
+    inherited_metadata,
+    read_delivery,
+    why_other_entries,
+)
+from polyshare.verify.document import files_of, listed_files, manifest_of
+from polyshare.verify.local_files import files_below
+
+_PATH = "/delivery"
+
+
+def is_meant_as_delivery(path: Path) -> bool:
+    """Also if it lacks its document. Registered as a plain folder, it would lose its translation and its recalls."""
+    if path.name == DELIVERY or (path / DELIVERY).exists():
+        return True
+    return (path / MODEL_FOLDER).is_dir() and (path / ONNX_FOLDER / "certificate.json").is_file()
+
+
+def import_delivery(
+    connection: Connection, path: Path, details: Details, progress: Progress, *, allow_revoked: bool
+) -> api.Imported:
+    """See `Client.import_delivery`."""
+    has_only_document = path.name == DELIVERY and path.is_file()
+    folder = path.parent if has_only_document else path
+    delivery = read_delivery(folder)
+    organisation, name = split_name(connection, details.name, details.organisation)
+    request = api.ImportDelivery(
+        organisation=organisation,
+        name=name,
+        delivery=delivery,
+        visibility=details.visibility,
+        allow_revoked=allow_revoked,
+    )
+
+    def state() -> api.Imported:
+        return connection.endpoint.call("POST", "register_model", _PATH, api.Imported, request)
+
+    found = state()
+    delivered = delivery.delivered
+    is_recalled = found.model is None and not found.missing
+    if delivered is None or is_recalled or (has_only_document and not found.missing):
+        return found
+    if problem := why_other_entries(folder):
+        raise Mismatch(f"nothing was imported, because the folder has files that are {problem}")
+    sources = {name: _checked(folder, name, document, progress) for name, document in documents_of(delivered).items()}
+    _check_operators(sources[ONNX_FOLDER])
+    if not found.missing:
+        return found
+
+    metadata = inherited_metadata(delivered.model, details.metadata)
+    of_model = sources[MODEL_FOLDER]
+    name = name or delivered.model.name
+    metadata = signed(
+        "imported_model", organisation, name, metadata, lambda: next_metadata.root(of_model), details.sign
+    )
+    sources[MODEL_FOLDER] = pack(of_model)
+    for missing in found.missing:
+        with_files = replace(request, metadata=metadata, folder=missing, files=declared_files(sources[missing]))
+        upload.register(connection.endpoint, "register_model", _PATH, with_files, sources[missing], progress)
+    return state()
+
+
+def model_of(imported: api.Imported) -> api.Registered:
+    """Raises Conflict if the delivery has brought only recalls."""
+    if imported.model is None:
+        raise Conflict(f"the delivery has only a recall, which now holds for {few(imported.recalled) or 'its imports'}")
+    return imported.model
+
+
+def _checked(delivery: Path, name: str, document: api.AssetDocument, progress: Progress) -> list[LocalSource]:
+    """Hash the files of one folder. Raises Mismatch unless they are those of its document."""
+    folder = delivery / name
+    try:
+        expected = listed_files(document, folder)
+        regular, special = files_below(folder)
+    except (OSError, PolyshareError) as error:
+        raise Mismatch(f"nothing was imported, because the delivery's folder {name} is damaged: {error}") from error
+    if manifest_of(files_of(document)).is_packed:
+        del regular[LIST]
+    present = [file for file in expected if file.path in regular]
+    others = [ListedFile(path, 0, "") for path in sorted({*regular, *special} - {file.path for file in present})]
+    check_same_files(expected, [*present, *others], name)  # this needs no file's content
+    sources = hash_found([(file.path, regular[file.path]) for file in expected], progress)
+    check_same_files(expected, [ListedFile.of(source.entry) for source in sources], name)
+    return sources
+
+
+def _check_operators(sources: list[LocalSource]) -> None:
+    for source in sources:
+        if not source.path.endswith(".onnx"):
+            continue
+        with open(source.file, "rb") as file:
+
+            def read(at: int, length: int) -> bytes:
+                file.seek(at)
+                return file.read(length)
+
+            try:
+                check_translation(read, source.size)
+            except Refused as error:
+                raise Invalid(
+                    f"nothing was imported, because {ONNX_FOLDER}/{source.path} is refused: {error}"
+                ) from error

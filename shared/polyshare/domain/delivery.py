@@ -1,0 +1,30 @@
+"""A delivery's folder, and the fields with which the record of an imported one names its origin."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+DELIVERY = "polyshare-delivery.json"  # the document, beside the two folders
+MODEL_FOLDER = "model"
+ONNX_FOLDER = "onnx"
+
+# Sealed fields of an imported model and of its translation. Only the registry sets them.
+ORIGIN_NAME = "polyshare_origin_name"  # the model's reference at its origin
+ORIGIN_CONTRACT = "polyshare_origin_contract"
+ORIGIN_TRUST = "polyshare_origin_trust"  # the origin's trust root as JSON, as an admin had pinned it
+ORIGIN_ROW_VALUES = "polyshare_origin_row_values"  # the origin's findings, as in domain.row_values
+FIELDS = (ORIGIN_NAME, ORIGIN_CONTRACT, ORIGIN_TRUST, ORIGIN_ROW_VALUES)
+LICENCES = "licence", "license"  # fields of a source that a delivery discloses
+
+
+class OriginContracts(TypedDict):
+    """The contracts whose revocation recalls an imported asset. They outlast its erasure, as copies of it do."""
+
+    ledger: str  # see `ledger_name`
+    own: str
+    sources: list[str]
+
+
+def ledger_name(chain_id: int, registry: str) -> str:
+    """Identifies a ledger, such as `1337:0x5fbd…`."""
+    return f"{chain_id}:{registry.lower()}"
