@@ -20,6 +20,7 @@ BENCHES = (
     "azure_store",
     "small_files",
     "updates",
+    "deliveries",
     "hub",
     "interfaces",
     "anchor",

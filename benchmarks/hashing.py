@@ -37,7 +37,7 @@ class Seconds(NamedTuple):
 
 
 def run() -> list[Row]:
-    return [*_compare("one file of 4 GiB", _make_large), *_compare(f"{SMALL:,} small files", _make_small)]
+    return [*_compare("one file of 4 GiB", make_large), *_compare(f"{SMALL:,} small files", _make_small)]
 
 
 def _compare(what: str, make: Callable[[Path], None]) -> list[Row]:
@@ -109,7 +109,7 @@ def _make_key(path: Path) -> None:
     path.with_suffix(".pub").write_bytes(key.public_key().public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo))
 
 
-def _make_large(folder: Path) -> None:
+def make_large(folder: Path) -> None:
     folder.mkdir()
     block = os.urandom(16 * 1024 * 1024)
     with (folder / "weights.bin").open("wb") as file:
