@@ -39,7 +39,7 @@ _MINI = ("mini", "-admin.ui=false")
 _SERVER = ("server", "-s3", "-master.peers=none", "-volume.minFreeSpace=0", "-volume.preStopSeconds=1")
 _INDEX = "filerldb2"  # the folder of the filer's LevelDB
 _MOST_VOLUMES = 100_000
-_MEMORY = "400MiB"  # soft memory limit of the Go runtime
+_MEMORY = "700MiB"  # soft limit of the Go runtime; with 400 MiB, collecting garbage took a fifth of a large upload
 
 
 def service(layout: Layout, keyring: Keyring, ports: Mapping[str, int], functions_url: str) -> Service:
