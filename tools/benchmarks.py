@@ -31,6 +31,7 @@ _SHOWN = (
     "translation",
     "run_tables",
     "standalone",
+    "images",
     "evaluate",
     "observer",
     "serve",

@@ -1,6 +1,7 @@
 """The tutorial of deliveries, with an origin whose records are on four validators."""
 
 import json
+from dataclasses import replace
 
 from harness.documentation.sites import follow_tutorial
 from harness.machines.machine import Machine, wait_until
@@ -9,7 +10,7 @@ from polyshare.ledger.record import trust_root_document
 
 def use_validators(lab, anchoring, writer_key):
     """Give the functions of an empty embedded registry the settings that they have on a cluster."""
-    root = trust_root_document(anchoring.root)
+    root = trust_root_document(replace(anchoring.trust_root, finality=anchoring.ledger().finality()))
     ledger = {"ledger_rpc": anchoring.network.urls, "ledger_key_file": str(writer_key), "trust_root": root}
     settings = json.loads(lab.layout.settings.read_text()) | ledger | {"ledger_public_rpc": ""}
     lab.layout.settings.write_text(json.dumps(settings))
