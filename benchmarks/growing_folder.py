@@ -24,7 +24,7 @@ from benchmarks.stack import stack
 from polyshare.bootstrap import open_store
 from polyshare.ports import Bucket
 from polyshare.settings import Settings
-from polyshare.stack.embedded.parts import holder
+from polyshare.stack.embedded.data_folder import holder
 
 SIZES, NEW_FILES, NIGHTS, _FILE_BYTES = (2_000, 20_000), 24, 3, 10_000
 _COMMAND = str(Path(sys.executable).with_name("polyshare"))

@@ -32,7 +32,7 @@ from benchmarks.stack import stack, train_digits
 from harness.clients.fleet import Line, devices, meter, watcher
 from harness.paths import CACHE
 from harness.servers.http_server import free_port
-from polyshare.stack.embedded.parts import holder
+from polyshare.stack.embedded.data_folder import holder
 
 SIZES, CLIENTS, _REAL, _WINDOW_SECONDS = (100, 1_000, 5_000), 200, 2, 25
 _STATUS_SECONDS = 25  # as the client waits; a stage wakes all clients, so they are in step

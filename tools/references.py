@@ -32,7 +32,7 @@ from polyshare.client.topics.translation import Translation
 from polyshare.operations.webhooks.delivery import RETRY_SECONDS
 from polyshare.operations.webhooks.subscriptions import MOST_WEBHOOKS, TEST_EVENT
 from polyshare.settings import Settings
-from polyshare.stack.embedded.parts import _CHOICES
+from polyshare.stack.embedded.choices import CHOICES
 from polyshare.telemetry import logs
 from polyshare.telemetry.metrics import COUNTERS, HISTOGRAMS, SERVER, STATE
 from polyshare.telemetry.prometheus import prometheus_name
@@ -299,7 +299,7 @@ def _settings() -> Iterator[str]:
     yield _table(
         ("variable", "default", "`up`", "meaning"),
         (
-            (f"`POLYSHARE_{one.name.upper()}`", defaults[one.name], "✓" * (one.name in _CHOICES), _escape(one.comment))
+            (f"`POLYSHARE_{one.name.upper()}`", defaults[one.name], "✓" * (one.name in CHOICES), _escape(one.comment))
             for one in Definition.of(Settings).fields()
             if one.name in defaults
         ),

@@ -23,7 +23,7 @@ from harness.paths import CACHE
 from polyshare import Client
 from polyshare.client import Profile
 from polyshare.ledger.embedded.node import NodeFolder
-from polyshare.stack.embedded.parts import holder
+from polyshare.stack.embedded.data_folder import holder
 from polyshare.stack.layout import Layout, read_json
 from polyshare.stack.listening import is_free
 from polyshare.stack.seaweedfs.weed import remove_sockets

@@ -19,12 +19,12 @@ from polyshare.cli.extension import extend
 COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
     "Start": {
         "up": ("cli.start.stack:up", "run a registry on this machine"),
-        "web": ("cli.start.access:web", "open the registry's page in a browser"),
-        "invite": ("cli.start.access:invite", "let somebody else use your registry"),
-        "join": ("cli.start.access:join", "accept an invitation"),
+        "web": ("cli.start.login:web", "open the registry's page in a browser"),
+        "invite": ("cli.start.invitations:invite", "let somebody else use your registry"),
+        "join": ("cli.start.invitations:join", "accept an invitation"),
         "down": ("cli.start.stack:down", "stop the registry on this machine"),
-        "login": ("cli.start.access:login", "log in to a registry on this or another machine"),
-        "token": ("cli.start.access:token", "print your token; manage machines' tokens and people's roles"),
+        "login": ("cli.start.login:login", "log in to a registry on this or another machine"),
+        "token": ("cli.start.tokens:token", "print your token; manage machines' tokens and people's roles"),
         "doctor": ("cli.start.doctor:doctor", "diagnose this machine and its registry"),
     },
     "Register": {
@@ -69,10 +69,10 @@ COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
             "check that the registry hides no records, and invents none",
         ),
         "trust": ("cli.use.trust:trust", "choose the ledger and the keys that verify trusts"),
-        "run": ("cli.use.hardware:run", "predict with a model on this machine"),
+        "run": ("cli.use.run:run", "predict with a model on this machine"),
         "serve": ("serving.commands.serve:serve", "serve a model's predictions over HTTP"),
         "conform": (
-            "cli.use.hardware:conform",
+            "cli.use.conform:conform",
             "check that an ONNX translation gives the same outputs on this hardware",
         ),
     },

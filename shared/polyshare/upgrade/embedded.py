@@ -17,7 +17,8 @@ from polyshare.ledger.record import trust_root, trust_root_document
 from polyshare.ledger.rpc import Rpc
 from polyshare.settings import Settings
 from polyshare.stack import listening
-from polyshare.stack.embedded.parts import Stack, hold
+from polyshare.stack.embedded.data_folder import hold
+from polyshare.stack.embedded.parts import Stack
 from polyshare.stack.formats import check_format, format_of, write_format
 from polyshare.stack.layout import Layout, read_json, write_json
 from polyshare.stack.processes import Service, Supervisor

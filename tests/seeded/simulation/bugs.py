@@ -33,7 +33,7 @@ from polyshare.ledger.record import Record, asset_address, trust_root
 from polyshare.operations import journal
 from polyshare.operations.governance import erasure
 from polyshare.operations.inbox import ingest
-from polyshare.operations.jobs import results
+from polyshare.operations.jobs import completion
 from polyshare.operations.journal.changes import Change
 from polyshare.operations.recovery import outdated
 from polyshare.operations.registration import anchor, register
@@ -216,7 +216,7 @@ def completion_accepted_twice(cluster: Cluster) -> AbstractContextManager[None]:
     def wrong(connection: sa.Connection, row: Any, body: CompleteJob, digest: bytes) -> bool:
         return False
 
-    return swapped({results._was_accepted: wrong})
+    return swapped({completion.was_accepted: wrong})
 
 
 class _UnverifiedInputs(FakeRunner):

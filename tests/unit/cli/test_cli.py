@@ -19,7 +19,7 @@ from polyshare.cli import _missing_extra, main, polyshare
 from polyshare.cli.find.follow import follow_asset
 from polyshare.cli.options import pairs
 from polyshare.cli.output import Output
-from polyshare.cli.start.access import _link_in
+from polyshare.cli.start.invitations import _link_in
 from polyshare.client import Client, Profile
 from polyshare.transport.connections import Connections
 

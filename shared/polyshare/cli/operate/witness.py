@@ -77,7 +77,7 @@ def new_log(out: Output, data: str | None) -> None:
     Every witness and every client then has to accept the new log, so that nobody misses that entries were lost.
     """
     from polyshare.ledger.embedded.node import NodeFolder
-    from polyshare.stack.embedded.parts import hold
+    from polyshare.stack.embedded.data_folder import hold
 
     layout = Layout.find(data)
     if not layout.trust_root.exists():

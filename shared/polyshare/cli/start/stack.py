@@ -102,7 +102,7 @@ def _outage_of_store(layout: Layout) -> str:
     from polyshare.bootstrap import open_store
     from polyshare.ports import Bucket
     from polyshare.settings import Settings
-    from polyshare.stack.embedded.parts import has_own_store
+    from polyshare.stack.embedded.choices import has_own_store
 
     if not has_own_store(layout):
         return ""

@@ -14,8 +14,9 @@ from polyshare.domain.assets import UNACKNOWLEDGED, Access, Kind, State, Visibil
 from polyshare.operations import journal
 from polyshare.operations.audit import REGISTRY
 from polyshare.operations.journal.changes import Unshared, VisibilitySet
-from polyshare.operations.readers import partners_of, read_grants, withhold
+from polyshare.operations.readers import partners_of, read_grants
 from polyshare.operations.rule import PARTNER, its_model, models, models_of, translates
+from polyshare.operations.withholding import withhold
 
 
 def translations_of(connection: sa.Connection, model: str) -> list[Asset]:

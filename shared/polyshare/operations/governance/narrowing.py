@@ -13,7 +13,8 @@ from polyshare.operations import journal
 from polyshare.operations.audit import REGISTRY, note
 from polyshare.operations.governance.following import pass_on
 from polyshare.operations.journal.changes import VisibilitySet
-from polyshare.operations.readers import default_visibility, withhold
+from polyshare.operations.readers import default_visibility
+from polyshare.operations.withholding import withhold
 
 
 def narrow_descendants(connection: sa.Connection, ports: Ports, source: Asset) -> list[Asset]:

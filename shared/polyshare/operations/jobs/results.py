@@ -16,7 +16,7 @@ from polyshare import events
 from polyshare.api import CompleteJob, File, KeepCheckpoints
 from polyshare.api.complete_job import WORK_UPLOAD_PREFIX
 from polyshare.catalogue import outbox
-from polyshare.catalogue.asset_transitions import fail_asset, move_asset
+from polyshare.catalogue.asset_transitions import move_asset
 from polyshare.catalogue.assets import Asset, JobResult, get_asset
 from polyshare.catalogue.files import WORK
 from polyshare.catalogue.jobs import STARTED, JobRow, JobState, find_job, get_job, move_job
@@ -37,32 +37,23 @@ from polyshare.operations import journal
 from polyshare.operations.documents import files_document
 from polyshare.operations.evaluations.admission import replace_after_evaluation
 from polyshare.operations.evaluations.pins import pin_before_change
-from polyshare.operations.inbox import fingerprints
-from polyshare.operations.inbox.acceptance import Repetition, accept_version, delete_if_merged, merge_repetition
-from polyshare.operations.inbox.earlier import inbox_caller
-from polyshare.operations.inbox.history import is_replaced
-from polyshare.operations.inbox.refusals import log_refusal, mark_refused
-from polyshare.operations.inbox.withdrawals import Withdrawn
 from polyshare.operations.jobs import checkpoints
+from polyshare.operations.jobs.completion import was_accepted
+from polyshare.operations.jobs.ingest_results import (
+    accept_failed_ingest,
+    accept_ingest,
+    finish_ingest,
+)
 from polyshare.operations.jobs.refutation import revoke_refuted, why_refuted
 from polyshare.operations.jobs.requests import authenticate, authorised, upload_of, uploads_of
 from polyshare.operations.jobs.stopping import stop_reason
 from polyshare.operations.journal.changes import JobEnded
-from polyshare.operations.readers import withhold
 from polyshare.operations.registration.declare import manifest_of
 from polyshare.operations.registration.ledger_results import queue_result
-from polyshare.operations.registration.register import acknowledge, freeze
 from polyshare.operations.uploads.blobs import Stored
-from polyshare.operations.uploads.checks import check_contents
-from polyshare.operations.uploads.damage import Blob, find_damaged, mark
 from polyshare.operations.uploads.lifecycle import collect, drop
-from polyshare.operations.uploads.reuse import stored_already
 from polyshare.operations.webhooks.queue import announce
-from polyshare.ports import Bucket
-
-
-class _Replaced(Exception):
-    """A later upload of the same folder was registered first."""
+from polyshare.operations.withholding import withhold
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,7 +89,7 @@ def complete(ports: Ports, job: str, token: str, body: CompleteJob) -> None:
         if body.outcome == "failed":
             _accept_failure(ports, row, asset, body, digest)
         elif row.action is Action.INGEST and body.outcome == "ingested":
-            _accept_ingest(ports, row, asset, body, digest)
+            accept_ingest(ports, row, asset, body, digest)
         elif body.outcome == COMPLETED_STATE.get(asset.kind):  # jobs report the name of the state
             _accept_result(ports, row, asset, body, digest)
         else:
@@ -142,15 +133,7 @@ def finish(ports: Ports, job: str) -> None:
     for upload in uploads_of(row):  # files of lost and failed attempts
         drop(ports, asset.organisation, upload)
     if row.action is Action.INGEST:
-        if asset.state == State.REGISTERING:
-            acknowledge(ports, asset)
-        if row.inbox is not None:
-            ports.store().delete(Bucket.BLOBS, [row.inbox.key])
-        if asset.state == State.FAILED:
-            ports.store().delete(Bucket.BLOBS, [fingerprints.key_of(asset.organisation, asset.id)])
-        with ports.catalogue.transaction() as connection:
-            move_job(connection, job, JobState.FAILED if asset.state == State.FAILED else JobState.DONE)
-            delete_if_merged(connection, asset)
+        finish_ingest(ports, row, asset)
         return
     with ports.catalogue.transaction() as connection:
         lock_job(connection, job)
@@ -219,85 +202,12 @@ def _accept_result(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, d
 def _accept_failure(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, digest: bytes) -> None:
     reason = body.reason.strip() or "the job gave no reason"
     if row.action is Action.INGEST:
-        with ports.catalogue.transaction() as connection:
-            if _record_completion(connection, row, body, digest):
-                _fail_ingest(connection, ports, asset, reason)
+        accept_failed_ingest(ports, row, asset, body, digest, reason)
         return
     reports, work = _collected(ports, row, asset, body.report), _collected_work(ports, row, asset, body)
     if not reports and not work and row.action is Action.TRAIN:  # its program did not run again after a lost attempt
         reports, work = checkpoints.newest(ports, asset.organisation, uploads_of(row))
     _accept(ports, row, asset, body, digest, _Ending([], reports, work, reason))
-
-
-def _accept_ingest(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, digest: bytes) -> None:
-    def accept(connection: sa.Connection) -> None:
-        assert row.inbox is not None
-        _record_completion(connection, row, body, digest)
-        if is_replaced(connection, asset.id):
-            raise _Replaced
-        accept_version(connection, ports, asset.id, row.inbox)
-
-    manifest = manifest_of(body.files)
-    reused = _reusable_blobs(ports, asset, manifest)
-    stored = collect(ports, asset.organisation, upload_of(row), manifest, reused)
-    contents = check_contents(ports, upload_of(row), stored, {item.entry.path for item in stored})
-    assert contents is not None
-    if row.inbox is None or (contents.files, contents.size) != (row.inbox.files, row.inbox.size):
-        raise Invalid("the ingested files differ from the listed ones")
-    try:
-        freeze(ports, asset.id, stored, contents, reused, accept)
-    except _Replaced:  # as the newest version, it would hide the later one
-        reason = "a later upload of this folder was registered first"
-        _accept_failure(ports, row, asset, msgspec.structs.replace(body, reason=reason), digest)
-    except Repetition as repetition:
-        with ports.catalogue.transaction() as connection:
-            if _record_completion(connection, row, body, digest):
-                merge_repetition(connection, ports, asset, repetition.version)
-    except Withdrawn as error:
-        with ports.catalogue.transaction() as connection:
-            if _record_completion(connection, row, body, digest):
-                mark_refused(connection, asset.id, ports.clock.now())
-                _fail_ingest(connection, ports, asset, error.message)
-        log_refusal(ports, f"{asset.organisation}/{asset.name}", error)
-
-
-def _record_completion(connection: sa.Connection, row: JobRow, body: CompleteJob, digest: bytes) -> bool:
-    """Returns False if a concurrent request has recorded it. Raises as `_was_accepted`."""
-    if _was_accepted(connection, row, body, digest):
-        return False
-    connection.execute(jobs.update().where(jobs.c.id == row.id).values(completion=digest))
-    return True
-
-
-def _fail_ingest(connection: sa.Connection, ports: Ports, dataset: Asset, reason: str) -> None:
-    fail_asset(connection, dataset.id, reason, ports.clock.now())
-    announce(connection, ports, "failed", [dataset.id])
-
-
-def _reusable_blobs(ports: Ports, dataset: Asset, manifest: Manifest) -> dict[str, str]:
-    """Path → key, as for an upload. If a blob is damaged and the job hasn't sent it, the next attempt does."""
-    with ports.catalogue.reading() as connection:
-        reused = stored_already(connection, ports, inbox_caller(dataset.organisation), dataset.organisation, manifest)
-    blobs = {Blob(reused[entry.path], entry.digest) for entry in manifest.entries if entry.path in reused}
-    damaged = find_damaged(ports, blobs, read_bytes=0)
-    mark(ports, damaged)
-    return {path: key for path, key in reused.items() if key not in damaged}
-
-
-def _was_accepted(connection: sa.Connection, row: JobRow, body: CompleteJob, digest: bytes) -> bool:
-    """Whether a concurrent request already completed the job with the same result. Locks the job.
-
-    Raises Forbidden if the result was different, Conflict if a new attempt started.
-    """
-    lock_job(connection, row.id)
-    current = get_job(connection, row.id)
-    if current.completion == digest:
-        return True
-    if current.completion is not None:
-        raise Forbidden(f"job {row.id} was completed with a different result")
-    if current.attempt != body.attempt:
-        raise Conflict(f"attempt {body.attempt} of job {row.id} is not running")
-    return False
 
 
 def _accept(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, digest: bytes, ending: _Ending) -> None:
@@ -309,7 +219,7 @@ def _accept(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, digest: 
     except rfc8785.CanonicalizationError as error:
         raise Invalid(f"the run record has no canonical JSON form: {error}") from error
     with ports.catalogue.transaction() as connection:
-        if _was_accepted(connection, row, body, digest):
+        if was_accepted(connection, row, body, digest):
             return
         metadata = body.metadata
         if stopped := stop_reason(connection, asset.id):  # read under the job's lock, which `cancel` takes too

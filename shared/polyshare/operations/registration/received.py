@@ -29,10 +29,10 @@ from polyshare.operations import journal
 from polyshare.operations.evaluations import pins
 from polyshare.operations.evaluations.requirements import guarded_aliases
 from polyshare.operations.journal.changes import JobEnded
-from polyshare.operations.readers import withhold
 from polyshare.operations.registration.ledger_results import queue_result
 from polyshare.operations.rule import models_of
 from polyshare.operations.uploads.blobs import Stored
+from polyshare.operations.withholding import withhold
 from polyshare.ports import Bucket
 from polyshare.toolkit.onnx_operators import Refused, check_translation
 

@@ -44,7 +44,6 @@ from polyshare.operations import journal
 from polyshare.operations.access import organisation_of
 from polyshare.operations.audit import note
 from polyshare.operations.documents import links_of, registration_document
-from polyshare.operations.readers import withhold
 from polyshare.operations.registration import definitions, received
 from polyshare.operations.registration.card import uploaded_card
 from polyshare.operations.registration.names import check_still_admitted
@@ -57,6 +56,7 @@ from polyshare.operations.uploads.repair import repair_with
 from polyshare.operations.uploads.reuse import drop_damaged, drop_erased, erased_blobs
 from polyshare.operations.uploads.source_copies import source_copies
 from polyshare.operations.uploads.stored_files import StoredFiles
+from polyshare.operations.withholding import withhold
 from polyshare.telemetry.tracing import traceparent
 
 _CHECK_SECONDS = 20.0  # in one request

@@ -28,7 +28,7 @@ from polyshare.operations.recovery import withdrawals
 from polyshare.stack.backup.folder import Backup, copy_damage, locked
 from polyshare.stack.backup.guard import lacks_audit_entries
 from polyshare.stack.backup.journal import REGISTERED, query
-from polyshare.stack.embedded.parts import holder
+from polyshare.stack.embedded.data_folder import holder
 from polyshare.stack.formats import check_format
 from polyshare.stack.layout import Layout, read_json
 from polyshare.stack.seaweedfs.weed import identities_path

@@ -13,7 +13,7 @@ from polyshare.context import Ports
 from polyshare.ledger.embedded.node import NodeFolder
 from polyshare.operations.registration import definitions
 from polyshare.sandbox import sources
-from polyshare.stack.embedded.parts import holder
+from polyshare.stack.embedded.data_folder import holder
 from polyshare.stack.formats import FORMAT, format_of, write_format
 from polyshare.stack.layout import Layout
 

@@ -41,8 +41,9 @@ from polyshare.stack.backup.inspect import listed
 from polyshare.stack.backup.journal import AssetJournal, gaps, read_entries
 from polyshare.stack.backup.objects import Copier
 from polyshare.stack.backup.state import copy_state, ledger_position
+from polyshare.stack.embedded.choices import check_embedded_database
+from polyshare.stack.embedded.data_folder import holder
 from polyshare.stack.embedded.opened import opened
-from polyshare.stack.embedded.parts import check_embedded_database, holder
 from polyshare.stack.formats import check_format
 from polyshare.stack.layout import Layout, read_json, write_json
 

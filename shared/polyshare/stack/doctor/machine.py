@@ -36,7 +36,8 @@ from polyshare.sandbox.isolation import bubblewrap, container
 from polyshare.sandbox.isolation.remedy import remedy
 from polyshare.settings import Settings
 from polyshare.stack import listening
-from polyshare.stack.embedded.parts import has_own_store, holder
+from polyshare.stack.embedded.choices import has_own_store
+from polyshare.stack.embedded.data_folder import holder
 from polyshare.stack.formats import check_format
 from polyshare.stack.layout import Layout, read_json
 from polyshare.stack.restore_draft import restore_command

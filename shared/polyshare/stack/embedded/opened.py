@@ -11,7 +11,8 @@ from polyshare.context import Ports
 from polyshare.errors import Misconfigured
 from polyshare.settings import Settings
 from polyshare.stack import listening
-from polyshare.stack.embedded.parts import Stack, hold, holder
+from polyshare.stack.embedded.data_folder import hold, holder
+from polyshare.stack.embedded.parts import Stack
 from polyshare.stack.formats import check_format
 from polyshare.stack.layout import Layout
 

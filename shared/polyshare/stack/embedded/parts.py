@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import fcntl
 import json
 import os
-import shutil
 import subprocess
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Callable
+from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -16,7 +14,6 @@ from polyshare.bootstrap import build, check_store, open_store
 from polyshare.catalogue import Catalogue
 from polyshare.catalogue.position import set_compared
 from polyshare.domain.job import PERSONAL_USER
-from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Conflict, Misconfigured, Mismatch, PolyshareError, Unavailable
 from polyshare.ledger.chain.read import check_trust_root
 from polyshare.ledger.embedded import node
@@ -32,13 +29,24 @@ from polyshare.stack import listening, start_part
 from polyshare.stack.earlier_format import leave_earlier_format
 from polyshare.stack.embedded import caddy
 from polyshare.stack.embedded.caddy import SiteAddress
+from polyshare.stack.embedded.choices import (
+    CHOICES,
+    OWN,
+    OWN_STORES,
+    check_database_file,
+    check_same_store,
+    own_parts,
+)
+from polyshare.stack.embedded.data_folder import (
+    check_space,
+    release_reserve,
+)
 from polyshare.stack.embedded.issuer import issuer_url
 from polyshare.stack.formats import write_format
 from polyshare.stack.keyring import Keyring
 from polyshare.stack.layout import Layout, read_json, write_json
 from polyshare.stack.migration import migrate
 from polyshare.stack.processes import Service, Spawn, Supervisor
-from polyshare.stack.restore_draft import check_no_draft
 from polyshare.stack.seaweedfs import weed
 from polyshare.stack.timer import Timer, post_sweep
 from polyshare.store.guard import LOOK_SECONDS, Guard
@@ -46,53 +54,8 @@ from polyshare.store.inbox_gate import InboxGate
 from polyshare.store.keys import StaticCredentials
 from polyshare.store.reserve import Reserve
 from polyshare.store.sign import UrlSigner
-from polyshare.waiting import wait_until
 
-_OWN_STORES = ("s3_endpoint", "store_url")
-_OWN = ("database", *_OWN_STORES)  # instead of the embedded ones
-_SETTINGS_OF = {
-    "database": ("database",),
-    "s3_endpoint": ("s3_", "bucket_"),
-    "store_url": ("store_",),
-}  # their prefixes
 _STORE_SETTINGS = ("s3_", "bucket_", "store_")
-_CHOICES = (  # settings of the environment
-    *_OWN,
-    "database_pool",
-    "store_key_file",
-    "s3_public_endpoint",
-    "s3_region",
-    "s3_access_key_file",
-    "s3_secret_key_file",
-    "bucket_blobs",
-    "bucket_journal",
-    "bucket_inbox",
-    "inbox_role",
-    "sts_endpoint",
-    "hosts",
-    "webhook_destinations",
-    "registries",
-    "sweep_seconds",
-    "hung_seconds",
-    "url_seconds",
-    "job_seconds",
-    "job_limits",
-    "job_maxima",
-    "organisation_maxima",
-    "quota",
-    "organisation_quotas",
-    "request_limit",
-    "waiting_limit",
-    "failed_sign_in_limit",
-    "client_address_header",
-    "oidc_issuer",
-    "oidc_client",
-    "oidc_scope",
-    "oidc_audience",
-    "oidc_groups",
-    "oidc_groups_claim",
-)
-_LEAST_SPACE, _LEAST_SPACE_AGAIN = 256 * 1024 * 1024, 4 * 1024 * 1024  # free bytes for the first start, and later ones
 _CHECKPOINT_SECONDS = 60.0
 _LOG_SECONDS = 10.0
 _DEPLOY_SECONDS = 120.0
@@ -111,7 +74,7 @@ class Stack:
         self.keyring = Keyring(self.layout)
         self.supervisor = Supervisor(self.layout.log, on_change=self._write_stack, say=self.say)
         self._timer = Timer()
-        named = {name: os.environ.get(f"POLYSHARE_{name.upper()}") for name in _CHOICES}
+        named = {name: os.environ.get(f"POLYSHARE_{name.upper()}") for name in CHOICES}
         self._chosen = {name: value for name, value in named.items() if value is not None}
         self._ready = False
         self._node = node.NodeFolder.of(self.layout.data)
@@ -126,7 +89,7 @@ class Stack:
 
     @property
     def has_embedded_store(self) -> bool:
-        return not any(name in self._chosen for name in _OWN_STORES)
+        return not any(name in self._chosen for name in OWN_STORES)
 
     @property
     def _is_shared(self) -> bool:
@@ -139,17 +102,17 @@ class Stack:
                 f"the registry in {self.layout.data} was retired by its last backup: restore that backup"
                 " (docs/stores.md#move-to-another-store)"
             )
-        _check_same_store(self.layout, self._chosen.get("store_url", ""))
+        check_same_store(self.layout, self._chosen.get("store_url", ""))
         database = self._chosen.get("database", f"sqlite:///{self.layout.database}")
         if self.layout.trust_root.exists() and "database" not in self._chosen:
-            _check_database_file(self.layout)
+            check_database_file(self.layout)
         if "database" in self._chosen or self.layout.trust_root.exists():
             migrate(self.layout, database, has_own_store=not self.has_embedded_store, say=self.say)
             _forget_comparison(database)
 
     def leave_earlier_format(self) -> None:
         """For a rebuild, which replaces the database instead of migrating it. Call this before `start_servers`."""
-        self._chosen = _own_parts(self.layout) | self._chosen
+        self._chosen = own_parts(self.layout) | self._chosen
         database = self._chosen.get("database", f"sqlite:///{self.layout.database}")
         leave_earlier_format(self.layout, database, has_own_store=not self.has_embedded_store, say=self.say)
 
@@ -187,8 +150,8 @@ class Stack:
         """Start only the store and the chain of an existing stack. It keeps its own store and database."""
         if not self.layout.trust_root.exists():
             raise Misconfigured(f"there is no stack in {self.layout.data}: set its folder with --data")
-        self._chosen = _own_parts(self.layout) | self._chosen
-        _check_same_store(self.layout, self._chosen.get("store_url", ""))
+        self._chosen = own_parts(self.layout) | self._chosen
+        check_same_store(self.layout, self._chosen.get("store_url", ""))
         self.supervisor.start(*self._prepare())
         self._check_chain()
         self._create_buckets()
@@ -202,7 +165,7 @@ class Stack:
     def stop(self) -> None:
         """Stop all services. The functions stop first and finish their requests; the chain saves a checkpoint."""
         self._timer.stop()
-        _release_reserve(self.layout)
+        release_reserve(self.layout)
         for name in ("caddy", "functions", "runner", "chain", "store"):
             self.supervisor.stop(name)
         if self.ports:
@@ -236,7 +199,7 @@ class Stack:
         """Create folders, secrets and ports; return the services of store and chain, not started yet."""
         os.umask(0o077)  # new files, including logs, are readable only by their owner
         self.layout.make()
-        _check_space(self.layout)
+        check_space(self.layout)
         self.keyring.make()
         self.ports = listening.inner_ports(self.layout, weed.PORTS)
         if not self.has_embedded_store:
@@ -297,7 +260,7 @@ class Stack:
             if not self.has_embedded_store:
                 settings["s3_public_endpoint"] = ""
         settings |= self._chosen
-        write_json(self.layout.settings, {**settings, "own": [name for name in _OWN if name in self._chosen]})
+        write_json(self.layout.settings, {**settings, "own": [name for name in OWN if name in self._chosen]})
         Settings.read({"POLYSHARE_SETTINGS": str(self.layout.settings)})  # a wrong one is named here, not in a log
 
     def _chain(self) -> Service:
@@ -391,84 +354,6 @@ class Stack:
         )
 
 
-@contextmanager
-def hold(layout: Layout) -> Iterator[None]:
-    """Lock the data folder; raises Conflict if another stack is running in it, or a restore has not finished."""
-    check_no_draft(layout)
-    layout.make()
-    with layout.lock.open("a+") as file:
-        try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            url = (read_json(layout.stack) or {}).get("url", "").removesuffix("/{function}")
-            where = f" at {url}" if url else ""
-            raise Conflict(
-                f"a stack is already running in {layout.data}{where}: run polyshare down, or set another --data folder"
-            ) from None
-        _release_reserve(layout)
-        if not shutil.disk_usage(layout.data).free:
-            _check_space(layout)
-        file.truncate(0)
-        file.write(str(os.getpid()))
-        file.flush()
-        yield
-
-
-def holder(layout: Layout) -> int | None:
-    """The process id of the stack that is running in a data folder; None if none is."""
-    with suppress(FileNotFoundError), layout.lock.open("r") as file:
-        try:
-            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
-        except BlockingIOError:
-            with suppress(ValueError):
-                return int(file.read() or 0) or None
-    return None
-
-
-def wait_until_free(layout: Layout, seconds: float) -> bool:
-    return wait_until(lambda: holder(layout) is None, seconds, pause=0.1)
-
-
-def check_embedded_database(layout: Layout) -> None:
-    """Raises Misconfigured if the registry has its database elsewhere."""
-    if "database" in _own_parts(layout):
-        raise Misconfigured("this works only with the embedded database: see docs/server.md")
-
-
-def has_own_store(layout: Layout) -> bool:
-    return not _own_parts(layout).keys().isdisjoint(_OWN_STORES)
-
-
-def _check_same_store(layout: Layout, store_url: str) -> None:
-    """Raises Misconfigured if an existing registry would start without its files in a cloud, or on an empty cloud."""
-    earlier = _own_parts(layout).get("store_url", "")
-    if not layout.settings.exists() or earlier.partition("?")[0] == store_url.partition("?")[0]:
-        return
-    remedy = f"set POLYSHARE_STORE_URL={earlier}" if earlier else "unset POLYSHARE_STORE_URL"
-    raise Misconfigured(
-        f"the registry in {layout.data} has its files in another store: {remedy}. To move the files, back the"
-        " registry up and restore it (docs/stores.md)"
-    )
-
-
-def _own_parts(layout: Layout) -> dict[str, str]:
-    """The settings of the operator's own database and store at the last start."""
-    settings = read_json(layout.settings) or {}
-    prefixes = tuple(prefix for part in settings.get("own", ()) for prefix in _SETTINGS_OF[part])
-    return {name: settings[name] for name in _CHOICES if name in settings and name.startswith(prefixes)}
-
-
-def _check_database_file(layout: Layout) -> None:
-    """Raises Misconfigured if an existing stack has no embedded database."""
-    if layout.database.exists():
-        return
-    if "database" in _own_parts(layout):
-        raise Misconfigured(f"the registry in {layout.data} has its own database: set POLYSHARE_DATABASE")
-    raise Misconfigured(
-        f"the database {layout.database} is missing: restore it with polyshare rebuild --data {layout.data}"
-    )
-
-
 def _forget_comparison(database: str) -> None:
     """The database may have been replaced since the last start, so the functions must compare it again."""
     with closing(Catalogue(database)) as catalogue, catalogue.transaction() as connection:
@@ -487,23 +372,6 @@ def _prepare_registry(settings: Settings, *, has_own_store: bool) -> None:
             raise
         except Unavailable:
             pass
-
-
-def _release_reserve(layout: Layout) -> None:
-    """Make room for a start or a stop, if the disk is full."""
-    with suppress(OSError):
-        Reserve(layout.volumes).release()
-
-
-def _check_space(layout: Layout) -> None:
-    """An existing registry starts on a full disk too, since only a running one can prune."""
-    free = shutil.disk_usage(layout.data).free
-    is_new = not layout.trust_root.exists()
-    least = _LEAST_SPACE if is_new else _LEAST_SPACE_AGAIN
-    if free < least:
-        problem = f"the disk of {layout.data} has only {show_bytes(free)} free"
-        alternative = ", or set another --data folder" if is_new else ""
-        raise Unavailable(f"{problem}: free some space (at least {show_bytes(least)}){alternative}")
 
 
 def _environ(**more: str) -> dict[str, str]:

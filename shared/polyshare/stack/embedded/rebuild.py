@@ -24,7 +24,8 @@ from polyshare.settings import Settings
 from polyshare.stack import listening
 from polyshare.stack.database_dump import dump_postgresql
 from polyshare.stack.embedded.carry_over import carry_over
-from polyshare.stack.embedded.parts import Stack, hold
+from polyshare.stack.embedded.data_folder import hold
+from polyshare.stack.embedded.parts import Stack
 from polyshare.stack.formats import check_format, write_format
 from polyshare.stack.layout import Layout
 from polyshare.waiting import polls

@@ -26,7 +26,8 @@ from polyshare.errors import PolyshareError, Unavailable, printable
 from polyshare.settings import Settings
 from polyshare.stack import listening, start_part
 from polyshare.stack.embedded.caddy import SiteAddress
-from polyshare.stack.embedded.parts import Stack, hold, holder, wait_until_free
+from polyshare.stack.embedded.data_folder import hold, holder, wait_until_free
+from polyshare.stack.embedded.parts import Stack
 from polyshare.stack.embedded.profile import make_profile, save_as_current
 from polyshare.stack.embedded.purge import Purge
 from polyshare.stack.formats import FORMAT, check_format, format_of

@@ -21,7 +21,7 @@ from harness.machines.systems import posix_only
 from harness.servers.scripted_registry import status
 from harness.worlds.proven_world import ProvenWorld
 from polyshare import errors
-from polyshare.cli.use.hardware import _runnable
+from polyshare.cli.use.run import _runnable
 from polyshare.client import Client
 from polyshare.client.endpoint import Endpoint
 from polyshare.client.files.fetch import fetch

@@ -11,7 +11,7 @@ from click.testing import CliRunner
 
 from harness.servers.http_server import QuietHandler, listening
 from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
-from polyshare.cli.start.access import login
+from polyshare.cli.start.login import login
 from polyshare.client import Client
 from polyshare.client.profile import save_profile
 from polyshare.domain.assets import Role

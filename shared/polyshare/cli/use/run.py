@@ -1,25 +1,22 @@
-"""run and conform."""
+"""`polyshare run`: predicts with a model on this machine."""
 
 from __future__ import annotations
 
 import csv
-import functools
 import tempfile
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import click
 
 from polyshare.api import AssetDocument
-from polyshare.cli.attestations import COLOURS, AttestOptions, print_attestation, with_attest
 from polyshare.cli.document import print_data_report
-from polyshare.cli.options import ALLOW_REVOKED, pairs
+from polyshare.cli.options import ALLOW_REVOKED
 from polyshare.cli.output import Output, echo, fields, style, table, with_json
-from polyshare.cli.units import duration, size
+from polyshare.cli.use.hardware_options import MOST_NAMED_NODES, on_hardware
 from polyshare.cli.use.trust_root import pinned
 from polyshare.domain.assets import COMPLETE
 from polyshare.domain.like import SIGNATURE
@@ -30,62 +27,17 @@ from polyshare.domain.translations import without_standalone
 from polyshare.errors import Invalid
 from polyshare.stack.layout import Layout
 from polyshare.toolkit.reports import Line
-from polyshare.verify.document import files_of, inputs_of
+from polyshare.verify.document import files_of
 
 if TYPE_CHECKING:
     from polyshare.client import Client
-    from polyshare.hardware.conform import Conformance
     from polyshare.hardware.providers import Target
     from polyshare.hardware.run import InputPath, RunResult
     from polyshare.sandbox.limits import Limits
     from polyshare.verify import Report
 
-_MOST_NAMED, _MOST_VALUES = 20, 8
+_MOST_VALUES = 8
 _ONLY_TRANSLATIONS = "this machine has no sandbox ({}), so run takes only the verified translations of a registry"
-
-
-def _on_hardware(command: Callable[..., int | None]) -> Callable[..., int | None]:
-    """Add the options for hardware and limits; the command gets them as `target` and `limits`."""
-
-    @click.option(
-        "--provider", default="cpu", show_default=True, help="Execution provider: cpu, openvino, cuda or migraphx."
-    )
-    @click.option(
-        "--option",
-        "options",
-        multiple=True,
-        metavar="KEY=VALUE",
-        help="Provider option, such as device_id=1 or device_type=GPU.",
-    )
-    @click.option("--allow-cpu", is_flag=True, help="Run nodes that the provider does not support on the CPU.")
-    @click.option("--gpu", is_flag=True, help="Give the sandbox access to this machine's GPUs.")
-    @click.option("--time", "limit", metavar="10m", help="Time limit: a number with s, m, h or d.")
-    @click.option("--memory", metavar="4G", help="Memory limit: a number with K, M, G or T.")
-    @functools.wraps(command)
-    def wrapped(
-        out: Output,
-        *,
-        provider: str,
-        options: tuple[str, ...],
-        allow_cpu: bool,
-        gpu: bool,
-        limit: str | None,
-        memory: str | None,
-        **arguments: Any,
-    ) -> int | None:
-        from polyshare.hardware.providers import Target, named
-        from polyshare.hardware.run import limits_for
-
-        settings = {name: str(value) for name, value in pairs(options, "--option").items()}
-        target = Target(named(provider), settings, allow_cpu, gpu)
-        given = {"wall_seconds": duration(limit), "memory_bytes": size(memory)}
-
-        def limits(model: Path) -> Limits:
-            return replace(limits_for(model), **{name: value for name, value in given.items() if value})
-
-        return command(out, target=target, limits=limits, **arguments)
-
-    return wrapped
 
 
 @click.command()
@@ -121,7 +73,7 @@ def _on_hardware(command: Callable[..., int | None]) -> Callable[..., int | None
 @click.option("--nodes", is_flag=True, help="Show where the nodes ran, and the device.")
 @ALLOW_REVOKED
 @with_json
-@_on_hardware
+@on_hardware
 def run(
     out: Output,
     model: str,
@@ -187,58 +139,6 @@ def run(
     out.answer({"provider": target.provider.execution, "hardware": hardware, "ran": ran}, print_text)
 
 
-@click.command()
-@click.argument("model")
-@ALLOW_REVOKED
-@with_json
-@with_attest
-@_on_hardware
-def conform(
-    out: Output,
-    model: str,
-    allow_revoked: bool,
-    attest: AttestOptions,
-    target: Target,
-    limits: Callable[[Path], Limits],
-) -> int:
-    """Test a translation on this machine's hardware.
-
-    MODEL is a translation, or a model with a translation. The certificate's inputs run on the CPU and on the provider;
-    the outputs must agree within the certificate's tolerance. Exit code 0: MATCH; 1: MISMATCH.
-    """
-    from polyshare.client.untranslated import why_untranslated
-    from polyshare.hardware.conform import conform as run_test
-    from polyshare.hardware.statement import statement_of
-
-    target.check_devices()
-    with tempfile.TemporaryDirectory(prefix="polyshare-fetch-") as folder, out.client() as client:
-        document = client.translation(model) or client.document(model)
-        if document.kind != "translation":  # only the platform's certificates count
-            raise Invalid(why_untranslated(document, model))
-        if not allow_revoked:
-            document.refuse_revoked(model, USE_ANYWAY)
-        translation, dataset = Path(folder, "translation"), Path(folder, "dataset")
-        client.fetch(document, translation, progress=out.progress, allow_revoked=allow_revoked)
-        source = _dataset_of(document)
-        if source is not None:
-            client.fetch(source, dataset, progress=out.progress, allow_revoked=allow_revoked)
-        data = next((one for one in (dataset / "test", dataset / "train", dataset) if one.is_dir()), None)
-        with out.steps() as report:
-            cache = Layout.find().environments
-            found = run_test(
-                translation, target, data=data, cache=cache, limits=limits(translation / "model.onnx"), progress=report
-            )
-        statement = statement_of(found, translation, target)
-        made = attest(client, document, found.outcome, found.machine, found.detail)
-
-    def print_text() -> None:
-        _print_conformance(found)
-        print_attestation(made)
-
-    out.answer({"found": found, "statement": statement, "attestation": made}, print_text)
-    return 0 if found.outcome == "MATCH" else 1
-
-
 def _check_new(path: Path | None, kind: str, option: str) -> None:
     if path is not None and path.exists():
         raise Invalid(f"{path} exists: name another {kind} for {option}, or remove it")
@@ -269,11 +169,6 @@ def _runs_without_translation(model: AssetDocument) -> bool:
     """Only a translation applies the steps of a description, or those that the observer has seen."""
     is_described = any(file.path.startswith((SIGNATURE, OBSERVED)) for file in files_of(model))
     return len(_onnx_files(model)) == 1 and not is_described
-
-
-def _dataset_of(translation: AssetDocument) -> str | None:
-    """The dataset that a translation was certified with, if the caller can read it."""
-    return next((one.id for one in inputs_of(translation) if one.role == "dataset"), None)
 
 
 @contextmanager
@@ -360,41 +255,9 @@ def _print_hardware(ran: RunResult, target: Target, hardware: dict[str, str], *,
     echo()
     echo(f"{style('ran', fg='green', bold=True)} on {target.provider.execution} in {ran.seconds * 1000:.1f} ms")
     if elsewhere := [node.name for node in ran.nodes if node.provider != target.provider.execution]:
-        echo(f"not on {target.provider.execution}: {few(elsewhere, _MOST_NAMED)}")
+        echo(f"not on {target.provider.execution}: {few(elsewhere, MOST_NAMED_NODES)}")
     if nodes:
         fields([("device", hardware["device"]), ("driver", hardware["driver"]), ("runtime", ran.runtime)])
         echo()
         counted = Counter((node.provider, node.operator) for node in ran.nodes)
         table(["NODES", "OPERATOR", "RAN ON"], [(n, name, where) for (where, name), n in counted.most_common()])
-
-
-def _print_conformance(found: Conformance) -> None:
-    style_ = style(found.outcome, fg=COLOURS[found.outcome], bold=True)
-    echo(f"{style_} on {found.machine['provider']}")
-    for reason in found.reasons:
-        echo(f"  {reason}")
-    which = "from the certificate's test" if found.as_certified else "not those of the certificate's test"
-    fields(
-        [
-            ("device", found.machine["device"]),
-            ("driver", found.machine["driver"]),
-            ("runtime", found.machine["runtime"]),
-            ("inputs", f"{sum(found.rows.values())} rows, {which}"),
-            ("on the CPU", few(found.nodes_elsewhere, _MOST_NAMED) or None),
-        ]
-    )
-    table(
-        ["OUTPUT", "JUDGED ROWS", "OUTSIDE", "LABELS DIFFER", "LARGEST ABSOLUTE", "LARGEST RELATIVE", "ULP"],
-        [
-            (
-                one.name,
-                one.rows,
-                one.rows_outside,
-                one.labels_differ,
-                f"{one.max_absolute:.2g}",
-                f"{one.max_relative:.2g}",
-                one.max_ulp,
-            )
-            for one in found.outputs
-        ],
-    )
