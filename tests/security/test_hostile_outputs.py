@@ -135,12 +135,16 @@ def test_corrupt_archives_raise_only_the_expected_error(tmp_path: Path) -> None:
     wholes = [
         archive(method) for method in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED, zipfile.ZIP_BZIP2, zipfile.ZIP_LZMA)
     ]
-    for seed in range(400):
-        (tmp_path / "model").write_bytes(corrupt(wholes[seed % 4], seed))
+
+    def is_found(data: bytes) -> bool:
+        (tmp_path / "model").write_bytes(data)
         try:
-            model_search.find(tmp_path)
+            return bool(model_search.find(tmp_path))
         except Invalid:
-            continue
+            return False
+
+    assert all(map(is_found, wholes))
+    assert {is_found(corrupt(wholes[seed % 4], seed)) for seed in range(400)} == {True, False}
 
 
 def test_archive_needing_too_much_memory_is_rejected(tmp_path: Path) -> None:

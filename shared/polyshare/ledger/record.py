@@ -17,7 +17,6 @@ from polyshare.ports import Log, TrustRoot, Validators
 
 SCHEMA = 1
 MOST_PARENTS = 64
-LONGEST = 4096  # bytes of a record
 
 COMPLETED, FAILED = 1, 2  # outcomes of a job
 # Storage slots of an asset's contract. That of the attestations has their number: see `attestation_slot`.

@@ -3,16 +3,12 @@
 from __future__ import annotations
 
 import secrets
-from typing import TYPE_CHECKING
 from urllib.parse import urlencode
 
 from polyshare import api
 from polyshare.client.endpoint import segment
 from polyshare.client.topics.session import Session
 from polyshare.settings import function_url
-
-if TYPE_CHECKING:
-    pass
 
 
 class Credentials(Session):

@@ -3,16 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
 
 from polyshare import api
 from polyshare.client import queries
 from polyshare.client.endpoint import segment
 from polyshare.client.paging import entries
 from polyshare.client.topics.session import Session
-
-if TYPE_CHECKING:
-    pass
 
 
 class Queries(Session):

@@ -3,14 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from polyshare import api
 from polyshare.client.endpoint import segment
 from polyshare.client.topics.session import Session
-
-if TYPE_CHECKING:
-    pass
 
 
 class Subscriptions(Session):
