@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import TypedDict
+
+from polyshare.errors import Invalid
 
 DELIVERY = "polyshare-delivery.json"  # the document, beside the two folders
 MODEL_FOLDER = "model"
@@ -23,6 +26,17 @@ class OriginContracts(TypedDict):
     ledger: str  # see `ledger_name`
     own: str
     sources: list[str]
+
+
+def check_no_delivery(paths: Iterable[str]) -> None:
+    """Raises Invalid if a model's files include a delivery, which would lose its proofs and its recalls as such."""
+    for path in paths:
+        folder, _, name = path.rpartition("/")
+        if name == DELIVERY:
+            raise Invalid(
+                f"these files have a delivery{f' in {folder}' if folder else ''}: import its own, unpacked folder with"
+                " polyshare model import, which verifies it and applies its recalls"
+            )
 
 
 def ledger_name(chain_id: int, registry: str) -> str:

@@ -58,7 +58,7 @@ class DeliveryReport(Report):
 
     @property
     def subject(self) -> str:
-        return f"delivery of the {super().subject}" if self.document else "delivery without a model"
+        return f"delivery of the {super().subject}" if self.document else "delivery"
 
     @property
     def notice(self) -> str:
@@ -199,7 +199,7 @@ def _check_ledger(delivery: Delivery, root: TrustRoot | None) -> None:
     if root is None or ledger != ledger_name(root.chain_id, f"0x{root.registry.hex()}"):
         raise Misconfigured(
             f"the delivery is from the ledger {ledger}, which you have not pinned: get the origin's trust root, and"
-            " pass it with --trust or pin it with polyshare trust pin FILE"
+            " pin it with polyshare trust pin FILE, or pass it to verify, run or serve with --trust"
         )
 
 

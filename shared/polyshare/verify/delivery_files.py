@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
 import msgspec
 
-from polyshare.api import AssetDocument, Delivered, Delivery
+from polyshare.api import AssetDocument, Delivered, Delivery, Imported
 from polyshare.disk.progress import Progress
 from polyshare.domain import decoding
 from polyshare.domain.changes import Changes
@@ -18,7 +19,7 @@ from polyshare.domain.listing import FileList, ListedFile
 from polyshare.domain.manifest import Manifest
 from polyshare.domain.metadata import Metadata, Scalar
 from polyshare.domain.selection import few
-from polyshare.errors import Invalid, Mismatch, Undecided
+from polyshare.errors import Conflict, Invalid, Mismatch, Undecided
 from polyshare.verify.document import DOCUMENT, content_of, manifest_of, refuse_duplicate_keys
 from polyshare.verify.local_files import LocalFiles, compare_folder
 from polyshare.verify.report import Check, CheckName, Outcome
@@ -49,7 +50,7 @@ def decode_delivery(data: bytes) -> Delivery:
         refuse_duplicate_keys(data)
         delivery = decoding.decode(data, Delivery)
     except (msgspec.MsgspecError, ValueError, RecursionError) as error:
-        raise Invalid(f"{DELIVERY} is damaged: {error}") from error
+        raise Invalid(f"{DELIVERY} is damaged, so write the delivery again into a new folder: {error}") from error
     if delivery.delivered is None and not delivery.recalls:
         raise Invalid(f"{DELIVERY} has neither a model nor a recall")
     return delivery
@@ -97,6 +98,20 @@ def check_same_files(expected: Iterable[ListedFile], found: Iterable[ListedFile]
     differing = {"changed": changes.changed, "missing": changes.removed, "added": changes.added}
     if problems := [f"{how}: {few(paths)}" for how, paths in differing.items() if paths]:
         raise Mismatch(f"nothing was imported, because files of the delivery are {'; '.join(problems)}")
+
+
+@contextmanager
+def naming_recalls(found: Imported) -> Iterator[None]:
+    """An import applies its recalls first. If the block then refuses the rest, its error names them."""
+    try:
+        yield
+    except (Conflict, Invalid, Mismatch) as error:
+        if not found.recalled and not found.recalled_unlisted:
+            raise
+        revoked = few(found.recalled) or "imports that you can't read"
+        raise type(error)(
+            *error.message.split("\n"), f"Its recalls hold all the same, so these are revoked: {revoked}"
+        ) from error
 
 
 def inherited_metadata(model: AssetDocument, explicit: Mapping[str, Scalar]) -> dict[str, Scalar]:

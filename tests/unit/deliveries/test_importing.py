@@ -1,6 +1,7 @@
 """A delivery in the receiver's registry."""
 
 import json
+import shutil
 import subprocess
 
 import httpx
@@ -102,6 +103,18 @@ def test_a_changed_missing_or_added_file_is_refused_and_nothing_is_stored(sites,
     assert named == DOCUMENT or in_browser(stick, sites.origin)["verdict"] == "mismatch"
 
 
+def test_a_wrapped_delivery_does_not_become_an_ordinary_model(sites, polyshare):
+    stick = sites.deliver(name="stick/late")
+    sites.deliver(name="image", oci=True)
+    for kind in ("zip", "tar", "gztar"):
+        shutil.make_archive("late", kind, stick)
+    for wrapper in ("stick", "late.zip", "late.tar", "late.tar.gz --unpack", "image"):
+        assert "a delivery" in polyshare(sites.receiver, f"model import {wrapper}", expect=1)
+    with pytest.raises(Invalid, match="have a delivery in late"):
+        sites.receiver.world.imported(files_in(sites.stick))
+    assert sites.receiver.stored() == ([], {})
+
+
 def test_the_registry_checks_the_files_itself(sites):
     sites.deliver()
     world = sites.receiver.world
@@ -166,7 +179,10 @@ def test_an_interrupted_or_repeated_import_makes_one_version(sites):
     first = sites.receive()
     assert (first.model.id, first.missing) == (model.id, [])
     before = sites.receiver.stored()[1]
-    assert sites.receive(name="again").translation == first.translation
+    assert sites.receive(name="late").translation == first.translation
+    for other in ({"name": "again"}, {"metadata": {"site": "Graz"}}):
+        with pytest.raises(Conflict, match="was imported as acme/late@1"):
+            sites.receive(**other)
     assert sites.receiver.client().import_model(sites.deliver(name="later")).id == model.id
     assert post_form(sites, as_form(sites.stick)).json()["translation"] == first.translation
     with pytest.raises(Conflict, match="ada has imported this model"):

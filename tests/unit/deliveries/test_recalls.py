@@ -73,6 +73,10 @@ def test_the_delivery_of_the_next_version_recalls_the_earlier_one(sites):
     later = sites.deliver(name="later")
     assert verify(later, sites.origin.root).summary == in_browser(later, sites.origin)["summary"] == "VERIFIED"
     assert "version 3" not in (later / DOCUMENT).read_text()
+    (later / ".DS_Store").touch()
+    with pytest.raises(Mismatch, match=r"(?s)\.DS_Store.*these are revoked: acme/late@1"):
+        sites.receive(later, caller=BOB)
+    (later / ".DS_Store").unlink()
     second = sites.receive(later, caller=BOB)
     assert (second.model.version, second.recalled) == (2, ["acme/late@1", first.translation])
     assert not sites.receiver.client(BOB).status(second.model.id).revoked
@@ -91,6 +95,7 @@ def test_the_files_of_a_recalled_version_come_back_only_on_request_and_as_anothe
 def test_a_recall_replaces_the_document_on_the_same_stick_and_needs_no_intact_file(sites):
     imported = sites.receive(sites.deliver(), caller=ALICE)
     sites.origin.revoke(sites.model.id)
+    (sites.stick / ".DS_Store").touch()
     assert verify(sites.deliver(), sites.origin.root).summary == "REVOKED"
     (sites.stick / "onnx/model.onnx").write_bytes(b"damaged")
     found = sites.receive(caller=BOB)

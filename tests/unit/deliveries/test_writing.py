@@ -52,6 +52,7 @@ def test_a_receiver_without_a_registry_verifies_runs_and_loads_it(sites, polysha
     (sites.folder / "rows.csv").write_text(text(parcels(5, 1, whole_year=False), HEADER))
     with monkeypatch.context() as patched:
         patched.setattr(sys, "platform", "darwin")  # so it needs no sandbox
+        polyshare(sites.receiver, "run stick --trust origin.json --input rows.csv")
         polyshare(None, "run stick --input rows.csv -o answers.json")
     assert [row["label"] for row in json.loads((sites.folder / "answers.json").read_text())] == LABELS
     in_worker = pickle.loads(pickle.dumps(library.load("stick")))
@@ -60,7 +61,7 @@ def test_a_receiver_without_a_registry_verifies_runs_and_loads_it(sites, polysha
     (sites.stick / "model/model.onnx").write_bytes(b"other")
     with pytest.raises(Mismatch, match=r"model: changed since registration: model\.onnx"):
         library.load("stick")
-    assert "pass it with --trust" in polyshare(sites.receiver, "verify stick", expect=2)
+    assert "with --trust" in polyshare(sites.receiver, "verify stick", expect=2)
 
 
 def paths_of(value, above=()):

@@ -9,11 +9,11 @@ from polyshare.domain.assets import reference_of
 
 def print_imported(imported: Imported) -> None:
     for recalled in imported.recalled:
-        echo(f"{style('revoked', fg='red', bold=True)} {recalled}, because its origin has recalled it")
+        echo(f"{recalled} is {style('revoked', fg='red', bold=True)}, because its origin has recalled it")
     if imported.recalled_unlisted:
-        echo(f"{style('revoked', fg='red', bold=True)} {imported.recalled_unlisted:,} imports that you can't read")
+        echo(f"{imported.recalled_unlisted:,} imports that you can't read are {style('revoked', fg='red', bold=True)}")
     if imported.recalled or imported.recalled_unlisted:
-        warn("servers refuse the recalled versions; point each alias at a good version")
+        warn("servers refuse the recalled versions; no alias should point at them")
     if imported.model is None:
         return
     name = reference_of(imported.model)

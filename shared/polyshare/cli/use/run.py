@@ -17,7 +17,7 @@ from polyshare.cli.document import print_data_report
 from polyshare.cli.options import ALLOW_REVOKED
 from polyshare.cli.output import Output, echo, fields, style, table, with_json
 from polyshare.cli.use.hardware_options import MOST_NAMED_NODES, on_hardware
-from polyshare.cli.use.trust_root import pinned
+from polyshare.cli.use.trust_root import chosen
 from polyshare.domain.assets import COMPLETE
 from polyshare.domain.like import SIGNATURE
 from polyshare.domain.recall import USE_ANYWAY
@@ -71,6 +71,12 @@ _ONLY_TRANSLATIONS = "this machine has no sandbox ({}), so run takes only the ve
     help="Save the images with their boxes or masks drawn on them in this new folder.",
 )
 @click.option("--nodes", is_flag=True, help="Show where the nodes ran, and the device.")
+@click.option(
+    "--trust",
+    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    metavar="FILE",
+    help="The trust root for a fetched folder or a delivery.  [default: the profile's]",
+)
 @ALLOW_REVOKED
 @with_json
 @on_hardware
@@ -83,6 +89,7 @@ def run(
     keep: tuple[str, ...],
     pictures: Path | None,
     nodes: bool,
+    trust: Path | None,
     allow_revoked: bool,
     target: Target,
     limits: Callable[[Path], Limits],
@@ -108,7 +115,7 @@ def run(
     no_sandbox = unsandboxed.reason(target, cache)
     if not no_sandbox:
         target.check_devices()
-    with _onnx(out, model, allow_revoked, no_sandbox) as path:
+    with _onnx(out, model, trust, allow_revoked, no_sandbox) as path:
         if no_sandbox:
             echo(f"there is no sandbox ({no_sandbox}): the translation runs in this process, without limits", err=True)
             ran = unsandboxed.run(
@@ -172,8 +179,10 @@ def _runs_without_translation(model: AssetDocument) -> bool:
 
 
 @contextmanager
-def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) -> Iterator[Path]:
+def _onnx(out: Output, model: str, trust: Path | None, allow_revoked: bool, no_sandbox: str | None) -> Iterator[Path]:
     """The path of an ONNX file. An asset is fetched and verified first. `no_sandbox` says why there is none."""
+    if trust is not None and not Path(model).is_dir():
+        raise click.UsageError(f"--trust is for a fetched folder or a delivery, and {model} is no folder")
     if Path(model).is_file():
         if no_sandbox:
             raise Invalid(f"{_ONLY_TRANSLATIONS.format(no_sandbox)}: pass a name or a fetched folder, not {model}")
@@ -182,7 +191,7 @@ def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) 
     from polyshare.client.copies import for_predictor, has_proofs
 
     if has_proofs(Path(model)):
-        yield _fetched_translation(out, Path(model), allow_revoked)
+        yield _fetched_translation(out, Path(model), trust, allow_revoked)
         return
     if model.endswith(".onnx"):
         raise Invalid(f"{model} does not exist")
@@ -200,11 +209,11 @@ def _onnx(out: Output, model: str, allow_revoked: bool, no_sandbox: str | None) 
         yield Path(folder) / _onnx_files(document)[0]
 
 
-def _fetched_translation(out: Output, folder: Path, allow_revoked: bool) -> Path:
+def _fetched_translation(out: Output, folder: Path, trust: Path | None, allow_revoked: bool) -> Path:
     """The ONNX file in a folder from `fetch --onnx` or in a delivery, which is verified without a network."""
     from polyshare.client.copies import Policy, required, verified
 
-    copy = verified(folder, required(pinned()), Policy(allow_revoked=allow_revoked))
+    copy = verified(folder, required(chosen(trust)), Policy(allow_revoked=allow_revoked))
     _warn_of_sources(out, copy.version, copy.revoked_sources)
     return copy.onnx()
 

@@ -23,6 +23,7 @@ from polyshare.verify.delivery_files import (
     check_same_files,
     documents_of,
     inherited_metadata,
+    naming_recalls,
     read_delivery,
     why_other_entries,
 )
@@ -30,13 +31,6 @@ from polyshare.verify.document import files_of, listed_files, manifest_of
 from polyshare.verify.local_files import files_below
 
 _PATH = "/delivery"
-
-
-def is_meant_as_delivery(path: Path) -> bool:
-    """Also if it lacks its document. Registered as a plain folder, it would lose its translation and its recalls."""
-    if path.name == DELIVERY or (path / DELIVERY).exists():
-        return True
-    return (path / MODEL_FOLDER).is_dir() and (path / ONNX_FOLDER / "certificate.json").is_file()
 
 
 def import_delivery(
@@ -50,37 +44,37 @@ def import_delivery(
     request = api.ImportDelivery(
         organisation=organisation,
         name=name,
+        metadata=dict(details.metadata),
         delivery=delivery,
         visibility=details.visibility,
         allow_revoked=allow_revoked,
     )
 
-    def state() -> api.Imported:
-        return connection.endpoint.call("POST", "register_model", _PATH, api.Imported, request)
+    def state(asked: api.ImportDelivery) -> api.Imported:
+        return connection.endpoint.call("POST", "register_model", _PATH, api.Imported, asked)
 
-    found = state()
+    found = state(request)
     delivered = delivery.delivered
     is_recalled = found.model is None and not found.missing
     if delivered is None or is_recalled or (has_only_document and not found.missing):
         return found
-    if problem := why_other_entries(folder):
-        raise Mismatch(f"nothing was imported, because the folder has files that are {problem}")
-    sources = {name: _checked(folder, name, document, progress) for name, document in documents_of(delivered).items()}
-    _check_operators(sources[ONNX_FOLDER])
-    if not found.missing:
-        return found
-
-    metadata = inherited_metadata(delivered.model, details.metadata)
-    of_model = sources[MODEL_FOLDER]
-    name = name or delivered.model.name
-    metadata = signed(
-        "imported_model", organisation, name, metadata, lambda: next_metadata.root(of_model), details.sign
-    )
-    sources[MODEL_FOLDER] = pack(of_model)
-    for missing in found.missing:
-        with_files = replace(request, metadata=metadata, folder=missing, files=declared_files(sources[missing]))
-        upload.register(connection.endpoint, "register_model", _PATH, with_files, sources[missing], progress)
-    return state()
+    if has_only_document and not (folder / MODEL_FOLDER).exists():
+        raise Mismatch(f"{found.origin} is not imported yet, so its document is not enough: pass the whole folder")
+    with naming_recalls(found):
+        sources = _checked_folders(folder, delivered, progress)
+        if not found.missing:
+            return found
+        metadata = inherited_metadata(delivered.model, details.metadata)
+        of_model = sources[MODEL_FOLDER]
+        name = name or delivered.model.name
+        metadata = signed(
+            "imported_model", organisation, name, metadata, lambda: next_metadata.root(of_model), details.sign
+        )
+        sources[MODEL_FOLDER] = pack(of_model)
+        for missing in found.missing:
+            with_files = replace(request, metadata=metadata, folder=missing, files=declared_files(sources[missing]))
+            upload.register(connection.endpoint, "register_model", _PATH, with_files, sources[missing], progress)
+    return state(replace(request, metadata={}))
 
 
 def model_of(imported: api.Imported) -> api.Registered:
@@ -88,6 +82,15 @@ def model_of(imported: api.Imported) -> api.Registered:
     if imported.model is None:
         raise Conflict(f"the delivery has only a recall, which now holds for {few(imported.recalled) or 'its imports'}")
     return imported.model
+
+
+def _checked_folders(folder: Path, delivered: api.Delivered, progress: Progress) -> dict[str, list[LocalSource]]:
+    """The hashed files of both folders. Raises Mismatch, or Invalid for an operator."""
+    if problem := why_other_entries(folder):
+        raise Mismatch(f"nothing was imported, because these are {problem}")
+    sources = {name: _checked(folder, name, document, progress) for name, document in documents_of(delivered).items()}
+    _check_operators(sources[ONNX_FOLDER])
+    return sources
 
 
 def _checked(delivery: Path, name: str, document: api.AssetDocument, progress: Progress) -> list[LocalSource]:

@@ -18,6 +18,7 @@ from typing import Any
 import rfc8785
 
 from polyshare.api import AssetDocument, Delivered
+from polyshare.client.deliveries.recognition import IMAGE_MARK
 from polyshare.disk import tar
 from polyshare.domain.assets import reference_of
 from polyshare.domain.delivery import DELIVERY
@@ -50,7 +51,7 @@ def write_layout(folder: Path, delivered: Delivered, layout: Path) -> str:
         annotations = {"org.opencontainers.image.title": reference_of(delivered.model)}
         manifests = [_add_image(blobs, architecture, layers) for architecture in _ARCHITECTURES]
         index = _add_json(blobs, _INDEX, _index(manifests) | {"annotations": annotations})
-        tagged = index | {"annotations": {"org.opencontainers.image.ref.name": _TAG}}
+        tagged = index | {"annotations": {"org.opencontainers.image.ref.name": _TAG, IMAGE_MARK: "1"}}
         (draft / "index.json").write_bytes(rfc8785.dumps(_index([tagged])))
         (draft / "oci-layout").write_bytes(rfc8785.dumps({"imageLayoutVersion": "1.0.0"}))
         if layout.exists():

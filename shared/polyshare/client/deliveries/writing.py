@@ -106,7 +106,8 @@ def _earlier_delivery(folder: Path) -> api.Delivery | None:
     if folder.exists() and not folder.is_dir():
         raise Conflict(f"{folder} is a file: a delivery needs a folder")
     names = {entry.name for entry in folder.iterdir()} if folder.exists() else set()
-    if others := sorted(names - {DELIVERY, _DRAFT, MODEL_FOLDER, ONNX_FOLDER}):
+    visible = {name for name in names if not name.startswith(".")}  # a .DS_Store must not hold up a recall
+    if others := sorted(visible - {DELIVERY, MODEL_FOLDER, ONNX_FOLDER}):
         raise Conflict(f"{folder} has other files ({few(others)}): choose a new folder")
     return read_delivery(folder) if DELIVERY in names else None
 

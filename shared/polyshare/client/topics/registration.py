@@ -107,19 +107,21 @@ class Registration(Translation, Reading):
             example: Also start a translation with this example, which stays private. See `translate`.
         """
         from polyshare.client.deliveries import importing as deliveries
+        from polyshare.client.deliveries.recognition import check_wraps_no_delivery, is_meant_as_delivery
         from polyshare.client.registration import folders
         from polyshare.client.registration.request import Details
         from polyshare.integrations import origins
 
         details = Details(name, organisation, metadata or {}, visibility, sign, unset, allow_stale)
         selection, progress = Selection(include, exclude), progress or default_progress()
-        if deliveries.is_meant_as_delivery(Path(path)):
+        if is_meant_as_delivery(Path(path)):
             if trained_on or example or include or exclude:
                 raise Invalid("a delivery is imported as it is: leave out trained_on, example, include and exclude")
             found = deliveries.import_delivery(
                 self._connection, Path(path), details, progress, allow_revoked=allow_revoked
             )
             return deliveries.model_of(found)
+        check_wraps_no_delivery(Path(path))
         with ExitStack() as stack:
             origin = stack.enter_context(origins.local(path, progress, selection, all_formats=all_formats))
             if unpack:

@@ -57,7 +57,7 @@ from polyshare.operations.same_files import twins_of
 from polyshare.operations.usable import check_usable
 from polyshare.ports import TrustRoot
 from polyshare.verify.delivery import check_delivered, check_recall, family_of, problem_of, proven_state
-from polyshare.verify.delivery_files import check_manifest, inherited_metadata
+from polyshare.verify.delivery_files import check_manifest, inherited_metadata, naming_recalls
 
 _LONGEST_REASON = 1000  # characters, as of any revocation
 _OF_REQUEST = "dtype", "max_loss", "own_outputs"  # the fields that decide whether a translation stands for its model
@@ -110,7 +110,8 @@ def import_delivery(
     if body.delivery.delivered is None:
         return found
 
-    verified = _verify(body.delivery.delivered, root, ledger)
+    with naming_recalls(found):
+        verified = _verify(body.delivery.delivered, root, ledger)
     with ports.catalogue.reading() as connection:
         model, translation = (copy_of(connection, organisation, one) for one in (verified.model, verified.translation))
         if translation is None or translation.id not in recalled:
@@ -119,6 +120,8 @@ def import_delivery(
             return found
     model, translation = (one and _renewed(ports, caller, one, verified) for one in (model, translation))
     if body.folder is None:
+        with naming_recalls(found):
+            _check_same_import(model, body)
         return _with_imports(found, verified, model, translation)
     if existing := model if body.folder == "model" else translation:
         return registered(existing)
@@ -214,6 +217,19 @@ def _renewed(ports: Ports, caller: Caller, asset: Asset, verified: _Verified) ->
             raise Conflict(f"{asset.owner} has imported this model, and you can't read it: ask for access")
         check_usable(connection, locked, locked.reference, "import another version")
     return locked
+
+
+def _check_same_import(model: Asset | None, body: ImportDelivery) -> None:
+    """Raises Conflict if a repeated import asks for a name or for metadata that the first one didn't set."""
+    if model is None:
+        return
+    sealed = Metadata.from_json(model.metadata).values()
+    has_other_metadata = any(sealed.get(name) != value for name, value in body.metadata.items())
+    if has_other_metadata or body.name not in (None, model.name):
+        raise Conflict(
+            f"this model was imported as {model.reference}, whose name and metadata can't change: leave these options"
+            " out, or erase that import first"
+        )
 
 
 def _newest_evidence(asset: Asset, newer: Delivered) -> dict[str, Any]:

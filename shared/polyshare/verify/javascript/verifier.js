@@ -125,7 +125,7 @@ export function verifyDelivery(delivery, trust, files, listings = {}, { allowRev
   const checks = [...report.checks, ...added]
   const isSourceRevoked = checks.some(({ name, outcome }) => name === SOURCES && outcome !== 'proven')
   const limits = isSourceRevoked ? ['a source is revoked, which you allowed'] : []
-  const subject = report.subject ? `delivery of the ${report.subject}` : 'delivery without a model'
+  const subject = report.subject ? `delivery of the ${report.subject}` : 'delivery'
   return { ...report, ...conclusionOf(checks, limits), subject, claims: [...report.claims, ...added], checks }
 }
 

@@ -19,7 +19,13 @@ from polyshare.operations.registration.declare import manifest_of
 from polyshare.operations.registration.received import check_operators
 from polyshare.operations.registration.register import confirm
 from polyshare.operations.uploads.blobs import Stored
-from polyshare.verify.delivery_files import LARGEST_DELIVERY, check_manifest, decode_delivery, documents_of
+from polyshare.verify.delivery_files import (
+    LARGEST_DELIVERY,
+    check_manifest,
+    decode_delivery,
+    documents_of,
+    naming_recalls,
+)
 from polyshare.web.files.form import MOST_PARTS, FormPart, form_parts
 from polyshare.web.files.form_fields import FormFields
 from polyshare.web.files.form_files import FormFiles, path_of
@@ -55,7 +61,8 @@ def import_form(call: Call[api.ImportDelivery | None]) -> api.Imported:
         if delivery is None or delivery.delivered is None or (found.model is None and not found.missing):
             return found
         if found.missing or any(files.files for files in folders.values()):
-            _check(call, delivery.delivered, folders)
+            with naming_recalls(found):
+                _check(call, delivery.delivered, folders)
         for name in found.missing:
             staging = folders[name].staging
             assert staging is not None
@@ -63,7 +70,7 @@ def import_form(call: Call[api.ImportDelivery | None]) -> api.Imported:
             answer = import_delivery(call.ports, call.caller, request, None, reserved=staging.id, stored=staging.stored)
             while isinstance(answer, api.Uploading):
                 answer = confirm(call.ports, answer.id, call.caller)
-    return _state(call, body)
+    return _state(call, replace(body, metadata={}))
 
 
 def _state(call: Call[api.ImportDelivery | None], body: api.ImportDelivery) -> api.Imported:
