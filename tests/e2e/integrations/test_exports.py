@@ -169,9 +169,10 @@ Storage.download(sys.argv[1], sys.argv[2])
 """
     headers = json.dumps({"Authorization": f"Bearer {stack.client().profile.token}"})
     run(tools, program, served["storageUri"], tmp_path / "models", **{"127.0.0.1-headers": headers})
-    found = [path.relative_to(tmp_path / "models").as_posix() for path in tmp_path.glob("models/**/*.*")]
-    assert found == ["export-model/1/model.onnx"]
-    assert stack.client().verify(tmp_path / "models" / found[0]).verdict == "verified"
+    folder = tmp_path / "models" / "export-model"
+    found = {path.relative_to(folder).as_posix() for path in folder.glob("**/*.*")}
+    assert found == {"labels.txt", "1/model.onnx", "1/certificate.json", "1/polyshare.json"}
+    assert stack.client().verify(folder / "1").verdict == "verified"
     run(tools, program, served["storageUri"], tmp_path / "none", expect=1)
     stack.polyshare("revoke", served["storageUri"].split("/")[-3], "--reason", "wrong labels")
     run(tools, program, served["storageUri"], tmp_path / "none", expect=1, **{"127.0.0.1-headers": headers})
