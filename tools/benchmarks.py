@@ -24,6 +24,7 @@ Otherwise, a lower ratio is better. A *bare* program does only the unavoidable w
 _SHOWN = (
     "hashing",
     "small_files",
+    "deliveries",
     "hub",
     "interfaces",
     "register",
