@@ -23,7 +23,7 @@ from polyshare.catalogue.tables import idempotency, parents
 from polyshare.catalogue.uploads import open_upload
 from polyshare.context import Ports
 from polyshare.domain.assets import Access, Action, Caller, Kind, State, Visibility, check_name
-from polyshare.domain.delivery import OriginContracts
+from polyshare.domain.delivery import OriginContracts, check_no_delivery
 from polyshare.domain.hashing import hash_bytes
 from polyshare.domain.inheritance import DERIVED
 from polyshare.domain.job_request import JobRequest
@@ -149,6 +149,8 @@ def _begin(
 ) -> list[str]:
     """Store a declaration; returns the paths to upload."""
     asset, organisation, now = values["id"], values["organisation"], values["created"]
+    if declaration.kind == Kind.IMPORTED_MODEL:
+        check_no_delivery(entry.path for entry in declaration.manifest.entries)
     if declaration.admit:
         declaration.admit(connection)
     if declaration.reserved:

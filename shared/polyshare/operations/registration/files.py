@@ -13,7 +13,6 @@ from polyshare.api import (
 )
 from polyshare.context import Ports
 from polyshare.domain.assets import Caller, Kind
-from polyshare.domain.delivery import check_no_delivery
 from polyshare.domain.manifest import Manifest
 from polyshare.errors import Invalid
 from polyshare.operations.registration.declare import Declaration, declare, inline_files, manifest_of, usable_parent
@@ -57,7 +56,6 @@ def register_imported(
 ) -> Registered | Uploading:
     """Register a model trained elsewhere. The platform vouches for its files, not for its training."""
     manifest = _not_empty(manifest_of(body.files))
-    check_no_delivery(entry.path for entry in manifest.entries)
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
         linked = [

@@ -79,6 +79,12 @@ def test_commit_keeps_hidden_data_and_reports_other_hidden_files(hub: Hub) -> No
     assert reply.headers["x-hf-warning"].endswith("left out hidden or ignored files: .env, in/.git/pack")
 
 
+def test_commit_of_a_delivery_is_refused(hub: Hub) -> None:
+    reply = hub.commit(file("late/polyshare-delivery.json", b"{}"))
+    assert "have a delivery in late" in reply.json["error"]
+    assert hub.paths() == ["a"]
+
+
 def test_unknown_routes_are_explained_in_the_field_that_clients_show(hub: Hub) -> None:
     reply = hub.call("GET", f"{API}/leaderboard")
     assert "does not support /api/models/acme/net/leaderboard" in reply.json["error"]
