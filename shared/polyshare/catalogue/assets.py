@@ -52,7 +52,7 @@ class JobResult(msgspec.Struct, frozen=True):
 
 
 class OriginProofs(TypedDict):
-    """The newest proofs that deliveries have brought for an imported asset."""
+    """The origin's newest proofs of an imported asset."""
 
     proven_at: int  # the time until which the origin has not recalled it, in Unix seconds
     delivered: dict[str, Any]  # an api.Delivered

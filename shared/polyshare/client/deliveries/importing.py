@@ -78,7 +78,7 @@ def import_delivery(
 
 
 def model_of(imported: api.Imported) -> api.Registered:
-    """Raises Conflict if the delivery has brought only recalls."""
+    """Raises Conflict if the delivery contains only recalls."""
     if imported.model is None:
         raise Conflict(f"the delivery has only a recall, which now holds for {few(imported.recalled) or 'its imports'}")
     return imported.model

@@ -212,7 +212,7 @@ class DeliveryMade(Change, frozen=True, kw_only=True, omit_defaults=True, tag="d
 
 
 class OriginProven(Change, frozen=True, kw_only=True, tag="origin proofs"):
-    """A later delivery has brought newer proofs of an imported asset."""
+    """A later delivery replaces the origin's proofs of an imported asset."""
 
     proofs: OriginProofs
 

@@ -59,7 +59,7 @@ def copy_of(connection: sa.Connection, organisation: str, original: OriginContra
 
 
 def check_not_recalled(connection: sa.Connection, organisation: str, original: OriginContracts) -> None:
-    """Raises Conflict if any delivery has brought a recall of this asset, or of a source."""
+    """Raises Conflict if the organisation knows that the origin has recalled this asset or a source."""
     query = sa.select(origin_recalls.c.reason).filter_by(organisation=organisation, ledger=original["ledger"])
     if reason := connection.scalar(query.where(origin_recalls.c.address.in_([original["own"], *original["sources"]]))):
         raise Conflict(f"nothing was imported: the origin has recalled this model ({reason})")
