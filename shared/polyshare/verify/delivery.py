@@ -205,7 +205,8 @@ def _check_ledger(delivery: Delivery, root: TrustRoot | None) -> None:
 
 def _with_recalls(report: DeliveryReport, delivery: Delivery, root: TrustRoot) -> DeliveryReport:
     """A recall of another version is no objection to the delivered one."""
-    own = {one.address.lower() for one in delivery.delivered.translation.lineage} if delivery.delivered else None
+    lineage = delivery.delivered.translation.lineage if delivery.delivered else []
+    own = {one.address.lower() for one in lineage}
     for recall in delivery.recalls:
         try:
             revoked = check_recall(recall, root)
@@ -213,7 +214,7 @@ def _with_recalls(report: DeliveryReport, delivery: Delivery, root: TrustRoot) -
             report = report.adding([_failure(CheckName.RECALL, error)])
             continue
         detail = "; ".join(revoked.values())
-        if own is None or own & revoked.keys():
+        if delivery.delivered is None or own & revoked.keys():
             report = report.adding([Check(CheckName.REVOCATION, Outcome.REFUTED, detail)])
             report = replace(report, revoked=report.revoked or RevokedDocument(detail, 0, True))
         else:

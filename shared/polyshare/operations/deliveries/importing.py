@@ -134,7 +134,8 @@ def _trusted_root(ports: Ports, organisation: str, ledger: str, delivery: Delive
     """A recall names no organisation, so the newest trust root of its ledger counts."""
     with ports.catalogue.reading() as connection:
         roots = trusted_roots(connection, organisation, ledger)
-    origin = delivery.delivered.model.organisation if delivery.delivered else next(reversed(roots), "ORGANISATION")
+    newest_origin = next(reversed(roots), "ORGANISATION")  # a placeholder in the advice, if there is none
+    origin = delivery.delivered.model.organisation if delivery.delivered else newest_origin
     if origin not in roots:
         raise Forbidden(
             f"{organisation} doesn't trust the origin of this delivery, {origin} on the ledger {ledger}. An admin"
@@ -251,14 +252,16 @@ def _newest_evidence(asset: Asset, newer: Delivered) -> dict[str, Any]:
 
 def _with_imports(found: Imported, verified: _Verified, model: Asset | None, translation: Asset | None) -> Imported:
     imports: dict[Literal["model", "onnx"], Asset | None] = {"model": model, "onnx": translation}
-    times = [one.origin_proofs["proven_at"] for one in (translation,) if one and one.origin_proofs]
+    proven_at = verified.proven_at
+    if translation and translation.origin_proofs:  # an earlier import may have had a newer proof
+        proven_at = max(proven_at, translation.origin_proofs["proven_at"])
     return msgspec.structs.replace(
         found,
         model=model and registered(model),
         translation=translation and translation.id,
         missing=[folder for folder, asset in imports.items() if asset is None],
         origin=reference_of(verified.delivered.model),
-        proven_at=max([verified.proven_at, *times]),
+        proven_at=proven_at,
     )
 
 
