@@ -74,6 +74,7 @@ TOURS = {
         ("trust diff trust.json", "no difference"),
         ("trust pin trust.json", "chain 1337"),
         ("trust accept --yes", "nothing to accept"),
+        ("trust origin trust.json plant", "plant"),
     ],
     "governance": [
         ("dataset add examples\\digits --name digits", r"(?P<digits>[0-9a-f-]{36})"),
