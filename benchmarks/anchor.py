@@ -23,7 +23,8 @@ import sqlalchemy as sa
 from benchmarks.measure import Row, row
 from harness.worlds.ledger_world import Assets, Chain, chain, ports_for
 from polyshare import events
-from polyshare.catalogue import Catalogue, outbox
+from polyshare.catalogue import outbox
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.tables import assets, stages, transactions, writes
 from polyshare.context import Ports
 from polyshare.domain.assets import Kind

@@ -20,7 +20,8 @@ import sqlalchemy as sa
 
 from harness.servers.postgres_server import server
 from harness.worlds.world import World, rebuilt_on
-from polyshare.catalogue import Catalogue, outbox
+from polyshare.catalogue import outbox
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.engine import make_engine
 from polyshare.catalogue.migrate import upgrade
 from polyshare.catalogue.tables import assets, files, parents

@@ -27,6 +27,7 @@ from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.manifest import Entry, Manifest
 from polyshare.domain.metadata import Metadata, keccak256
 from polyshare.domain.tree import Tree
+from polyshare.domain.trust_root import Log, Validators
 from polyshare.ledger.proofs import rlp
 from polyshare.ledger.proofs.headers import Header
 from polyshare.ledger.proofs.notes import WITNESS, Checkpoint, Note, VerifierKey, sign, verifier_key
@@ -40,7 +41,6 @@ from polyshare.ledger.record import (
     trust_root,
     trust_root_document,
 )
-from polyshare.ports import Log, Validators
 
 DATASET, MODEL, TRANSLATION = 0, 1, 2
 

@@ -11,6 +11,7 @@ from harness.fakes.ledger_state import Contract
 from polyshare.api import LedgerProof
 from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import keccak256
+from polyshare.domain.trust_root import AssetState, Log, TrustRoot
 from polyshare.errors import Invalid, NotFound, TooLarge
 from polyshare.ledger.chain.gas import gas_of_all
 from polyshare.ledger.reasons import Reason
@@ -31,19 +32,7 @@ from polyshare.ledger.record import (
     record_of,
     result_digest,
 )
-from polyshare.ports import (
-    AssetState,
-    AttestationEntry,
-    Entries,
-    Entry,
-    Log,
-    Receipt,
-    Register,
-    Result,
-    Revocation,
-    SignedTransaction,
-    TrustRoot,
-)
+from polyshare.ports import AttestationEntry, Entries, Entry, Receipt, Register, Result, Revocation, SignedTransaction
 
 _ZERO = bytes(32)
 _WRITER = keccak256(b"writer")[12:]

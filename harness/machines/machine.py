@@ -22,7 +22,7 @@ from harness.machines import forked
 from harness.paths import CACHE
 from polyshare import Client
 from polyshare.client import Profile
-from polyshare.ledger.embedded.node import NodeFolder
+from polyshare.ledger.embedded.node_folder import NodeFolder
 from polyshare.stack.embedded.data_folder import holder
 from polyshare.stack.layout import Layout, read_json
 from polyshare.stack.listening import is_free

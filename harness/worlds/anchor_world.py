@@ -9,7 +9,7 @@ from typing import Any
 import sqlalchemy as sa
 
 from harness.worlds.ledger_world import Assets, stages_and_events, states
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.tables import assets as asset_rows
 from polyshare.catalogue.tables import stages, transactions, writes
 from polyshare.domain.assets import Kind

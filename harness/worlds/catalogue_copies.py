@@ -4,7 +4,8 @@ from contextlib import closing
 
 import sqlalchemy as sa
 
-from polyshare.catalogue import Catalogue, position, tables
+from polyshare.catalogue import position, tables
+from polyshare.catalogue.database import Catalogue
 from polyshare.operations.evaluations.pins import PINNED, UNPINNED
 
 _NOT_JOURNALLED = {"row", "anchored", "result_anchored", "revocation_anchored", "journalled", "erase_again"}

@@ -17,20 +17,21 @@ import pytest
 import sqlalchemy as sa
 
 from polyshare.auth.tokens import TokenAuthenticator
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.tables import assets, outbox, stages, writes
 from polyshare.context import Ports
 from polyshare.domain.assets import Kind
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.events import HttpBus
 from polyshare.ledger.chain.contract import read_address
 from polyshare.ledger.chain.deploy import deploy
 from polyshare.ledger.chain.keys import Key, make_key
 from polyshare.ledger.chain.writer import ChainLedger
 from polyshare.ledger.embedded import node
-from polyshare.ledger.embedded.node import NodeFolder
+from polyshare.ledger.embedded.node_folder import NodeFolder
 from polyshare.ledger.record import Record, asset_address
 from polyshare.ledger.rpc import Nodes, Rpc
-from polyshare.ports import AttestationEntry, Entry, Ledger, Register, Result, Revocation, TrustRoot
+from polyshare.ports import AttestationEntry, Entry, Ledger, Register, Result, Revocation
 from polyshare.settings import Settings
 
 _SETTINGS = Settings(

@@ -13,14 +13,13 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from polyshare import catalogue
-from polyshare.catalogue import tables
+from polyshare.catalogue import database, tables
 from polyshare.catalogue.engine import make_engine
 
 
 def install() -> None:
     """Use them for all catalogues of this process."""
-    catalogue.make_engine = _engine  # type: ignore[attr-defined]
+    database.make_engine = _engine  # type: ignore[attr-defined]
 
 
 def _engine(url: str, **options: Any) -> sa.Engine:

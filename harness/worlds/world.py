@@ -23,7 +23,8 @@ from harness.fakes.store import MemoryStore
 from harness.paths import ROOT
 from polyshare import api
 from polyshare.auth.tokens import TokenAuthenticator
-from polyshare.catalogue import Catalogue, outbox
+from polyshare.catalogue import outbox
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.tables import stages
 from polyshare.context import Ports
 from polyshare.domain.assets import ANONYMOUS, Caller, Role

@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from polyshare.disk.private_files import write_private
+from polyshare.domain.trust_root import TrustRoot, Validators
 from polyshare.errors import Conflict, Invalid, PolyshareError
 from polyshare.events import EventTokens
 from polyshare.ledger import artifacts
@@ -27,7 +28,6 @@ from polyshare.ledger.chain.contract import created_address
 from polyshare.ledger.chain.keys import make_key
 from polyshare.ledger.proofs import rlp
 from polyshare.ledger.record import trust_root_document
-from polyshare.ports import TrustRoot, Validators
 from polyshare.stack.embedded.issuer import issue
 from polyshare.stack.seaweedfs.weed import identity, roles
 

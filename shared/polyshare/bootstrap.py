@@ -18,7 +18,7 @@ from polyshare.advice.installing import install_extra
 from polyshare.api import InboxCredentials
 from polyshare.auth.request_counter import RequestCounter
 from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.relay import Pacer, Relay
 from polyshare.context import Ports
 from polyshare.disk.folder_cache import FolderCache

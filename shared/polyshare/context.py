@@ -22,10 +22,10 @@ from polyshare.ports import (
     Store,
     SystemClock,
     SystemRandom,
-    resolve,
 )
 from polyshare.settings import Settings
 from polyshare.telemetry.opentelemetry import Telemetry
+from polyshare.transport.addresses import resolve
 
 _THREADS = 8
 _UUID_VERSION, _UUID_VARIANT = 7, 0b10

@@ -25,7 +25,7 @@ from cloudevents.http import CloudEvent, from_http
 
 from polyshare.domain import decoding
 from polyshare.errors import Invalid, Misconfigured, Unauthenticated
-from polyshare.settings import function_url
+from polyshare.transport.addresses import function_url
 
 SOURCE = "polyshare"
 LARGEST_EVENT = 1024 * 1024  # bytes

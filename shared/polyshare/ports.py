@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import enum
 import os
-import socket
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Protocol
+
+from polyshare.domain.manifest import LARGEST_DOCUMENT
+from polyshare.domain.trust_root import AssetState, Log, TrustRoot, Validators
 
 if TYPE_CHECKING:
     import sqlalchemy as sa
@@ -17,9 +19,6 @@ if TYPE_CHECKING:
     from polyshare.api import LedgerProof
     from polyshare.domain.assets import Caller
     from polyshare.events import Event
-
-
-LARGEST_DOCUMENT = 256 * 1024 * 1024  # bytes; documents are read into memory
 
 
 class Bucket(enum.StrEnum):
@@ -174,7 +173,7 @@ class Inbox(Protocol):
 
 
 class Catalogue(Protocol):
-    """Transactions on the registry's database. `polyshare.catalogue.Catalogue` explains their isolation."""
+    """Transactions on the registry's database. catalogue/database.py explains their isolation."""
 
     @property
     def dialect(self) -> str:
@@ -220,11 +219,6 @@ class Random(Protocol):
 class SystemRandom:
     def bytes(self, count: int) -> bytes:
         return os.urandom(count)
-
-
-def resolve(host: str) -> list[str]:
-    """The addresses of a host, by the system's resolver. Raises OSError."""
-    return list(dict.fromkeys(str(found[4][0]) for found in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)))
 
 
 class Bus(Protocol):
@@ -294,48 +288,6 @@ class Receipt:
     block: int
     time: float  # Unix seconds, of the block
     rejected: Mapping[bytes, str]  # asset id → reason, for entries that the registry rejected
-
-
-@dataclass(frozen=True, slots=True)
-class Validators:
-    """The accounts that sealed blocks of a QBFT network at this height."""
-
-    block: int
-    addresses: frozenset[bytes]
-
-
-@dataclass(frozen=True, slots=True)
-class Log:
-    """The log of a chain without seals: its verifier key, its witnesses' keys, and how many must have signed."""
-
-    key: str
-    witnesses: tuple[str, ...] = ()
-    quorum: int = 0
-
-
-@dataclass(frozen=True, slots=True)
-class TrustRoot:
-    """The chain, registry and definitions by kind that a verifier pins. Addresses have 20 bytes.
-
-    `finality` names who vouches for the chain's blocks; without it, the node that is asked has to be trusted.
-    `signers` are the SSH keys of registrants by their names; if there are any, uploads need the signature of one.
-    """
-
-    chain_id: int
-    registry: bytes
-    definitions: Mapping[int, bytes]
-    finality: Validators | Log | None = None
-    signers: Mapping[str, str] = field(default_factory=dict)
-
-
-@dataclass(frozen=True, slots=True)
-class AssetState:
-    """The state of an asset's contract on a node. `code` is empty if there is no contract."""
-
-    code: bytes
-    result: bytes  # 32 bytes; zeros: no result
-    revocation: bytes
-    block: int
 
 
 class Ledger(Protocol):

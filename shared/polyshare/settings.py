@@ -168,11 +168,3 @@ class Settings:
         except msgspec.ValidationError as error:
             problem, _, name = str(error).rstrip("`").partition(" - at `$.")
             raise Misconfigured(f"POLYSHARE_{name.upper()} is {values.get(name)!r}: {problem}") from error
-
-
-def function_url(template: str, function: str) -> str:
-    """The URL of a function, from a template with {function}. Host names have `run-job` for `run_job`."""
-    scheme, _, rest = template.partition("://")
-    host, slash, path = rest.partition("/")
-    host = host.replace("{function}", function.replace("_", "-"))
-    return f"{scheme}://{host}{slash}{path.replace('{function}', function)}"

@@ -10,12 +10,12 @@ from typing import Any
 import pytest
 
 from harness.cluster import cluster_api
+from polyshare.advice.finding import Finding
 from polyshare.cli import main
 from polyshare.errors import Unavailable
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.stack.doctor.cluster_processors import compare_with_this_machine
 from polyshare.stack.doctor.diagnosis import examine_cluster
-from polyshare.stack.doctor.machine import Finding
 from polyshare.web import FUNCTIONS
 
 NAMESPACE = "fn-doctor"

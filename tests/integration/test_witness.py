@@ -17,11 +17,11 @@ from harness.paths import ROOT
 from harness.servers.http_server import free_port, running
 from harness.worlds.ledger_world import Assets, Chain, chain
 from polyshare.api import LedgerProof, SealedHeader
+from polyshare.domain.trust_root import Log, TrustRoot
 from polyshare.errors import Undecided
 from polyshare.ledger.embedded.log import HeaderLog, Standing, Witness
 from polyshare.ledger.embedded.witness import WitnessSigner, serve
 from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint
-from polyshare.ports import Log, TrustRoot
 from polyshare.verify.proof import check_block
 
 PROGRAMS = ROOT / ".make" / "witness"

@@ -18,7 +18,8 @@ import sqlalchemy as sa
 
 from harness.worlds.world import ADMIN, ALICE, CAROL, EVERYBODY, Files, World, rebuilt_on
 from polyshare import api, events
-from polyshare.catalogue import Catalogue, outbox
+from polyshare.catalogue import outbox
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.engine import make_engine
 from polyshare.catalogue.lease import Superseded, acquire
 from polyshare.catalogue.tables import assets, inbox_drops, jobs, leases, stages, uploads, writes
@@ -426,7 +427,9 @@ def test_database_errors_contain_no_values(database: str) -> None:
 
 
 def test_new_sqlite_database_is_planned_as_a_large_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("polyshare.catalogue.make_engine", make_engine)  # not from the tests' copy of the tables
+    monkeypatch.setattr(
+        "polyshare.catalogue.database.make_engine", make_engine
+    )  # not from the tests' copy of the tables
     catalogue = Catalogue(f"sqlite:///{tmp_path}/catalogue.db")
     query = "SELECT id FROM assets WHERE erased IS NOT NULL AND id > '' ORDER BY id LIMIT 10"
     with catalogue.reading() as connection:  # the one that made the tables

@@ -20,8 +20,9 @@ from harness.servers.http_server import free_port
 from harness.servers.postgres_server import MakeDatabase, Server, server
 from harness.worlds import retrained
 from harness.worlds.world import World
-from polyshare.catalogue import Catalogue, engine, migrate, names, tables
+from polyshare.catalogue import engine, migrate, names, tables
 from polyshare.catalogue.__main__ import main
+from polyshare.catalogue.database import Catalogue
 from polyshare.errors import Conflict, Misconfigured, Unavailable
 from polyshare.stack.formats import FORMAT
 

@@ -8,7 +8,7 @@ import pytest
 import sqlalchemy as sa
 
 from harness.servers.postgres_server import Server
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.errors import Unavailable
 
 

@@ -7,8 +7,9 @@ import pytest
 import sqlalchemy as sa
 
 from harness.servers.pooler import pooler
-from polyshare.catalogue import Catalogue, migrate, tables
+from polyshare.catalogue import migrate, tables
 from polyshare.catalogue.assets import get_assets
+from polyshare.catalogue.database import Catalogue
 
 PREPARED = sa.text("SELECT count(*) FROM pg_prepared_statements")
 LIMITS = sa.text(

@@ -9,8 +9,8 @@ from harness.servers.http_server import free_port
 from harness.servers.postgres_server import BIN, server
 from harness.worlds.catalogue_copies import note_as_compared
 from harness.worlds.http_world import HttpWorld
-from polyshare.catalogue import Catalogue
 from polyshare.catalogue.__main__ import main
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.urls import parse_url, servers_of
 from polyshare.errors import Misconfigured, Unavailable
 from polyshare.stack.database_dump import dump_postgresql

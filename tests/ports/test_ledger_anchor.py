@@ -15,7 +15,7 @@ import sqlalchemy as sa
 from harness.fakes.ledger import FakeLedger
 from harness.worlds.anchor_world import CrashCountdown, CrashingCatalogue, CrashingLedger, Family, ProcessKilled
 from harness.worlds.ledger_world import CHAINS, Assets, SettableClock, ports_for, states
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.tables import transactions, writes
 from polyshare.domain.assets import Kind
 from polyshare.errors import Unavailable

@@ -21,7 +21,7 @@ from polyshare.ledger.chain.signing import sign_transaction
 from polyshare.ledger.chain.writer import ChainLedger
 from polyshare.ledger.embedded import node
 from polyshare.ledger.embedded.journal import Journal
-from polyshare.ledger.embedded.node import NodeFolder
+from polyshare.ledger.embedded.node_folder import NodeFolder
 from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import NodeRefused, Nodes, Rpc, hexadecimal
 from polyshare.settings import Settings

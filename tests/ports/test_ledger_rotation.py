@@ -11,7 +11,7 @@ import sqlalchemy as sa
 
 from harness.worlds.anchor_world import CrashCountdown, CrashingLedger, Family, ProcessKilled
 from harness.worlds.ledger_world import CHAINS, Assets, Deployed, SettableClock, chain, ports_for, qbft, states
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.tables import transactions
 from polyshare.errors import Misconfigured
 from polyshare.ledger.chain.deploy import deploy, send

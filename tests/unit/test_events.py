@@ -19,7 +19,7 @@ from polyshare import events
 from polyshare.catalogue import outbox, tables
 from polyshare.errors import Invalid, Unavailable
 from polyshare.events import BrokerBus, Event
-from polyshare.settings import function_url
+from polyshare.transport.addresses import function_url
 
 EVENT = Event(events.JOB_READY, "0199f3a1-5c3e-7b02-9c55-0d8f6f2f1a11", subject="a", data={"b": 1.5, "a": ["é"]})
 

@@ -18,9 +18,9 @@ from polyshare.disk.progress import Progress
 from polyshare.domain.assets import Kind, reference_of
 from polyshare.domain.delivery import ONNX_FOLDER
 from polyshare.domain.translations import without_standalone
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, PolyshareError, Undecided
 from polyshare.ledger.record import Record
-from polyshare.ports import TrustRoot
 from polyshare.verify import LocalFiles, Outcome, Report, verify, verify_document
 from polyshare.verify.accepted_logs import with_accepted_log
 from polyshare.verify.delivery_files import is_delivery

@@ -19,7 +19,7 @@ from polyshare.client.plain_values import from_path_or_array
 from polyshare.client.profile import Profile
 from polyshare.domain import decoding
 from polyshare.errors import PolyshareError, TooManyRequests, Unavailable
-from polyshare.settings import function_url
+from polyshare.transport.addresses import function_url
 from polyshare.transport.connections import Connections, body_of
 from polyshare.transport.retry import Backoff, Outage, Temporary, retry
 from polyshare.transport.tls import LOCAL

@@ -20,7 +20,7 @@ from polyshare.errors import Misconfigured
 from polyshare.transport.tls import LOCAL
 
 if TYPE_CHECKING:
-    from polyshare.ports import TrustRoot
+    from polyshare.domain.trust_root import TrustRoot
 
 
 ALLOW_HTTP = "POLYSHARE_ALLOW_HTTP"

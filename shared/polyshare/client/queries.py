@@ -90,11 +90,6 @@ def environment(connection: Connection, image: str) -> api.Environment:
     return connection.endpoint.call("GET", "register_model", "/environment", api.Environment, query={"image": image})
 
 
-def definitions(connection: Connection, ref: str) -> api.Definitions:
-    """The unchecked files of the environments of an asset's job."""
-    return connection.endpoint.call("GET", "register_model", "/environment" + segment(ref), api.Definitions)
-
-
 def _is_about(found: api.AssetDocument, ref: str) -> bool:
     if found.alias is not None and found.alias.move.reference != ref:
         return False

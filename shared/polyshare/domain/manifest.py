@@ -294,3 +294,6 @@ def _fold(path: str) -> str:
     return (
         path.lower() if path.isascii() else unicodedata.normalize("NFC", unicodedata.normalize("NFD", path).casefold())
     )
+
+
+LARGEST_DOCUMENT = 256 * 1024 * 1024  # bytes; documents are read into memory

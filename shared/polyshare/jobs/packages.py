@@ -14,12 +14,13 @@ import msgspec
 from polyshare.api import Environment
 from polyshare.domain import decoding
 from polyshare.domain.channels import PACKAGES
+from polyshare.domain.wheel import Wheel
 from polyshare.errors import Invalid, NotFound
 from polyshare.jobs import outputs, requirements, wheels
 from polyshare.jobs.folders import JobFolders
 from polyshare.jobs.launcher.install import LOCK
 from polyshare.sandbox import environment
-from polyshare.sandbox.run import Prepared, Wheel
+from polyshare.sandbox.run import Prepared
 from polyshare.toolkit.model_files import content
 
 _BY_NAME = re.compile(r"\w[^/@]*")  # a wheel doesn't show whether it came from a required URL, path or file

@@ -21,8 +21,9 @@ from polyshare.domain.saved import (
     SPARE_CHECKPOINTS,
     UNRECOGNISED_FILES,
 )
+from polyshare.domain.wheel import Wheel
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Finished, Wheel
+from polyshare.sandbox.run import Finished
 
 STATEMENT = "https://in-toto.io/Statement/v1"
 PREDICATE = "https://slsa.dev/provenance/v1"

@@ -10,8 +10,8 @@ from pathlib import Path
 import msgspec
 
 from polyshare.domain.documents import prose
+from polyshare.domain.wheel import Wheel
 from polyshare.errors import Invalid
-from polyshare.sandbox.run import Wheel
 
 FILE = "requirements.txt"
 _MAX_BYTES, _MAX_FILES = 4 * 1024**2, 32

@@ -13,8 +13,8 @@ import rfc8785
 
 from polyshare.api import SealedMove
 from polyshare.domain.assets import Kind
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.ledger.record import Record, asset_address
-from polyshare.ports import TrustRoot
 
 KIND = Kind.DATASET
 _SCHEMA = "polyshare/alias/1"

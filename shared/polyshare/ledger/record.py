@@ -12,8 +12,8 @@ from typing import Any
 
 from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import keccak256
+from polyshare.domain.trust_root import Log, TrustRoot, Validators
 from polyshare.errors import Invalid, Misconfigured
-from polyshare.ports import Log, TrustRoot, Validators
 
 SCHEMA = 1
 MOST_PARENTS = 64

@@ -17,13 +17,14 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 
+from polyshare.domain.wheel import Wheel
 from polyshare.errors import Invalid, Unavailable
 from polyshare.sandbox import gpus, sources
 from polyshare.sandbox.definitions import LOCK, NAME, environment_folder, names, pin
 from polyshare.sandbox.installer import WHEELS, install
 from polyshare.sandbox.isolation import container, host
 from polyshare.sandbox.processor import cpu_level
-from polyshare.sandbox.run import ENVIRONMENT, PROGRAMS, Mount, Prepared, Wheel, ignore_log
+from polyshare.sandbox.run import ENVIRONMENT, PROGRAMS, Mount, Prepared, ignore_log
 from polyshare.transport.destinations import Destinations
 
 _IMAGE = re.compile(  # the grammar of distribution/reference, with host and name in lower case

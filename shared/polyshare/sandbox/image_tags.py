@@ -19,8 +19,8 @@ from pathlib import Path
 
 import httpx
 
-from polyshare import ports
 from polyshare.errors import Forbidden, Invalid, Misconfigured, NotFound, Unavailable
+from polyshare.transport import addresses
 from polyshare.transport.checked import CheckedTransport
 from polyshare.transport.destinations import Destinations, parse_url
 
@@ -101,7 +101,7 @@ def _ask(image: str, registries: Iterable[str], permitted: Destinations | None, 
     host, name, tag = _split(image)
     base = _listed(host, registries)
     if base is None:
-        base, transport = f"https://{host}", _Unlisted(permitted or Destinations("public", ports.resolve))
+        base, transport = f"https://{host}", _Unlisted(permitted or Destinations("public", addresses.resolve))
     else:
         transport = None
     url, basic = f"{base}/v2/{name}/manifests/{tag}", _credentials(host)

@@ -20,9 +20,10 @@ from dataclasses import asdict
 from pathlib import Path
 
 from polyshare.advice.installing import install_extra
+from polyshare.domain.wheel import Wheel
 from polyshare.errors import Unavailable
 from polyshare.sandbox.definitions import LOCK
-from polyshare.sandbox.run import Wheel, ignore_log
+from polyshare.sandbox.run import ignore_log
 
 WHEELS = "wheels.json"  # written last: a folder that has it is complete
 PACKAGES = ".packages"  # uv's cache. Environments link to its files; no other program does, so nothing changes them

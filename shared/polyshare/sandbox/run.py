@@ -6,14 +6,13 @@ no credentials, and sees no other process. It starts in its home folder. Each sa
 
 from __future__ import annotations
 
-import hashlib
-import re
 import sys
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol
 
+from polyshare.domain.wheel import Wheel
 from polyshare.errors import Unavailable
 from polyshare.sandbox.limits import Limits
 
@@ -45,31 +44,6 @@ class Mount:
     inside: str
     writable: bool = False
     grows: bool = False  # whether the host adds files to this folder during the run
-
-
-@dataclass(frozen=True, slots=True)
-class Wheel:
-    """An installed wheel; its hash covers the hashes of its files in RECORD."""
-
-    name: str
-    version: str
-    sha256: str
-
-    @classmethod
-    def of(cls, info: Path, rows: list[str]) -> Wheel:
-        """The wheel of a .dist-info folder with these rows of RECORD."""
-        name, _, version = info.stem.partition("-")
-        return cls(re.sub(r"[-_.]+", "-", name).lower(), version, hashlib.sha256("\n".join(rows).encode()).hexdigest())
-
-    @staticmethod
-    def own_rows(info: Path) -> list[str]:
-        """The rows of RECORD that are the same on every machine: not those that the installer adds or rewrites."""
-        rows = (info / "RECORD").read_text(encoding="utf-8").splitlines()
-        names = ("RECORD", "INSTALLER", "REQUESTED", "direct_url.json", "uv_cache.json")
-        added = {f"{info.name}/{name}" for name in names}
-        return sorted(
-            row for row in rows if not row.startswith("../") and ".pyc," not in row and row.split(",")[0] not in added
-        )
 
 
 @dataclass(frozen=True, slots=True)

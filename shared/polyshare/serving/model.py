@@ -18,9 +18,9 @@ from polyshare.client.files.cache import Cache
 from polyshare.client.notebook import default_progress
 from polyshare.client.plain_values import parameter_texts
 from polyshare.client.profile import Profile, profile_path, read_profile
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Invalid, Undecided
 from polyshare.ledger.record import pinned_trust_root
-from polyshare.ports import TrustRoot
 from polyshare.serving.runtime import Download, RuntimeOptions, VerifiedFiles
 from polyshare.toolkit.reports import Refused, respelled
 from polyshare.verify.report import minute

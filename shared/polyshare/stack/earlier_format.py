@@ -22,7 +22,7 @@ from polyshare.catalogue.urls import parse_url
 from polyshare.disk.private_files import sync
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Conflict, Unavailable
-from polyshare.ledger.embedded.node import NodeFolder
+from polyshare.ledger.embedded.node_folder import NodeFolder
 from polyshare.operations.monitoring import BACKUP_MARKER
 from polyshare.settings import BACKED_UP
 from polyshare.stack.database_dump import dump_postgresql

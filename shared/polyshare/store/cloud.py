@@ -18,9 +18,10 @@ from typing import IO
 
 import httpx
 
+from polyshare.domain.manifest import LARGEST_DOCUMENT
 from polyshare.errors import Conflict, Mismatch, NotFound, Unavailable
-from polyshare.ports import LARGEST_DOCUMENT, Bucket, Head, Signed, StoredObject
-from polyshare.store import CHECK_STORE, check_size
+from polyshare.ports import Bucket, Head, Signed, StoredObject
+from polyshare.store.answers import CHECK_STORE, check_size
 
 PARTS = ".parts/"
 UPLOAD_ID = "polyshare_upload"  # in an object's metadata

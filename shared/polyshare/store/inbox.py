@@ -18,7 +18,7 @@ from urllib.parse import unquote, urlsplit
 from polyshare.advice.installing import install_extra
 from polyshare.errors import Invalid, Misconfigured, NotFound, Unavailable
 from polyshare.ports import Bucket, Signed, Store, StoredObject
-from polyshare.store import check_size
+from polyshare.store.answers import check_size
 
 _SECONDS = 60
 _PAGE = 1000

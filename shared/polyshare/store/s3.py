@@ -15,9 +15,10 @@ from typing import IO, Any, Literal
 from urllib.parse import urlsplit
 
 from polyshare.disk.full import full_disk
+from polyshare.domain.manifest import LARGEST_DOCUMENT
 from polyshare.errors import Conflict, Misconfigured, Mismatch, NotFound, PolyshareError, Unavailable
-from polyshare.ports import LARGEST_DOCUMENT, Bucket, Head, Intake, Signed, StoredObject
-from polyshare.store import CHECK_STORE, check_size
+from polyshare.ports import Bucket, Head, Intake, Signed, StoredObject
+from polyshare.store.answers import CHECK_STORE, check_size
 from polyshare.store.disk import Disk, RemoteDisk, is_starved
 from polyshare.store.keys import RoleCredentials, StaticCredentials
 from polyshare.store.sign import UrlSigner

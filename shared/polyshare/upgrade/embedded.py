@@ -13,6 +13,7 @@ from polyshare.errors import Invalid, Misconfigured, Unavailable
 from polyshare.ledger.chain.deploy import deploy
 from polyshare.ledger.chain.keys import load_key
 from polyshare.ledger.embedded import node
+from polyshare.ledger.embedded.node_folder import NodeFolder
 from polyshare.ledger.record import trust_root, trust_root_document
 from polyshare.ledger.rpc import Rpc
 from polyshare.settings import Settings
@@ -107,7 +108,7 @@ def _copy(source: Path, target: Path) -> None:
 
 def _deploy(draft: Layout, say: Say) -> None:
     """Deploy beside the old contracts and with their owner's key, by which old profiles recognise the new ones."""
-    folder = node.NodeFolder.of(draft.data)
+    folder = NodeFolder.of(draft.data)
     supervisor = Supervisor(draft.log, on_change=lambda: None, say=say)
     try:
         supervisor.start(Service("chain", lambda spawn: node.start(folder, spawn=spawn), lambda: True, folder.path))

@@ -18,10 +18,11 @@ from polyshare.catalogue.writes import WriteState
 from polyshare.context import Ports
 from polyshare.domain.assets import reference_of
 from polyshare.domain.migrated import RELEASE
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, NotFound, TooLarge
 from polyshare.operations.recovery.rebuild import rebuild
 from polyshare.operations.registration.anchor import anchor
-from polyshare.ports import Bucket, Store, TrustRoot
+from polyshare.ports import Bucket, Store
 from polyshare.settings import Settings
 from polyshare.upgrade.check import check_record
 from polyshare.upgrade.convert import AssetConverter

@@ -32,9 +32,9 @@ from polyshare.api import AssetDocument, LedgerProof
 from polyshare.disk.progress import Progress, Silent
 from polyshare.domain.delivery import ORIGIN_CONTRACT
 from polyshare.domain.metadata import Metadata
+from polyshare.domain.trust_root import TrustRoot, Validators
 from polyshare.errors import Invalid, Mismatch, PolyshareError
 from polyshare.ledger.moves import move_address
-from polyshare.ports import TrustRoot, Validators
 from polyshare.toolkit import pickled
 from polyshare.verify.delivery_files import is_delivery
 from polyshare.verify.document import content_of, files_of

@@ -15,8 +15,8 @@ import msgspec
 from polyshare.disk.private_files import write_private
 from polyshare.disk.state_folder import state_folder
 from polyshare.domain import decoding
+from polyshare.domain.trust_root import Log, TrustRoot
 from polyshare.ledger.proofs.notes import VerifierKey
-from polyshare.ports import Log, TrustRoot
 
 
 def with_accepted_log(root: TrustRoot) -> TrustRoot:

@@ -9,9 +9,9 @@ from collections.abc import Iterator, Mapping
 
 from polyshare.api import AssetDocument, SealedMove
 from polyshare.domain.signature import describe_signer, signing_key
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Invalid, Mismatch
 from polyshare.ledger.moves import move_address, statement_of
-from polyshare.ports import TrustRoot
 from polyshare.verify.proof import ProvenState
 from polyshare.verify.report import Check, CheckName, Outcome, minute
 

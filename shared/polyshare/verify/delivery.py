@@ -29,9 +29,9 @@ from polyshare.domain.assets import Kind, reference_of
 from polyshare.domain.delivery import LICENCES, ORIGIN_CONTRACT, ORIGIN_TRUST, ledger_name
 from polyshare.domain.metadata import Metadata, Scalar
 from polyshare.domain.scores import METRICS, OVERLAP, UNSEEN
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Invalid, Misconfigured, Mismatch, PolyshareError
 from polyshare.ledger.record import COMPLETED, Record, result_digest, revocation_digest, trust_root
-from polyshare.ports import TrustRoot
 from polyshare.verify import verify_document
 from polyshare.verify.aliases import check_alias, check_move
 from polyshare.verify.delivery_files import compare_folders, read_delivery

@@ -10,9 +10,9 @@ from collections.abc import Iterable, Iterator
 
 from polyshare.api import AssetDocument, DisclosedField, Disclosure, RevokedDocument
 from polyshare.domain.metadata import Metadata
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Conflict, Invalid, Mismatch, PolyshareError
 from polyshare.ledger.record import Record, asset_address, clone_code, record_of
-from polyshare.ports import TrustRoot
 from polyshare.verify.lineage import ancestors_of
 from polyshare.verify.proof import ProvenState, check_block
 from polyshare.verify.report import Check, CheckName, FieldCheck, Outcome, Report, minute

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from uuid import UUID
 
 from polyshare.api import AssetDocument, Relative
+from polyshare.domain.trust_root import AssetState, TrustRoot
 from polyshare.errors import Invalid, Mismatch
 from polyshare.ledger.record import COMPLETED, Record, asset_address, record_of, result_digest
-from polyshare.ports import AssetState, TrustRoot
 from polyshare.verify.report import DECLARED, USED, Check, CheckName, Outcome
 
 MOST_ANCESTORS = 1000

@@ -15,10 +15,9 @@ from polyshare.disk.progress import Progress, Silent, with_progress
 from polyshare.disk.scan import scan
 from polyshare.domain import decoding
 from polyshare.domain.listing import ListedFile
-from polyshare.domain.manifest import LIST, Entry, content_root
+from polyshare.domain.manifest import LARGEST_DOCUMENT, LIST, Entry, content_root
 from polyshare.domain.selection import few
 from polyshare.errors import Invalid, PolyshareError, Undecided
-from polyshare.ports import LARGEST_DOCUMENT
 from polyshare.toolkit import pickled
 from polyshare.verify.document import (
     DOCUMENT,

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Protocol
 if TYPE_CHECKING:
     from polyshare import api
     from polyshare.domain.listing import FileList
-    from polyshare.ports import TrustRoot
+    from polyshare.domain.trust_root import TrustRoot
 
 
 class Profile(Protocol):

@@ -15,12 +15,12 @@ from polyshare.api import AssetDocument, LedgerProof, LogProof, SealedHeader
 from polyshare.domain import tree
 from polyshare.domain.assets import LATEST_TIME
 from polyshare.domain.metadata import keccak256
+from polyshare.domain.trust_root import AssetState, Log, TrustRoot, Validators
 from polyshare.errors import Invalid, Mismatch, Undecided
 from polyshare.ledger.proofs import rlp, trie
 from polyshare.ledger.proofs.headers import Header, confirms, faulty, quorum
 from polyshare.ledger.proofs.notes import Note, VerifierKey, check_checkpoint, signing_log
 from polyshare.ledger.record import ATTESTATIONS, MOST_ATTESTATIONS, RESULT, REVOCATION, SUCCESSOR, attestation_slot
-from polyshare.ports import AssetState, Log, TrustRoot, Validators
 
 _NO_CODE = keccak256(b"")
 

@@ -15,9 +15,9 @@ from polyshare.domain.job_request import request_root
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.signature import describe_signer
+from polyshare.domain.trust_root import AssetState, TrustRoot
 from polyshare.errors import Invalid, Mismatch, PolyshareError, Unavailable
 from polyshare.ledger.record import FAILED, Record, asset_address, clone_code, result_digest
-from polyshare.ports import AssetState, TrustRoot
 from polyshare.verify.aliases import check_alias, check_move
 from polyshare.verify.attestations import check_attestations
 from polyshare.verify.document import check_content, content_of, manifest_of, sealed_count, signed_by

@@ -9,10 +9,10 @@ from collections.abc import Callable, Iterator
 
 from polyshare.api import AssetDocument, LedgerProof, RelativeResult
 from polyshare.domain.assets import Kind
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Invalid, Mismatch
 from polyshare.ledger.proofs.headers import Header
 from polyshare.ledger.record import FAILED, SCHEMA, record_of
-from polyshare.ports import TrustRoot
 from polyshare.verify.proof import ProvenState
 from polyshare.verify.report import Check, CheckName, Outcome
 

@@ -7,7 +7,8 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from polyshare.settings import Settings, function_url
+from polyshare.settings import Settings
+from polyshare.transport.addresses import function_url
 
 
 def served(settings: Settings) -> dict[str, Any]:

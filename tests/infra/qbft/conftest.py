@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from harness.worlds.ledger_world import Assets
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.ledger.chain.deploy import deploy
 from polyshare.ledger.chain.keys import make_key
 from polyshare.ledger.rpc import Nodes

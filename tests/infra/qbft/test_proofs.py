@@ -16,12 +16,12 @@ import pytest
 from harness.proofs.vectors import with_history, write_vector
 from harness.worlds.proven_world import ProvenWorld
 from polyshare.api import AssetDocument
+from polyshare.domain.trust_root import TrustRoot, Validators
 from polyshare.errors import Undecided
 from polyshare.ledger.chain.deploy import deploy
 from polyshare.ledger.chain.keys import make_key
 from polyshare.ledger.chain.writer import ChainLedger
 from polyshare.ledger.rpc import Rpc
-from polyshare.ports import TrustRoot, Validators
 from polyshare.verify.proof import check_block
 from tests.infra.qbft.network import Network, Validator
 from tests.infra.qbft.votes import propose, wait_until

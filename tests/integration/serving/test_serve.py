@@ -24,7 +24,8 @@ from harness.servers.http_server import QuietHandler, listening
 from harness.servers.postgres_server import MakeDatabase
 from harness.servers.served import TOKEN, FunctionHost, Served
 from harness.worlds.ledger_world import Assets, chain, states
-from polyshare.catalogue import Catalogue, migrate, tables
+from polyshare.catalogue import migrate, tables
+from polyshare.catalogue.database import Catalogue
 from polyshare.domain.hashing import digest_bytes
 from polyshare.events import ASSET_REGISTERED
 from polyshare.ledger.record import trust_root_document

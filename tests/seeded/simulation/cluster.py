@@ -16,7 +16,8 @@ from harness.fakes.store import MemoryStore
 from harness.worlds.catalogue_copies import dump, restore
 from harness.worlds.world import ManualClock, SeededRandom, serve, settings_for, take_event
 from polyshare.auth.tokens import TokenAuthenticator
-from polyshare.catalogue import Catalogue, outbox, position
+from polyshare.catalogue import outbox, position
+from polyshare.catalogue.database import Catalogue
 from polyshare.context import Ports
 from polyshare.domain.assets import ANONYMOUS, Caller
 from polyshare.domain.job import Job

@@ -13,22 +13,13 @@ import sqlalchemy as sa
 
 from harness.fakes.ledger import FakeLedger
 from harness.fakes.store import MemoryStore
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.domain.job import Job, Runner, RunnerState
+from polyshare.domain.manifest import LARGEST_DOCUMENT
+from polyshare.domain.trust_root import AssetState, TrustRoot
 from polyshare.errors import Unavailable
 from polyshare.ledger.record import ATTESTATIONS, attestation_slot, record_of
-from polyshare.ports import (
-    LARGEST_DOCUMENT,
-    AssetState,
-    Bucket,
-    Head,
-    Intake,
-    Receipt,
-    Signed,
-    SignedTransaction,
-    StoredObject,
-    TrustRoot,
-)
+from polyshare.ports import Bucket, Head, Intake, Receipt, Signed, SignedTransaction, StoredObject
 from tests.seeded.simulation.scheduler import Crash, Life, Scheduler
 
 T = TypeVar("T")

@@ -6,9 +6,9 @@ import pytest
 
 from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.manifest import Entry
+from polyshare.domain.wheel import Wheel
 from polyshare.jobs.record import RunRecord, class_of, comparable
 from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Wheel
 
 
 def record(job: str, started: float, threads: str = "1") -> RunRecord:

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from harness.paths import VECTORS
 from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import keccak256
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.ledger.record import (
     LONGEST,
@@ -24,7 +25,6 @@ from polyshare.ledger.record import (
     trust_root,
     trust_root_document,
 )
-from polyshare.ports import TrustRoot
 
 CLONES = json.loads((VECTORS / "clone.json").read_bytes())
 ROOT = trust_root({"chain_id": 1, **{k: CLONES[k] for k in ("registry", "definitions")}})

@@ -20,9 +20,10 @@ from harness.worlds.proven_world import ProvenWorld
 from polyshare.api import AssetDocument, LogProof, Relative, RelativeResult
 from polyshare.domain.assets import Kind
 from polyshare.domain.listing import FileList
+from polyshare.domain.trust_root import Log
 from polyshare.ledger.embedded.log import HeaderLog
 from polyshare.ledger.record import COMPLETED, FAILED, trust_root, trust_root_document
-from polyshare.ports import Log, Result
+from polyshare.ports import Result
 from polyshare.verify import verify
 from polyshare.verify.document import files_of, manifest_of, only
 from polyshare.verify.versions import outcome_nodes

@@ -19,9 +19,9 @@ from polyshare.domain.assets import Kind
 from polyshare.domain.hashing import digest_bytes
 from polyshare.domain.listing import FileList
 from polyshare.domain.metadata import Metadata
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Invalid, Unavailable
 from polyshare.ledger.proofs.headers import Header
-from polyshare.ports import TrustRoot
 from polyshare.verify import Check, Outcome, Report
 from polyshare.verify.document import files_of, manifest_of, only
 from polyshare.verify.steps import Steps

@@ -12,7 +12,7 @@ from harness.servers.receiver import receiving
 from harness.worlds.catalogue_copies import note_as_compared
 from harness.worlds.http_world import EVENT_TOKEN, HttpWorld
 from harness.worlds.world import ADMIN, READER, unavailable
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.errors import TooLarge
 from polyshare.operations.monitoring import read_state
 

@@ -14,6 +14,7 @@ import click
 
 from polyshare.cli.output import Output, echo, echo_json, fields, following, with_json
 from polyshare.client.profile import Profile
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Misconfigured
 from polyshare.ledger.chain.keys import Signer, make_key
 from polyshare.ledger.chain.read import check_contracts, registry_state
@@ -21,7 +22,6 @@ from polyshare.ledger.chain.signing import find_signer
 from polyshare.ledger.proofs.prover import validators
 from polyshare.ledger.record import trust_root, trust_root_document
 from polyshare.ledger.rpc import Nodes, Rpc
-from polyshare.ports import TrustRoot
 
 if TYPE_CHECKING:
     from polyshare.ledger.chain.deploy import DeploymentStep

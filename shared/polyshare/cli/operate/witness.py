@@ -34,7 +34,7 @@ def add(out: Output, url: str, key: str, data: str | None) -> None:
     The witness must know this registry's log: polyshare trust show prints its key.
     """
     from polyshare.ledger.embedded.log import Witness
-    from polyshare.ledger.embedded.node import NodeFolder
+    from polyshare.ledger.embedded.node_folder import NodeFolder
 
     if not url.startswith(("http://", "https://")):
         raise Invalid(f"{url} is not the URL of a witness")
@@ -54,7 +54,7 @@ def add(out: Output, url: str, key: str, data: str | None) -> None:
 @with_json
 def list_(out: Output, data: str | None) -> None:
     """List the witnesses of this registry, and whether each signs its log."""
-    from polyshare.ledger.embedded.node import NodeFolder
+    from polyshare.ledger.embedded.node_folder import NodeFolder
 
     found = NodeFolder.of(Layout.find(data).data).log.ask_witnesses()
     rows = [{"url": one.url, "key": one.key.text, "state": standing} for one, standing in found]
@@ -76,7 +76,7 @@ def new_log(out: Output, data: str | None) -> None:
 
     Every witness and every client then has to accept the new log, so that nobody misses that entries were lost.
     """
-    from polyshare.ledger.embedded.node import NodeFolder
+    from polyshare.ledger.embedded.node_folder import NodeFolder
     from polyshare.stack.embedded.data_folder import hold
 
     layout = Layout.find(data)
@@ -102,7 +102,7 @@ def new_log(out: Output, data: str | None) -> None:
 @with_json
 def remove(out: Output, url: str, data: str | None) -> None:
     """Stop asking the witness at URL for signatures."""
-    from polyshare.ledger.embedded.node import NodeFolder
+    from polyshare.ledger.embedded.node_folder import NodeFolder
 
     log = NodeFolder.of(Layout.find(data).data).log
     left = [one for one in log.witnesses() if one.url != url.rstrip("/")]

@@ -19,8 +19,8 @@ from polyshare.stack.doctor.preflight.variables import Variables, to_hcl
 from polyshare.stack.layout import Layout
 
 if TYPE_CHECKING:
+    from polyshare.advice.finding import Finding
     from polyshare.stack.doctor.diagnosis import Diagnosis
-    from polyshare.stack.doctor.machine import Finding
 
 _PROBE_IMAGE = "docker.io/library/busybox:1.37"
 

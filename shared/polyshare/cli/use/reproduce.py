@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import click
 
 from polyshare.cli.attestations import COLOURS, AttestOptions, print_attestation, with_attest
 from polyshare.cli.options import ALLOW_REVOKED
 from polyshare.cli.output import Output, echo, mark, style, with_json
+from polyshare.client.trust.definitions import stored_definitions
 from polyshare.domain.migrated import RELEASE
 from polyshare.errors import Unavailable
 from polyshare.stack.layout import Layout
@@ -48,6 +51,7 @@ def reproduce(out: Output, ref: str, trust_environment: bool, allow_revoked: boo
             found = repeat(
                 client,
                 document,
+                partial(stored_definitions, client),
                 Layout.find().environments,
                 say,
                 trust_environment=trust_environment,

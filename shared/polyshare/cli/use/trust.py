@@ -15,9 +15,9 @@ from polyshare.cli.use.trust_root import pinned, profile_with, read_trust
 from polyshare.client.profile import profile_path, read_profile, template
 from polyshare.client.proofs.memory import CheckpointMemory
 from polyshare.domain.signature import fingerprint, parse_key
+from polyshare.domain.trust_root import Log, TrustRoot
 from polyshare.errors import Conflict, Misconfigured
 from polyshare.ledger.record import trust_root, trust_root_document
-from polyshare.ports import Log, TrustRoot
 from polyshare.stack.layout import write_json
 
 KEPT = ("rpc", "signers")  # fields of the profile's ledger that a registry doesn't know

@@ -8,9 +8,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Misconfigured
 from polyshare.ledger.record import pinned_trust_root, trust_root, trust_root_document
-from polyshare.ports import TrustRoot
 from polyshare.verify.accepted_logs import with_accepted_log
 
 if TYPE_CHECKING:

@@ -18,8 +18,8 @@ from polyshare.cli.use.trust_root import chosen, is_first_use
 from polyshare.domain import decoding
 from polyshare.domain.listing import FileList, write
 from polyshare.domain.manifest import LIST
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Conflict, Invalid, Misconfigured
-from polyshare.ports import TrustRoot
 from polyshare.verify import ProofSource, Report, node_source
 from polyshare.verify import verify as check
 from polyshare.verify.disclosure import disclose as make

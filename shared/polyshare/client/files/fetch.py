@@ -25,8 +25,8 @@ from polyshare.disk.hashing import sha256_files
 from polyshare.disk.progress import Progress
 from polyshare.domain.listing import FileList, ListedFile
 from polyshare.domain.selection import few, is_chosen
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Conflict, Erased, Invalid, Mismatch, Unavailable
-from polyshare.ports import TrustRoot
 from polyshare.verify.document import DOCUMENT, PARTIAL, content_of, only
 
 

@@ -18,9 +18,9 @@ from polyshare.disk.progress import Silent
 from polyshare.domain import decoding
 from polyshare.domain.listing import FileList, ListedFile, write
 from polyshare.domain.manifest import LIST
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Conflict, PolyshareError
 from polyshare.ledger.proofs.headers import Header
-from polyshare.ports import TrustRoot
 from polyshare.verify import LocalFiles, verify_document
 from polyshare.verify.document import DOCUMENT, files_of, listed_files
 from polyshare.verify.proof import ProvenState

@@ -12,10 +12,10 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from polyshare.api import AssetDocument
+from polyshare.client.local.registry import RegistryClient
 from polyshare.domain.assets import Kind
 from polyshare.domain.channels import CODE, PACKAGES, channel_files
 from polyshare.domain.job import PERSONAL_USER
@@ -33,12 +33,9 @@ from polyshare.sandbox.run import Finished, Prepared, Run, Sandbox, ignore_log
 from polyshare.sandbox.supervision import scratch
 from polyshare.verify.document import DOCUMENT, manifest_of
 
-if TYPE_CHECKING:
-    from polyshare.client import Client
-
 
 @contextmanager
-def local_job(client: Client, *, allow_revoked: bool) -> Iterator[LocalJob]:
+def local_job(client: RegistryClient, *, allow_revoked: bool) -> Iterator[LocalJob]:
     """A job without inputs. Its folders are removed afterwards."""
     folder = Path(tempfile.mkdtemp(prefix="polyshare-"))
     try:
@@ -50,7 +47,7 @@ def local_job(client: Client, *, allow_revoked: bool) -> Iterator[LocalJob]:
 class LocalJob:
     """Add its inputs, run it, and read its outputs in `layout`."""
 
-    def __init__(self, client: Client, folder: Path, *, allow_revoked: bool) -> None:
+    def __init__(self, client: RegistryClient, folder: Path, *, allow_revoked: bool) -> None:
         self._client = client
         self._fetch = partial(client.fetch, allow_revoked=allow_revoked)
         self._downloads = folder / "downloads"

@@ -5,21 +5,18 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from polyshare.api import JobDocument, RegisterModel
 from polyshare.client.local import translation
 from polyshare.client.local.job import LocalJob, local_job
-from polyshare.client.packages.resolve import for_gpus
-from polyshare.client.registration.package_dataset import build_packages
-from polyshare.client.registration.training import TrainingPlan
-from polyshare.client.registration.training_packages import replace_packages
+from polyshare.client.local.registry import RegistryClient
 from polyshare.disk import data_folder
 from polyshare.disk.progress import Progress
-from polyshare.domain.channels import PACKAGES, check_channels
+from polyshare.domain.channels import check_channels
 from polyshare.domain.job_request import seed_or_random, trained_by, training_code
 from polyshare.domain.like import resume_warnings
 from polyshare.domain.limits import size_limit, time_limit
@@ -39,9 +36,6 @@ from polyshare.translation.answers import OtherAnswers
 from polyshare.translation.options import ConversionOptions
 from polyshare.verify.document import training_of
 
-if TYPE_CHECKING:
-    from polyshare.client import Client
-
 
 @dataclass(frozen=True, slots=True)
 class Trial:
@@ -58,17 +52,23 @@ class Trial:
     translation_failure: str = ""  # why the model does not translate; the trial succeeds nevertheless
 
 
-def run_trial(client: Client, plan: TrainingPlan, folder: Path | None, progress: Progress) -> Trial:
-    """See `Client.trial`."""
-    request = plan.request
+def run_trial(
+    client: RegistryClient,
+    request: RegisterModel,
+    add_code: Callable[[LocalJob], None],
+    folder: Path | None,
+    progress: Progress,
+) -> Trial:
+    """Train as the registry would for this request, and copy the outputs to `folder`.
+
+    `add_code` puts the user's code and its packages into the job. Raises Conflict if `folder` is not empty.
+    """
     check_channels(request.inputs, has_dataset=request.dataset is not None)
     if folder is not None and os.path.lexists(folder) and not _is_empty_folder(folder):
         raise Conflict(f"{folder} is not an empty folder: choose a new one for the trial's files")
     prepared = _prepare(request.image, progress)
     with local_job(client, allow_revoked=request.allow_revoked) as job:
-        _add_code(job, plan)
-        if plan.requirements is not None:
-            _add_packages(job, request, plan.requirements, progress, required=plan.training.requirements is not None)
+        add_code(job)
         inputs = _add_inputs(client, job, request)
         program = request.program if job.layout.code.is_dir() else None
         seed = seed_or_random(request.seed, os.urandom)
@@ -148,27 +148,7 @@ def _say(progress: Progress) -> Callable[[str], None]:
     return lambda text: progress.note(text.rstrip("\n"))
 
 
-def _add_code(job: LocalJob, plan: TrainingPlan) -> None:
-    """Copy the files that a registration would upload."""
-    for source in plan.sources:
-        target = job.layout.code / source.path
-        target.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copyfile(source.file, target)
-    if not plan.sources and plan.earlier is not None:
-        job.add_source(plan.earlier)
-
-
-def _add_packages(job: LocalJob, request: RegisterModel, file: Path, progress: Progress, *, required: bool) -> None:
-    def resolve(lines: Sequence[str]) -> None:
-        folder = job.layout.work / "packages"
-        described = for_gpus(packages.describe_here(request.image), request.gpus)
-        if build_packages(lines, described, file.parent, folder, progress):
-            folder.rename(job.layout.channel(PACKAGES))
-
-    replace_packages(request, file, resolve, progress, required=required)
-
-
-def _add_inputs(client: Client, job: LocalJob, request: RegisterModel) -> dict[str, str]:
+def _add_inputs(client: RegistryClient, job: LocalJob, request: RegisterModel) -> dict[str, str]:
     """Returns the ids of the inputs, by role."""
     ids = {}
     inputs = request.inputs if request.dataset is None else {"dataset": request.dataset, **request.inputs}

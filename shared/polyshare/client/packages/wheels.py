@@ -8,7 +8,7 @@ import zipfile
 from importlib.metadata import PathDistribution
 from pathlib import Path
 
-from polyshare.sandbox.run import Wheel
+from polyshare.domain.wheel import Wheel
 
 _INTERPRETER = re.compile(rb"\A#!(/bin/sh\n'''exec' .*\n' '''|.*python.*)")  # a path of this machine
 

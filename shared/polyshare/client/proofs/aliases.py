@@ -8,9 +8,9 @@ from polyshare.api import AssetDocument, SealedMove
 from polyshare.client.connection import Connection
 from polyshare.client.proofs.ledger import prove, proven_state
 from polyshare.client.proofs.memory import Remembered, Seen
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Mismatch, NotFound, Unavailable
 from polyshare.ledger.moves import move_address
-from polyshare.ports import TrustRoot
 
 
 class AliasMemory:

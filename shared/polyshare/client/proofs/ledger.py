@@ -16,11 +16,11 @@ from polyshare.client.profile import Profile
 from polyshare.client.proofs.memory import CheckpointMemory, SealedMemory
 from polyshare.client.proofs.successor import follow
 from polyshare.client.proofs.way_forward import way_forward
+from polyshare.domain.trust_root import Log, TrustRoot, Validators
 from polyshare.errors import Forbidden, NotFound, PolyshareError, Unauthenticated
 from polyshare.ledger.moves import move_address
 from polyshare.ledger.proofs.headers import Header
 from polyshare.ledger.record import trust_root
-from polyshare.ports import Log, TrustRoot, Validators
 from polyshare.verify import ProofSource, node_source, prove_with
 from polyshare.verify.proof import ProvenState, Rewritten, check_block
 from polyshare.verify.versions import outcome_nodes

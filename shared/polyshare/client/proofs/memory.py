@@ -15,10 +15,10 @@ from polyshare.disk.private_files import write_private
 from polyshare.disk.state_folder import state_folder
 from polyshare.domain import decoding
 from polyshare.domain.tree import check_growth
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Mismatch
 from polyshare.ledger.proofs.headers import Header
 from polyshare.ledger.proofs.notes import Checkpoint, VerifierKey, check_checkpoint, signing_log
-from polyshare.ports import TrustRoot
 from polyshare.verify.proof import Rewritten
 
 _ALIASES = "-aliases"  # in the name of a ledger's folder with a file for each alias

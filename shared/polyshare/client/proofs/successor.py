@@ -20,7 +20,7 @@ from polyshare.ledger.chain.read import check_contracts, selector
 from polyshare.ledger.proofs import rlp
 from polyshare.ledger.record import trust_root, trust_root_document
 from polyshare.ledger.rpc import Nodes, hexadecimal, octets
-from polyshare.settings import function_url
+from polyshare.transport.addresses import function_url
 
 _FORMER_CODE = "fa686897aeb98f837875b8abd1ec1c77ef30229c18d135619bc43878b497e762"  # SHA-256 of the registry contract
 _MOST_NONCES = 500  # `polyshare ledger deploy` refuses a key that has sent more transactions

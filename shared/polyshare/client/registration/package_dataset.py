@@ -28,10 +28,10 @@ from polyshare.disk.progress import Progress, Silent
 from polyshare.domain import decoding
 from polyshare.domain.assets import Visibility
 from polyshare.domain.selection import Selection
+from polyshare.domain.wheel import Wheel
 from polyshare.errors import Mismatch, NotFound
 from polyshare.jobs.launcher.install import LOCK
 from polyshare.jobs.requirements import Lock
-from polyshare.sandbox.run import Wheel
 
 _FROM_AN_INDEX = re.compile(r"(?!.*\.whl)\w[^/\\@$]*|(-i|--(extra-)?index-url)[ =]+https://[^$]*")
 

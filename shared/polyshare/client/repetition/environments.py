@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from pathlib import Path
 
-from polyshare.api import AssetDocument
-from polyshare.client import queries
-from polyshare.client.connection import Connection
+from polyshare.api import Definitions
 from polyshare.errors import NotFound, Unavailable
 from polyshare.sandbox import environment, sources
 
 _UNTRUSTED = "untrusted"  # a folder of the cache, from which nothing is installed
 
 
-def provide(connection: Connection, document: AssetDocument, reference: str, cache: Path, *, trusted: bool) -> None:
+def provide(stored: Callable[[], Definitions], reference: str, cache: Path, *, trusted: bool) -> None:
     """Put the environment's files in the cache, if only the registry has them. Raises Mismatch or Unavailable.
 
     Its lock can name any package, and installing that can run code outside the sandbox. So the user must agree.
@@ -21,7 +20,7 @@ def provide(connection: Connection, document: AssetDocument, reference: str, cac
     if reference.startswith("oci:") or environment.is_installed(reference, cache) or sources.find(cache, reference):
         return
     try:
-        files = queries.definitions(connection, document.id).environments[reference]
+        files = stored().environments[reference]
     except (NotFound, KeyError):  # the installation says where else to find it
         return
     if trusted:

@@ -7,10 +7,11 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from polyshare.api import AssetDocument
 from polyshare.client.local.job import LocalJob, first_gpus, local_job, some_cores
+from polyshare.client.local.registry import RegistryClient
 from polyshare.client.repetition.files import Folder
 from polyshare.client.repetition.stamps import Stamps
 from polyshare.domain.assets import Kind
@@ -27,9 +28,6 @@ from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Prepared, Run
 from polyshare.verify.document import files_of, inputs_of
 
-if TYPE_CHECKING:
-    from polyshare.client import Client
-
 RECORDED_START = "the registered inputs"
 
 
@@ -45,7 +43,7 @@ class Repeated:
 class Recorded:
     """A finished job. `build` has the internal parameters of its run record."""
 
-    client: Client
+    client: RegistryClient
     document: AssetDocument
     request: TrainingRequest | EvaluationRequest
     build: Mapping[str, Any]

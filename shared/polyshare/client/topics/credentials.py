@@ -8,7 +8,7 @@ from urllib.parse import urlencode
 from polyshare import api
 from polyshare.client.endpoint import segment
 from polyshare.client.topics.session import Session
-from polyshare.settings import function_url
+from polyshare.transport.addresses import function_url
 
 
 class Credentials(Session):

@@ -169,14 +169,14 @@ class Registration(Translation, Reading):
         Raises Conflict if `folder` is not empty, and Unavailable if this machine has no sandbox.
         """
         systems.require_linux("a trial", f"{systems.NO_SANDBOX} Without a trial, the registry runs the training.")
-        from polyshare.client.local.trial import run_trial
         from polyshare.client.registration.training import plan, unpacked
+        from polyshare.client.registration.trial import start_trial
 
         progress = training.progress or default_progress()
         folder = None if training.folder is None else Path(training.folder)
         with unpacked(training) as ready:
             planned = plan(self._connection, ready, progress)
-            return run_trial(cast("Client", self), planned, folder, progress)
+            return start_trial(cast("Client", self), planned, folder, progress)
 
     def edit(
         self,

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 from polyshare.api import LedgerProof, Listed
 from polyshare.client.paging import PAGE, entries
 from polyshare.client.proofs.memory import Remembered, Seen
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.ledger.record import COUNT, HEAD, next_head
-from polyshare.ports import TrustRoot
 from polyshare.verify.proof import ProvenState, check_block
 
 if TYPE_CHECKING:

@@ -7,12 +7,14 @@ import re
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from polyshare import api
 from polyshare.api import AssetDocument
 from polyshare.client.local import translation
+from polyshare.client.local.registry import RegistryClient
 from polyshare.client.repetition import causes, environments, files
 from polyshare.client.repetition.run import RECORDED_START, Recorded, Repeated
 from polyshare.client.repetition.same_model import Comparison
@@ -35,9 +37,6 @@ from polyshare.sandbox.environment import machine_class
 from polyshare.translation.options import ConversionOptions
 from polyshare.verify.attestations import DIFFERENT, MATCH, MISMATCH, SAME_MODEL
 from polyshare.verify.document import files_of, job_request_of
-
-if TYPE_CHECKING:
-    from polyshare.client import Client
 
 _STEP = re.compile(r"(?:checkpoint|ckpt|epoch|step)[-_=]?(\d+)")  # checkpoint-500/…, epoch=1-step=500.ckpt
 _ONLY_LOGS = (
@@ -75,8 +74,9 @@ class Repetition:
 
 
 def reproduce(
-    client: Client,
+    client: RegistryClient,
     ref: str | AssetDocument,
+    definitions: Callable[[str], api.Definitions],
     cache: Path,
     say: Callable[[str], None],
     *,
@@ -85,7 +85,8 @@ def reproduce(
 ) -> Repetition:
     """Repeat a job. `cache` is the folder of environments; `say` shows the progress.
 
-    An environment that no known release has is installed only with `trust_environment`.
+    `definitions` gets the files of an asset's environments from the registry, by the asset's id. An environment that
+    no known release has is installed from them, but only with `trust_environment`.
     Raises Invalid if `ref` is neither a trained model nor an evaluation, Conflict if it is recalled or fails here.
     """
     document = client.checked_document(ref)
@@ -97,8 +98,9 @@ def reproduce(
     build = document.result.run["predicate"]["buildDefinition"]["internalParameters"]
     recorded = Recorded(client, document, request, build, cache, say, allow_revoked)
     recorded.check_gpus()
+    stored = partial(definitions, document.id)
     for reference in filter(None, (request["environment"], request.get("scorer_environment"))):
-        environments.provide(client._connection, document, str(reference), cache, trusted=trust_environment)
+        environments.provide(stored, str(reference), cache, trusted=trust_environment)
     with recorded.repeated() as repeated:
         found = _by_bytes(recorded, repeated)
         if found.outcome == MATCH or request["schema"] != TRAINING_SCHEMA:

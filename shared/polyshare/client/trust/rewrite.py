@@ -10,9 +10,9 @@ from polyshare.api import TrustRootDocument
 from polyshare.client import Client
 from polyshare.client.profile import profile_path, read_profile, save_profile
 from polyshare.client.proofs.memory import CheckpointMemory, Remembered
+from polyshare.domain.trust_root import Log, TrustRoot
 from polyshare.errors import Forbidden, Misconfigured, Mismatch, Unauthenticated
 from polyshare.ledger.proofs.notes import VerifierKey
-from polyshare.ports import Log, TrustRoot
 from polyshare.verify.accepted_logs import accept_log
 from polyshare.verify.proof import Rewritten
 

@@ -26,7 +26,7 @@ from polyshare.domain.card import CARD_NAMES, MAX_CARD_BYTES, Card, field_name
 from polyshare.domain.manifest import LIST
 from polyshare.domain.metadata import Metadata
 from polyshare.errors import Conflict, Invalid, Misconfigured
-from polyshare.settings import function_url
+from polyshare.transport.addresses import function_url
 from polyshare.verify.document import DOCUMENT
 
 SIGNED = ("model-signing", "provenance")

@@ -10,7 +10,7 @@ from typing import Any
 from urllib.parse import urlsplit
 from zlib import crc32
 
-from polyshare.settings import function_url
+from polyshare.transport.addresses import function_url
 from polyshare.web.request import forwarded_prefix
 from polyshare.web.route import Call, Content
 

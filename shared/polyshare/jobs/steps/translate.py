@@ -10,11 +10,12 @@ from polyshare.api import CompleteJob
 from polyshare.domain.channels import BASE, CODE, EXAMPLES
 from polyshare.domain.manifest import Entry
 from polyshare.domain.translations import REFUTES
+from polyshare.domain.wheel import Wheel
 from polyshare.errors import Invalid
 from polyshare.jobs import contract, imported_code, outputs, packages, sizing
 from polyshare.jobs.steps.attempt import Attempt
 from polyshare.jobs.steps.place import TRANSLATION_RUNS
-from polyshare.sandbox.run import Finished, Prepared, Run, Wheel, never
+from polyshare.sandbox.run import Finished, Prepared, Run, never
 from polyshare.translation import isolated_find, pipeline
 from polyshare.translation.answers import OtherAnswers
 from polyshare.translation.options import ConversionOptions

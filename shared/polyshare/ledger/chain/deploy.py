@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from polyshare.domain.assets import Kind
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Conflict, Forbidden, Mismatch, Unavailable
 from polyshare.ledger import artifacts
 from polyshare.ledger.chain.contract import (
@@ -29,7 +30,6 @@ from polyshare.ledger.chain.keys import Signer
 from polyshare.ledger.chain.read import check_contracts
 from polyshare.ledger.chain.signing import sign_transaction
 from polyshare.ledger.rpc import Rpc, hexadecimal, octets
-from polyshare.ports import TrustRoot
 
 if TYPE_CHECKING:  # Windows can't import the journal
     from polyshare.ledger.embedded.journal import Journal

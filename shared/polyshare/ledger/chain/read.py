@@ -8,10 +8,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from polyshare.domain.metadata import keccak256
+from polyshare.domain.trust_root import AssetState, TrustRoot
 from polyshare.errors import Mismatch, Unavailable
 from polyshare.ledger import artifacts
 from polyshare.ledger.rpc import Nodes, Rpc, hexadecimal, octets
-from polyshare.ports import AssetState, TrustRoot
 
 
 def read_asset(url: str, address: bytes) -> AssetState:

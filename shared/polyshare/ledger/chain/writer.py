@@ -14,6 +14,7 @@ from contextlib import nullcontext
 
 from polyshare.api import LedgerProof
 from polyshare.domain.metadata import keccak256
+from polyshare.domain.trust_root import AssetState, Log, TrustRoot, Validators
 from polyshare.errors import Misconfigured, Mismatch
 from polyshare.ledger.chain import gateway
 from polyshare.ledger.chain.gas import gas_of_all
@@ -22,20 +23,12 @@ from polyshare.ledger.chain.read import asset_state, check_contracts
 from polyshare.ledger.chain.signing import find_signer, nonce_of, sign_transaction
 from polyshare.ledger.embedded.journal import Journal
 from polyshare.ledger.embedded.log import HeaderLog
-from polyshare.ledger.embedded.node import NodeFolder
+from polyshare.ledger.embedded.node_folder import NodeFolder
 from polyshare.ledger.proofs import prover
 from polyshare.ledger.proofs.cache import CachingProver
 from polyshare.ledger.record import COUNT, trust_root
 from polyshare.ledger.rpc import NodeRefused, Nodes, Rpc, hexadecimal, octets
-from polyshare.ports import (
-    AssetState,
-    Entries,
-    Log,
-    Receipt,
-    SignedTransaction,
-    TrustRoot,
-    Validators,
-)
+from polyshare.ports import Entries, Receipt, SignedTransaction
 from polyshare.settings import Settings
 
 _ENTRIES = (4).to_bytes(32, "big")  # the registry's slot of the map from ids to contracts and numbers

@@ -26,10 +26,10 @@ from polyshare.api import LogProof
 from polyshare.disk.full import unavailable_if_full
 from polyshare.disk.private_files import write_private
 from polyshare.domain.tree import Tree
+from polyshare.domain.trust_root import Log
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.ledger.proofs.headers import Header
 from polyshare.ledger.proofs.notes import Checkpoint, Note, VerifierKey, sign, verifier_key
-from polyshare.ports import Log
 
 _WITNESS_SECONDS = 3.0  # for its whole answer
 _SILENT_SECONDS = 10.0  # in which a witness that gave no answer is not asked again

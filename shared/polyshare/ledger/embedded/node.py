@@ -17,15 +17,13 @@ import signal
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
-from urllib.parse import quote
 
 from polyshare.disk.private_files import sync
 from polyshare.errors import Misconfigured, PolyshareError, Unavailable
 from polyshare.ledger.embedded.anvil import ensure_anvil
 from polyshare.ledger.embedded.journal import Journal
-from polyshare.ledger.embedded.log import HeaderLog
+from polyshare.ledger.embedded.node_folder import SOCKET, NodeFolder
 from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal, octets
 from polyshare.waiting import polls
 
@@ -34,54 +32,9 @@ CHAIN_ID = 1337
 GAS_LIMIT = 60_000_000  # of a block
 _KEPT_BLOCKS = 1000  # with receipts, logs and traces: these make a record 2.5 times as large in checkpoints
 _KEPT_CHECKPOINTS = 2
-_SOCKET = "node.sock"
 _TRIES = 3  # bubblewrap fails if one of the machine's mounts vanishes while it starts, as when a container ends
 
 Spawn = Callable[[Sequence[str], Mapping[str, str]], "subprocess.Popen[bytes]"]
-
-
-@dataclass(frozen=True, slots=True)
-class NodeFolder:
-    """The durable files of the embedded chain."""
-
-    path: Path
-
-    @classmethod
-    def of(cls, data: str | Path) -> NodeFolder:
-        """In the data folder of an embedded stack."""
-        return cls(Path(data) / "ledger")
-
-    @property
-    def url(self) -> str:
-        """The URL of the node's socket, percent-encoded because commas separate node URLs."""
-        return f"unix:{quote(str(self.path / _SOCKET))}"
-
-    @property
-    def home(self) -> Path:
-        """anvil's HOME, so that it doesn't write to the user's."""
-        return self.path / "home"
-
-    @property
-    def journal(self) -> Journal:
-        return Journal(self.path / "journal")
-
-    @property
-    def log(self) -> HeaderLog:
-        """The log that vouches for the chain's blocks."""
-        return HeaderLog(self.path / "log")
-
-    @property
-    def owner_key(self) -> Path:
-        return self.path / "owner.key"
-
-    @property
-    def writer_key(self) -> Path:
-        return self.path / "writer.key"
-
-    def checkpoints(self) -> list[tuple[int, Path]]:
-        """Complete checkpoints, newest first, each with the length of the journal that it covers."""
-        found = [(int(p.stem.partition("-")[2]), p) for p in self.path.glob("checkpoint-*.json")]
-        return sorted(found, reverse=True)
 
 
 def start(
@@ -198,7 +151,7 @@ def _command(chain_id: int, checkpoint: Path | None) -> list[str]:
     command = [
         str(ensure_anvil()),
         "--ipc",
-        _SOCKET,
+        SOCKET,
         "--host",
         address,
         "--port",
@@ -221,7 +174,7 @@ def _launch(
     """The node's process once it answers. None if it exits at each try, or is silent for `patience` seconds."""
     environ = {**os.environ, "HOME": str(folder.home)}
     for _ in range(_TRIES):
-        (folder.path / _SOCKET).unlink(missing_ok=True)
+        (folder.path / SOCKET).unlink(missing_ok=True)
         process = spawn(command, environ) if spawn else _spawn(command, environ, folder.path)
         with Rpc(folder.url, timeout=30) as rpc:
             if _answers(rpc, process, chain_id, patience):

@@ -8,11 +8,11 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 
 from polyshare.api import LedgerProof
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import NotFound
 from polyshare.ledger.proofs import prover
 from polyshare.ledger.record import REVOCATION
 from polyshare.ledger.rpc import Rpc, hexadecimal
-from polyshare.ports import TrustRoot
 
 _PROOFS, _LINEAGES, _BATCH = 32, 4096, 100
 

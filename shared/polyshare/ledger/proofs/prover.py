@@ -9,6 +9,7 @@ from typing import Any
 from polyshare.api import LedgerProof, SealedHeader
 from polyshare.domain.assets import Kind
 from polyshare.domain.metadata import keccak256
+from polyshare.domain.trust_root import TrustRoot, Validators
 from polyshare.errors import Invalid, NotFound, Unavailable
 from polyshare.ledger import moves
 from polyshare.ledger.proofs.headers import Header, confirms, faulty, seal_keys
@@ -23,7 +24,6 @@ from polyshare.ledger.record import (
     record_of,
 )
 from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal, octets
-from polyshare.ports import TrustRoot, Validators
 
 MOST_ANCESTORS = 1000
 _MAX_VERSIONS = 10  # later ones in a proof

@@ -42,6 +42,7 @@ from polyshare.domain.delivery import (
 from polyshare.domain.job_request import TRANSLATION_SCHEMA, TranslationRequest
 from polyshare.domain.manifest import Manifest
 from polyshare.domain.metadata import Metadata
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Conflict, Forbidden, Invalid, Mismatch
 from polyshare.ledger.record import Record, trust_root, trust_root_document
 from polyshare.operations import journal
@@ -55,7 +56,6 @@ from polyshare.operations.revocation import lock_and_revoke
 from polyshare.operations.rule import translates
 from polyshare.operations.same_files import twins_of
 from polyshare.operations.usable import check_usable
-from polyshare.ports import TrustRoot
 from polyshare.verify.delivery import check_delivered, check_recall, family_of, problem_of, proven_state
 from polyshare.verify.delivery_files import check_manifest, inherited_metadata, naming_recalls
 

@@ -18,12 +18,13 @@ from polyshare.domain import decoding
 from polyshare.domain.assets import Caller, Role, check_name
 from polyshare.domain.delivery import ledger_name
 from polyshare.domain.signature import parse_key
+from polyshare.domain.trust_root import TrustRoot
 from polyshare.errors import Invalid, Misconfigured, NotFound
 from polyshare.ledger.record import trust_root, trust_root_document
 from polyshare.operations.access import organisation_of
 from polyshare.operations.audit import note
 from polyshare.operations.registration.received import lock_origins
-from polyshare.ports import Bucket, TrustRoot
+from polyshare.ports import Bucket
 
 _FOLDER = "0-origins/"  # in the journal; it sorts before all ids, as that of `inbox.receipts` does
 _LONGEST_TRUST_ROOT = 12_000  # bytes; it must fit into a metadata field

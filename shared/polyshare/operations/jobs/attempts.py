@@ -34,8 +34,8 @@ from polyshare.operations.jobs.results import fail
 from polyshare.operations.jobs.trust import trust_in
 from polyshare.operations.registration import job_limits
 from polyshare.operations.usable import Unusable
-from polyshare.settings import function_url
 from polyshare.telemetry.tracing import continue_trace
+from polyshare.transport.addresses import function_url
 
 _log = logging.getLogger("polyshare")
 ATTEMPTS = 3  # after platform failures; a failed training is not repeated

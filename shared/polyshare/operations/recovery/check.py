@@ -20,6 +20,7 @@ from polyshare.catalogue.writes import WriteState
 from polyshare.context import Ports
 from polyshare.disk.progress import Progress
 from polyshare.domain.assets import UNACKNOWLEDGED, Caller, Role, State, reference_of
+from polyshare.domain.trust_root import AssetState
 from polyshare.errors import Erased, Invalid, Mismatch
 from polyshare.ledger.record import clone_code, trust_root
 from polyshare.operations import journal
@@ -31,7 +32,6 @@ from polyshare.operations.reading.fetch_asset import document_of
 from polyshare.operations.rule import standing
 from polyshare.operations.uploads import damage
 from polyshare.operations.uploads.damage import Blob
-from polyshare.ports import AssetState
 from polyshare.verify.report import CheckName, Outcome
 from polyshare.verify.steps import Steps
 

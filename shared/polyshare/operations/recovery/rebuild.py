@@ -39,6 +39,7 @@ from polyshare.domain.assets import COMPLETED_STATE, Action, Kind, State, Visibi
 from polyshare.domain.manifest import commitment
 from polyshare.domain.metadata import Metadata
 from polyshare.domain.migrated import FORMER_ADDRESS
+from polyshare.domain.trust_root import AssetState
 from polyshare.errors import Conflict
 from polyshare.ledger.record import FAILED, result_digest
 from polyshare.operations import journal
@@ -59,7 +60,6 @@ from polyshare.operations.registration import lost_versions
 from polyshare.operations.registration.ledger_results import queue_result
 from polyshare.operations.registration.register import queue_registration
 from polyshare.operations.revocation import queue_revocation
-from polyshare.ports import AssetState
 
 _LOST_REASON = "the ledger has this revocation, but a restore has lost its reason"
 _log = logging.getLogger("polyshare")

@@ -12,8 +12,9 @@ from typing import Any
 from urllib.parse import urlencode
 
 from polyshare.errors import Unauthenticated
-from polyshare.settings import Settings, function_url
+from polyshare.settings import Settings
 from polyshare.transport import oidc
+from polyshare.transport.addresses import function_url
 
 
 def begin(settings: Settings) -> tuple[str, str]:

@@ -27,7 +27,8 @@ from polyshare.sandbox.supervision import scratch
 from polyshare.sandbox.supervision.supervise import Watched, readable, supervise
 
 MODULES = (
-    "errors", "domain.log_tail", "domain.progress_bars", "domain.sizes", "sandbox.limits", "sandbox.machine",
+    "errors", "domain.log_tail", "domain.progress_bars", "domain.sizes", "domain.wheel", "sandbox.limits",
+    "sandbox.machine",
     "sandbox.run", "sandbox.isolation.cell", "sandbox.isolation.keeper", "sandbox.isolation.rlimits",
     "sandbox.isolation.seccomp", "sandbox.supervision.log", "sandbox.supervision.pace",
     "sandbox.supervision.processes", "sandbox.supervision.scratch", "sandbox.supervision.supervise",

@@ -18,6 +18,7 @@ from polyshare.context import Ports
 from polyshare.disk.progress import Progress
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.ledger.embedded import node
+from polyshare.ledger.embedded.node_folder import NodeFolder
 from polyshare.operations.recovery.check import CheckTally, Damage, check
 from polyshare.operations.recovery.rebuild import rebuild_from
 from polyshare.ports import Bucket, Store
@@ -118,7 +119,7 @@ def _json_damage(backup: Backup, bucket: Bucket, key: str) -> str | None:
 def _temporary_registry(backup: Backup) -> Iterator[Ports]:
     """Ports with an empty catalogue. They have no log, so no witness hears of them. Raises Misconfigured."""
     with tempfile.TemporaryDirectory(prefix="polyshare-") as temporary:
-        ledger, saved = node.NodeFolder.of(temporary), node.NodeFolder.of(backup.state.data)
+        ledger, saved = NodeFolder.of(temporary), NodeFolder.of(backup.state.data)
         if not saved.path.is_dir():
             raise Misconfigured(f"{saved.path} is missing")
         shutil.copytree(saved.path, ledger.path)

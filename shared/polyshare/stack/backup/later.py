@@ -17,7 +17,7 @@ from pathlib import Path
 
 import sqlalchemy as sa
 
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.migrate import upgrade
 from polyshare.catalogue.tables import deliveries
 from polyshare.context import Ports

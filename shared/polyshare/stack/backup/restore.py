@@ -14,7 +14,7 @@ from polyshare.bootstrap import build
 from polyshare.disk.progress import Silent
 from polyshare.errors import Conflict, Misconfigured, Mismatch
 from polyshare.ledger.embedded.log import Standing
-from polyshare.ledger.embedded.node import NodeFolder
+from polyshare.ledger.embedded.node_folder import NodeFolder
 from polyshare.operations.recovery.check import CheckTally, Damage
 from polyshare.operations.uploads.damage import mark
 from polyshare.ports import Bucket

@@ -13,7 +13,7 @@ from pathlib import Path
 import sqlalchemy as sa
 from sqlalchemy.dialects.sqlite import insert  # noqa: TID251  # only for inbox_drops
 
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.tables import inbox_drops
 from polyshare.operations.inbox.sources import MARKER, SINCE, SUCCESS, MarkerVersion, sources
 from polyshare.ports import Bucket, Store

@@ -10,7 +10,7 @@ from contextlib import closing, suppress
 import httpx
 
 from polyshare.context import Ports
-from polyshare.ledger.embedded.node import NodeFolder
+from polyshare.ledger.embedded.node_folder import NodeFolder
 from polyshare.operations.registration import definitions
 from polyshare.sandbox import sources
 from polyshare.stack.embedded.data_folder import holder

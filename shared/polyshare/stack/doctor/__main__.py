@@ -15,13 +15,13 @@ from itertools import chain
 
 import msgspec
 
+from polyshare.advice.finding import Finding
 from polyshare.bootstrap import open_store
 from polyshare.catalogue.network_policy import wait_for_network_policy
 from polyshare.settings import Settings
 from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.cluster_state import buckets, examine_state
 from polyshare.stack.doctor.job_shape import check_shape
-from polyshare.stack.doctor.machine import Finding
 from polyshare.store.probe import Service
 
 

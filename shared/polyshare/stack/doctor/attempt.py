@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from polyshare.advice.finding import Finding
 from polyshare.errors import NotFound, PolyshareError
-from polyshare.stack.doctor.machine import Finding
 
 _FAILURES = (PolyshareError, OSError, ValueError, KeyError)
 

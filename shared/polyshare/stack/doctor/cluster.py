@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from polyshare import events
+from polyshare.advice.finding import Finding
 from polyshare.jobs.argo.kubernetes import PODS, SECRETS, AccountRefused, KubernetesApi, Object, kind
 from polyshare.stack.doctor.api_server import check_steps_policy
 from polyshare.stack.doctor.attempt import attempt
@@ -19,7 +20,6 @@ from polyshare.stack.doctor.cluster_queues import check_argo, check_limits, chec
 from polyshare.stack.doctor.cluster_servers import servers
 from polyshare.stack.doctor.cluster_volumes import check_volumes
 from polyshare.stack.doctor.forward import readiness
-from polyshare.stack.doctor.machine import Finding
 from polyshare.web import FUNCTIONS
 
 Check = Callable[[EarlierResults], Iterator[Finding]]

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from polyshare.advice.finding import Finding
 from polyshare.errors import Unavailable
 from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.stack.doctor.cluster_gpus import NODES
-from polyshare.stack.doctor.machine import Finding
 
 _MOST_NODES = 10  # each costs a request to its kubelet
 

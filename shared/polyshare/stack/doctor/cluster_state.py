@@ -10,6 +10,7 @@ from typing import Protocol
 
 import sqlalchemy as sa
 
+from polyshare.advice.finding import Finding
 from polyshare.bootstrap import bucket_names, build
 from polyshare.catalogue.engine import make_engine
 from polyshare.catalogue.migrate import revision_of
@@ -21,7 +22,7 @@ from polyshare.ledger.rpc import Rpc
 from polyshare.operations.recovery.outdated import is_outdated
 from polyshare.settings import Settings
 from polyshare.stack.doctor.attempt import attempt
-from polyshare.stack.doctor.machine import Finding, older_translations
+from polyshare.stack.doctor.machine import older_translations
 from polyshare.stack.doctor.parts import check_ledger_client, check_support
 from polyshare.store.probe import Service, as_store, probe
 

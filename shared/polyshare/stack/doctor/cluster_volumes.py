@@ -7,11 +7,11 @@ from dataclasses import dataclass
 
 from kubernetes.utils.quantity import parse_quantity
 
+from polyshare.advice.finding import Finding
 from polyshare.domain.sizes import show_bytes
 from polyshare.errors import Unavailable
 from polyshare.jobs.argo.kubernetes import CLAIMS, KubernetesApi, Object, kind
 from polyshare.stack.doctor.cluster_gpus import NODES
-from polyshare.stack.doctor.machine import Finding
 
 LEDGER_BYTES_PER_DAY = 65_000_000  # of empty blocks, rounded up: tests/infra/qbft/test_growth.py
 _STATEFUL_SETS = kind("apps/v1", "statefulsets")

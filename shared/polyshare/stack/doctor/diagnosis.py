@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
+from polyshare.advice.finding import Finding
 from polyshare.client import Client
 from polyshare.errors import PolyshareError
 from polyshare.jobs.argo.kubernetes import KubernetesApi
@@ -14,7 +15,6 @@ from polyshare.stack.doctor.cluster import examine_deployment, is_deployed
 from polyshare.stack.doctor.cluster_gpus import NODES, gpu_types
 from polyshare.stack.doctor.cluster_nodes import check_process_limit
 from polyshare.stack.doctor.end_to_end import run_jobs
-from polyshare.stack.doctor.machine import Finding
 from polyshare.stack.doctor.parts import check_support, read_parts
 from polyshare.stack.doctor.preflight.checks import examine_requirements
 from polyshare.stack.doctor.preflight.variables import Variables

@@ -11,10 +11,10 @@ from contextlib import suppress
 from pathlib import Path
 
 from polyshare import api
+from polyshare.advice.finding import Finding
 from polyshare.client import Client
 from polyshare.domain.assets import Visibility
 from polyshare.errors import Mismatch, PolyshareError, Unavailable
-from polyshare.stack.doctor.machine import Finding
 
 _JOB_SECONDS = 1800  # a new node first pulls several GB for uv:torch
 _ROWS = 200

@@ -11,6 +11,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from polyshare.advice.finding import Finding
 from polyshare.domain.job import PLAIN_PROCESS
 from polyshare.domain.program import DEFAULT_PROGRAM
 from polyshare.errors import PolyshareError
@@ -22,7 +23,6 @@ from polyshare.sandbox.choose import choose
 from polyshare.sandbox.isolation.process import NO_LOOPBACK
 from polyshare.sandbox.limits import Limits
 from polyshare.sandbox.run import Finished, Prepared, Run, never
-from polyshare.stack.doctor.machine import Finding
 from polyshare.translation import pipeline
 
 _LIMITS = Limits(memory_bytes=8 * 1024**3, processes=2048, wall_seconds=600)

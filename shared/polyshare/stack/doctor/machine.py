@@ -10,12 +10,12 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
 
 import httpx
 import sqlalchemy as sa
 from sqlalchemy.exc import SQLAlchemyError
 
+from polyshare.advice.finding import Finding
 from polyshare.bootstrap import check_store
 from polyshare.catalogue.engine import make_engine
 from polyshare.catalogue.migrate import revision_of
@@ -27,7 +27,8 @@ from polyshare.errors import PolyshareError
 from polyshare.ledger.chain.read import check_trust_root, read_registry
 from polyshare.ledger.embedded.anvil import find_anvil
 from polyshare.ledger.embedded.log import Standing
-from polyshare.ledger.embedded.node import NodeFolder, isolation
+from polyshare.ledger.embedded.node import isolation
+from polyshare.ledger.embedded.node_folder import NodeFolder
 from polyshare.ledger.record import trust_root
 from polyshare.operations.governance.following import undecided
 from polyshare.sandbox import cuda, gpus
@@ -49,20 +50,6 @@ _ENOUGH_SPACE = 2 * 1024**3  # bytes
 _ENOUGH_MEMORY = 1024**3  # bytes
 _OVERDUE = 300.0  # seconds
 _MAX_SKEW = 5.0  # seconds
-
-
-@dataclass(frozen=True, slots=True)
-class Finding:
-    """The result of one check. `advice` says how to fix a problem.
-
-    A `warning` is no problem, but no success either: the cluster has a limit, or a test was skipped on purpose.
-    """
-
-    what: str
-    well: bool
-    found: str
-    advice: str = ""
-    warning: bool = False
 
 
 def examine(layout: Layout) -> list[Finding]:

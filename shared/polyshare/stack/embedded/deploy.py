@@ -13,7 +13,7 @@ from pathlib import Path
 from polyshare.errors import PolyshareError
 from polyshare.ledger.chain.deploy import deploy
 from polyshare.ledger.chain.keys import make_key
-from polyshare.ledger.embedded import node
+from polyshare.ledger.embedded.node_folder import NodeFolder
 from polyshare.ledger.record import trust_root_document
 from polyshare.ledger.rpc import Rpc
 
@@ -21,7 +21,7 @@ from polyshare.ledger.rpc import Rpc
 def main() -> None:
     if not sys.stdin.readline():
         return
-    folder = node.NodeFolder.of(Path(sys.argv[1]))
+    folder = NodeFolder.of(Path(sys.argv[1]))
     try:
         owner, writer = make_key(folder.owner_key), make_key(folder.writer_key)
         with Rpc(folder.url, timeout=30) as rpc:

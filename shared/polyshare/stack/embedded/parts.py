@@ -11,12 +11,13 @@ from dataclasses import dataclass, replace
 from typing import Any
 
 from polyshare.bootstrap import build, check_store, open_store
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.position import set_compared
 from polyshare.domain.job import PERSONAL_USER
 from polyshare.errors import Conflict, Misconfigured, Mismatch, PolyshareError, Unavailable
 from polyshare.ledger.chain.read import check_trust_root
 from polyshare.ledger.embedded import node
+from polyshare.ledger.embedded.node_folder import NodeFolder
 from polyshare.ledger.proofs.prover import newest_header
 from polyshare.ledger.record import trust_root as read_trust_root
 from polyshare.ledger.record import trust_root_document
@@ -77,7 +78,7 @@ class Stack:
         named = {name: os.environ.get(f"POLYSHARE_{name.upper()}") for name in CHOICES}
         self._chosen = {name: value for name, value in named.items() if value is not None}
         self._ready = False
-        self._node = node.NodeFolder.of(self.layout.data)
+        self._node = NodeFolder.of(self.layout.data)
         self._log = self._node.log
         self.ports: dict[str, int] = {}
         self.reserve = Reserve(self.layout.volumes)

@@ -10,7 +10,7 @@ from functools import lru_cache
 from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator, bearer_of_basic
 from polyshare.context import Ports
 from polyshare.errors import Unauthenticated
-from polyshare.settings import function_url
+from polyshare.transport.addresses import function_url
 from polyshare.web.access.callers import check_platform
 
 

@@ -17,7 +17,7 @@ from harness.worlds.scored_models import (
     with_released_metrics,
 )
 from harness.worlds.world import ADMIN, ALICE, CAROL, EVERYBODY, IMAGE, rebuilt_on
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.disk.progress import Silent
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.operations.reading.status import status

@@ -10,11 +10,12 @@ from harness.worlds.manual_job import ManualJob
 from harness.worlds.world import ADMIN, ALICE, World, unavailable
 from polyshare.catalogue.tables import assets
 from polyshare.disk.progress import Silent
+from polyshare.domain.wheel import Wheel
 from polyshare.errors import Conflict
 from polyshare.operations.governance.exposure import exposures
 from polyshare.operations.jobs.cancel import cancel
 from polyshare.operations.recovery.check import CheckTally, check
-from polyshare.sandbox.run import Finished, Wheel
+from polyshare.sandbox.run import Finished
 
 PICKLE = "polyshare-observed/module-0a1b2c3d.pkl"
 DESCRIPTION = "polyshare-observed/models.json"

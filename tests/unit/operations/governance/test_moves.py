@@ -8,8 +8,8 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import World, rebuilt_on
-from polyshare.catalogue import Catalogue
 from polyshare.catalogue.assets import get_asset
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.tables import aliases, writes
 from polyshare.disk.progress import Silent
 from polyshare.ledger.moves import move_record

@@ -5,7 +5,7 @@ import pytest
 from harness.worlds.http_world import ISSUER, HttpWorld
 from harness.worlds.world import ADMIN, ALICE, BOB, Files
 from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.tables import webhooks
 from polyshare.domain.assets import Caller, Role
 from polyshare.errors import Forbidden

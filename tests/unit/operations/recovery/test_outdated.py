@@ -12,7 +12,8 @@ from harness.servers import postgres_server
 from harness.worlds.catalogue_copies import dump, restore
 from harness.worlds.http_world import HttpWorld, application
 from harness.worlds.world import ADMIN, STORE_ROLE, Files, World, unavailable
-from polyshare.catalogue import Catalogue, position
+from polyshare.catalogue import position
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.migrate import upgrade
 from polyshare.catalogue.tables import advances, assets, audit, tokens
 from polyshare.errors import Unavailable

@@ -9,7 +9,8 @@ import sqlalchemy as sa
 
 from harness.worlds.world import World
 from polyshare import events
-from polyshare.catalogue import Catalogue, outbox, tables
+from polyshare.catalogue import outbox, tables
+from polyshare.catalogue.database import Catalogue
 from polyshare.operations.recovery.sweep import sweep
 
 

@@ -12,7 +12,7 @@ from harness.worlds.catalogue_copies import note_as_compared
 from harness.worlds.http_world import ISSUER, HttpWorld
 from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, READER
 from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.tables import audit, deliveries, webhooks
 from polyshare.domain.assets import Caller, Role
 from polyshare.operations.webhooks.delivery import RETRY_SECONDS

@@ -10,7 +10,7 @@ import sqlalchemy as sa
 
 from harness.fakes.store import MemoryStore
 from harness.worlds.world import ADMIN, World, rebuilt_on
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.tables import assets
 from polyshare.domain.hashing import digest_bytes
 from polyshare.operations.inbox.sources import status_key

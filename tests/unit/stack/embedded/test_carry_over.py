@@ -3,7 +3,7 @@
 import sqlite3
 from contextlib import closing
 
-from polyshare.catalogue import Catalogue
+from polyshare.catalogue.database import Catalogue
 from polyshare.catalogue.tables import audit, sign_ins
 from polyshare.stack.embedded.carry_over import carry_over
 

@@ -7,11 +7,11 @@ import os
 import platform
 from collections.abc import Callable, Iterator
 
+from polyshare.advice.finding import Finding
 from polyshare.jobs.argo.kubernetes import KubernetesApi, Object, kind
 from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.cluster_gpus import NODES, GpuType, describe_gpus, gpu_types
 from polyshare.stack.doctor.cluster_processors import compare_with_this_machine
-from polyshare.stack.doctor.machine import Finding
 from polyshare.stack.doctor.preflight.controllers import check_controllers
 from polyshare.stack.doctor.preflight.cores import check_cores
 from polyshare.stack.doctor.preflight.load_balancer import check_load_balancer

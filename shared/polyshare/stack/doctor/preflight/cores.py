@@ -7,10 +7,10 @@ from decimal import Decimal
 
 from kubernetes.utils import parse_quantity
 
+from polyshare.advice.finding import Finding
 from polyshare.jobs.argo.kubernetes import PODS, AccountRefused, KubernetesApi, Object
 from polyshare.stack.doctor.cluster_gpus import NODES
 from polyshare.stack.doctor.cluster_processors import is_reserved
-from polyshare.stack.doctor.machine import Finding
 
 _WHAT = "free cores"
 _NEEDED = Decimal("1.5")  # requested by small controllers, the servers, six functions and a training with its step

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from polyshare.advice.finding import Finding
 from polyshare.jobs.argo.kubernetes import KubernetesApi, Object
 from polyshare.stack.doctor.api_server import SERVICES
 from polyshare.stack.doctor.cluster_gpus import NODES
-from polyshare.stack.doctor.machine import Finding
 from polyshare.stack.doctor.preflight.probes import Probes
 from polyshare.stack.doctor.preflight.variables import Variables, assign
 from polyshare.waiting import polls

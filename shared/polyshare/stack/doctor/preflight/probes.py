@@ -6,10 +6,10 @@ import secrets
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
+from polyshare.advice.finding import Finding
 from polyshare.errors import PolyshareError
 from polyshare.jobs.argo.kubernetes import EVENTS, PODS, KubernetesApi, Object, kind
 from polyshare.stack.doctor.attempt import ProbeFailed
-from polyshare.stack.doctor.machine import Finding
 from polyshare.waiting import polls
 
 if TYPE_CHECKING:

@@ -1,0 +1,12 @@
+"""The files that define the environments of a job, for `polyshare reproduce`."""
+
+from __future__ import annotations
+
+from polyshare import api
+from polyshare.client.client import Client
+from polyshare.client.endpoint import segment
+
+
+def stored_definitions(client: Client, ref: str) -> api.Definitions:
+    """The unchecked files of the environments of an asset's job."""
+    return client._endpoint.call("GET", "register_model", "/environment" + segment(ref), api.Definitions)
