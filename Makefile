@@ -53,7 +53,7 @@ test-slow: setup-dev .make/stores  ## the tests that need servers, sandboxes or 
 	$(WITH_PIP_SETTINGS) $(PYTEST) -n $(WORKERS) -m 'slow and not exhaustive' --timeout 900 --junit-xml .make/durations/$@.xml $(TESTS)
 
 # The modules that a client on Windows never runs. In all others, mypy finds the names that Windows lacks.
-NOT_ON_WINDOWS := ^functions/ polyshare/(operations|page|toolkit/observer|toolkit/programs|ledger/embedded|client/local)/ stack/(?!layout). \
+NOT_ON_WINDOWS := ^functions/ polyshare/(operations|page|toolkit/observer|toolkit/programs|stack/ledger|runner/local)/ stack/(?!layout). \
   jobs/(local/|row_search/__main__|argo/offline|launcher/(child|repeatable)|files|outputs) sandbox/(isolation/|supervision/|environment|install) data/preview isolated_find serving/hook web/process
 
 lint: setup-dev  ## style, types for Linux and for Windows, and the layers of imports
@@ -66,8 +66,8 @@ lint: setup-dev  ## style, types for Linux and for Windows, and the layers of im
 
 # The manual links to these files, so the site contains them too.
 MANUAL := README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE docs examples infra contracts/README.md harness/skips.py tests/infra/platform/conftest.py \
-  shared/polyshare/verify/javascript/verify.html shared/polyshare/translation/certificate.schema.json \
-  benchmarks/recorded.json shared/polyshare/stack/doctor/parts.toml shared/polyshare/domain/signature.py
+  shared/polyshare/verify/javascript/verify.html shared/polyshare/runner/translation/certificate.schema.json \
+  benchmarks/recorded.json shared/polyshare/stack/doctor/parts.toml shared/polyshare/core/domain/signature.py
 
 docs: .make/zensical .make/node  ## build the manual as a site with search in .make/site, and check its links
 	@rm -rf .make/manual && mkdir .make/manual

@@ -22,15 +22,15 @@ import sqlalchemy as sa
 
 from benchmarks.measure import Row, row
 from harness.worlds.ledger_world import Assets, Chain, chain, ports_for
-from polyshare import events
-from polyshare.catalogue import outbox
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.tables import assets, stages, transactions, writes
-from polyshare.context import Ports
-from polyshare.domain.assets import Kind
-from polyshare.ledger import artifacts
-from polyshare.operations.registration.anchor import anchor
-from polyshare.ports import SystemClock
+from polyshare.core import events
+from polyshare.core.domain.assets import Kind
+from polyshare.registry.catalogue import outbox
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.tables import assets, stages, transactions, writes
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.registration.anchor import anchor
+from polyshare.registry.ports import SystemClock
+from polyshare.verify.ledger import artifacts
 
 BATCH, SINGLE = 3000, 200  # records
 FEW, MANY, SAMPLES = 100, 10_000, 25

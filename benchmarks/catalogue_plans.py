@@ -20,26 +20,26 @@ import sqlalchemy as sa
 
 from harness.servers.postgres_server import server
 from harness.worlds.world import World, rebuilt_on
-from polyshare.catalogue import outbox
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.engine import make_engine
-from polyshare.catalogue.migrate import upgrade
-from polyshare.catalogue.tables import assets, files, parents
-from polyshare.domain.assets import ANONYMOUS, Caller, Kind, Role
-from polyshare.domain.hashing import Digest
-from polyshare.domain.listing import Contents
-from polyshare.domain.manifest import Entry, Manifest
-from polyshare.domain.metadata import Metadata
-from polyshare.operations.access import find
-from polyshare.operations.governance.govern import audit_log
-from polyshare.operations.governance.impact import impact
-from polyshare.operations.reading.lineage import lineage
-from polyshare.operations.reading.listing import listing
-from polyshare.operations.reading.status import status
-from polyshare.operations.recovery import sweep
-from polyshare.operations.registration import anchor
-from polyshare.operations.registration.register import freeze
-from polyshare.operations.uploads import reuse
+from polyshare.core.domain.assets import ANONYMOUS, Caller, Kind, Role
+from polyshare.core.domain.hashing import Digest
+from polyshare.core.domain.listing import Contents
+from polyshare.core.domain.manifest import Entry, Manifest
+from polyshare.core.domain.metadata import Metadata
+from polyshare.registry.catalogue import outbox
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.engine import make_engine
+from polyshare.registry.catalogue.migrate import upgrade
+from polyshare.registry.catalogue.tables import assets, files, parents
+from polyshare.registry.operations.access import find
+from polyshare.registry.operations.governance.govern import audit_log
+from polyshare.registry.operations.governance.impact import impact
+from polyshare.registry.operations.reading.lineage import lineage
+from polyshare.registry.operations.reading.listing import listing
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.operations.recovery import sweep
+from polyshare.registry.operations.registration import anchor
+from polyshare.registry.operations.registration.register import freeze
+from polyshare.registry.operations.uploads import reuse
 
 _MOST = 12  # statements explained per operation, without repetitions
 # Of the organisations, big has 3 assets of 10; small has one of 20,000, all old; the others share the rest.

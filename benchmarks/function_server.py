@@ -5,7 +5,7 @@ import sys
 
 import uvicorn
 
-from polyshare.web import serve
+from polyshare.registry.web import serve
 
 
 class LocalConfig(uvicorn.Config):

@@ -32,7 +32,7 @@ _FRAMEWORK = "import functions_framework"
 # One request, without any output.
 _FIRST_ANSWER = """
 import asyncio
-from polyshare.web.serve import application
+from polyshare.registry.web.serve import application
 app = application("query_status")
 async def receive():
     return {{"type": "http.request", "body": b"", "more_body": False}}
@@ -43,7 +43,7 @@ scope = {{"type": "http", "http_version": "1.1", "method": "GET", "path": {path!
     "headers": [(b"authorization", b"Bearer " + {token!r}.encode())]}}
 asyncio.run(app(scope, receive, send))
 """
-_FUNCTION = "from polyshare.web.serve import application; application({name!r})"
+_FUNCTION = "from polyshare.registry.web.serve import application; application({name!r})"
 
 
 def run() -> list[Row]:

@@ -21,9 +21,9 @@ import psutil
 
 from benchmarks.measure import Row, median, row
 from benchmarks.stack import stack
-from polyshare.bootstrap import open_store
-from polyshare.ports import Bucket
-from polyshare.settings import Settings
+from polyshare.registry.bootstrap import open_store
+from polyshare.registry.ports import Bucket
+from polyshare.registry.settings import Settings
 from polyshare.stack.embedded.data_folder import holder
 
 SIZES, NEW_FILES, NIGHTS, _FILE_BYTES = (2_000, 20_000), 24, 3, 10_000

@@ -24,8 +24,8 @@ def main(library: str, folder: Path) -> None:
 
 
 def _polyshare() -> Hasher:
-    from polyshare.disk.folder import hash_sources, manifest_of
-    from polyshare.disk.progress import Silent
+    from polyshare.core.disk.folder import hash_sources, manifest_of
+    from polyshare.core.disk.progress import Silent
 
     return lambda folder: manifest_of(hash_sources(folder, Silent())).content_root
 

@@ -32,9 +32,9 @@ from benchmarks.run_tables import UNBOXED
 from benchmarks.stack import stack
 from harness.paths import BIN, CACHE
 from harness.translation import evaluations, workshop
-from polyshare.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.model_folder import read_certificate
+from polyshare.runner.translation.pipeline import Translated
 from polyshare.toolkit.inference import Predictor
-from polyshare.translation.pipeline import Translated
 
 COUNTS, ROUNDS, EPOCHS = (10, 1000), 3, 3
 SIDES = {"ResNet-18": 64, "a tiny network": 32}

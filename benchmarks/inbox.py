@@ -11,9 +11,9 @@ from urllib.parse import urlsplit
 
 from benchmarks.measure import Row, median, row
 from benchmarks.stack import Stack, s3_client, stack
-from polyshare.bootstrap import open_store
-from polyshare.ports import Bucket
-from polyshare.settings import Settings
+from polyshare.registry.bootstrap import open_store
+from polyshare.registry.ports import Bucket
+from polyshare.registry.settings import Settings
 
 OTHERS, ROUNDS, _THREADS = 100_000, 21, 8
 _EMPTY = sha256().digest()

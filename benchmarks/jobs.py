@@ -16,10 +16,10 @@ from benchmarks.measure import Row, median, python, row
 from harness.paths import CACHE
 from harness.servers.job_platform import Platform, serving
 from harness.servers.local_runner import daemon
-from polyshare.domain.assets import Action
-from polyshare.domain.job import Job
-from polyshare.jobs.local import LocalRunner
-from polyshare.sandbox import environment
+from polyshare.core.domain.assets import Action
+from polyshare.core.domain.job import Job
+from polyshare.runner.jobs.local import LocalRunner
+from polyshare.runner.sandbox import environment
 
 FOREST = """
 import pickle

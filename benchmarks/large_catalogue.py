@@ -2,8 +2,8 @@
 
 import sqlalchemy as sa
 
-from polyshare.catalogue import tables
-from polyshare.catalogue.engine import make_engine
+from polyshare.registry.catalogue import tables
+from polyshare.registry.catalogue.engine import make_engine
 
 _TWELVE_DIGITS = 10**11
 

@@ -15,11 +15,11 @@ from pathlib import Path
 
 from benchmarks.measure import row
 from harness.paths import CACHE, ROOT
-from polyshare.domain.job_request import CONTRACT_REVISION
-from polyshare.jobs import contract
-from polyshare.sandbox import environment
-from polyshare.sandbox.choose import choose
-from polyshare.sandbox.limits import Limits
+from polyshare.core.domain.job_request import CONTRACT_REVISION
+from polyshare.runner.jobs import contract
+from polyshare.runner.sandbox import environment
+from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.limits import Limits
 
 SECONDS = 60
 TABLE = "/opt/ml/input/data/train/digits.csv"

@@ -19,8 +19,8 @@ from benchmarks.measure import Row, cost, median, row
 from benchmarks.stack import stack
 from harness.paths import CACHE, ROOT
 from polyshare.client import Client
-from polyshare.sandbox.environment import prepare, resolve
-from polyshare.sandbox.run import ENVIRONMENT
+from polyshare.runner.sandbox.environment import prepare, resolve
+from polyshare.runner.sandbox.run import ENVIRONMENT
 
 ROUNDS = 3
 TREES = 50

@@ -18,10 +18,10 @@ import pandas as pd
 
 from benchmarks.measure import Row, row
 from harness.translation import workshop
-from polyshare.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.model_folder import read_certificate
+from polyshare.runner.translation.options import ConversionOptions
+from polyshare.runner.translation.pipeline import Translated
 from polyshare.toolkit.inference import Predictor
-from polyshare.translation.options import ConversionOptions
-from polyshare.translation.pipeline import Translated
 
 ROWS, ROUNDS, CALLS = 200_000, 7, 200
 MODELS = {"logistic regression": "LogisticRegression()", "random forest": "RandomForestClassifier(50, max_depth=10)"}

@@ -15,7 +15,7 @@ import msgspec
 from benchmarks.measure import Row, row
 from harness.proofs.vectors import FOLDER, Vector
 from harness.worlds.ledger_world import Assets, chain
-from polyshare.domain.assets import Kind
+from polyshare.core.domain.assets import Kind
 from polyshare.verify import verify
 
 _RECORDS, _BATCH, _TIMES = 10_000, 250, 20

@@ -27,10 +27,10 @@ from harness.paths import CACHE
 from harness.servers import postgres_server
 from harness.worlds.catalogue_copies import note_as_compared
 from harness.worlds.http_world import HttpWorld
-from polyshare.catalogue import tables
-from polyshare.catalogue.engine import make_engine
-from polyshare.catalogue.migrate import upgrade
-from polyshare.stack.layout import read_json
+from polyshare.registry.catalogue import tables
+from polyshare.registry.catalogue.engine import make_engine
+from polyshare.registry.catalogue.migrate import upgrade
+from polyshare.stack.folder.layout import read_json
 
 SIZES, ROUNDS = (10_000, 100_000), 3
 _HERE = Path(__file__).parent

@@ -55,7 +55,7 @@ x = numpy.column_stack([feature(**each) for each in signature["encoding"]])
 """
 UNBOXED = """
 import pathlib, sys
-from polyshare.hardware import providers, run, unsandboxed
+from polyshare.runner.hardware import providers, run, unsandboxed
 model, rows = map(pathlib.Path, sys.argv[1:])
 target = providers.Target(providers.PROVIDERS["cpu"])
 unsandboxed.run(model, [run.InputPath("", rows)], target, output=rows.with_suffix(".out.csv"))

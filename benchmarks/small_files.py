@@ -28,8 +28,8 @@ import sqlalchemy as sa
 from benchmarks.measure import Cost, Row, cost, median, python, row
 from benchmarks.mlflow_peer import mlflow_server
 from benchmarks.stack import Stack, s3_client, stack
-from polyshare.disk.folder import hash_sources, manifest_of
-from polyshare.disk.progress import Silent
+from polyshare.core.disk.folder import hash_sources, manifest_of
+from polyshare.core.disk.progress import Silent
 
 FILES, CHANGED = 10_000, 0.01
 SAMPLE = 10  # the peers that send each file get one of so many

@@ -20,8 +20,8 @@ from harness.paths import ROOT
 from harness.worlds.http_world import ISSUER
 from polyshare.client import Client, Profile
 from polyshare.stack.embedded.up import down, up_detached
-from polyshare.stack.keyring import Keyring
-from polyshare.stack.layout import Layout, read_json
+from polyshare.stack.folder.keyring import Keyring
+from polyshare.stack.folder.layout import Layout, read_json
 
 
 @dataclass(frozen=True, slots=True)

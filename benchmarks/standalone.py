@@ -21,11 +21,11 @@ import pandas as pd
 
 from benchmarks.measure import Row, row
 from harness.translation import workshop
-from polyshare.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.model_folder import read_certificate
+from polyshare.runner.translation.options import ConversionOptions
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.inputs import Reader
 from polyshare.toolkit.data.report import ReadingReport
-from polyshare.translation.options import ConversionOptions
 
 ROWS = 10_000
 _WORDS = [f"{stem}{ending}" for stem in ("pump", "valve", "leak", "noise", "belt", "öl") for ending in range(50)]

@@ -14,8 +14,8 @@ from benchmarks.measure import Row, row
 from harness.cluster.kube_stub import TOKEN
 from harness.cluster.submissions import submit
 from harness.paths import ROOT
-from polyshare.jobs.argo.kubernetes import KubernetesApi
-from polyshare.jobs.argo.runner import ArgoRunner
+from polyshare.core.transport.kubernetes import KubernetesApi
+from polyshare.runner.jobs.argo.runner import ArgoRunner
 
 JOBS = 1000
 _SERVER = """

@@ -16,7 +16,7 @@ from pathlib import Path
 from benchmarks.measure import Row, cost, python, reported, row
 from benchmarks.run_tables import UNBOXED, ours
 from harness.translation import workshop
-from polyshare.translation.options import ConversionOptions
+from polyshare.runner.translation.options import ConversionOptions
 
 ROWS, ROUNDS = 1_000_000, 3
 _DESCRIPTION = {"columns": [*"xyz"], "window": {"rows": 100}, "series": {"time": "at"}}
@@ -45,7 +45,7 @@ def by_hand():
 _PEER = _BY_HAND + 'table[["at"]][99:].assign(prediction=by_hand()).to_csv(sys.argv[3], index=False)'
 _IN_MEMORY = """
 import pathlib, timeit
-from polyshare.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.model_folder import read_certificate
 from polyshare.toolkit.inference import Predictor
 model = pathlib.Path(sys.argv[1])
 predictor = Predictor(model, read_certificate(model.with_name("certificate.json")).rules())

@@ -31,9 +31,9 @@ from harness.servers.postgres_server import MakeDatabase
 from harness.skips import pytest_make_collect_report, pytest_runtest_makereport  # noqa: F401
 from harness.variants import pytest_pycollect_makeitem  # noqa: F401
 from harness.worlds import quick_catalogues
-from polyshare.catalogue.migrate import upgrade
-from polyshare.jobs.steps import Place
-from polyshare.sandbox import definitions
+from polyshare.registry.catalogue.migrate import upgrade
+from polyshare.runner.jobs.steps import Place
+from polyshare.runner.sandbox import definitions
 from tools.suites import resume
 
 if TYPE_CHECKING:

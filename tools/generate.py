@@ -7,8 +7,8 @@ from pathlib import Path
 
 from harness.paths import ROOT
 from harness.proofs import verdicts
-from polyshare.events import ROUTES
-from polyshare.translation import certificate, description
+from polyshare.core.events import ROUTES
+from polyshare.runner.translation import certificate, description
 from tools import benchmarks, openapi, proof_schema, references, translation_matrix
 
 
@@ -16,7 +16,7 @@ def main() -> None:
     _write_json(ROOT / "docs/openapi.json", openapi.document())
     _write_json(ROOT / "docs/proof.schema.json", proof_schema.schema())
     _write_json(ROOT / "infra/terraform/modules/eventing/routes.json", ROUTES)
-    _write_json(ROOT / "shared/polyshare/translation/certificate.schema.json", certificate.schema(), sort=True)
+    _write_json(ROOT / "shared/polyshare/runner/translation/certificate.schema.json", certificate.schema(), sort=True)
     _write_json(ROOT / "docs/signature.schema.json", description.schema())
     _write_json(verdicts.FILE, verdicts.verdicts(), indent=1)
     for name, page in references.pages().items():

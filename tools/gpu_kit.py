@@ -30,7 +30,7 @@ _REGISTRY = "registry.txt"
 
 
 def pack(kit: Path, python: str) -> None:
-    from polyshare.sandbox.definitions import LOCK, environment_folder
+    from polyshare.runner.sandbox.definitions import LOCK, environment_folder
 
     kit.mkdir(parents=True)
     registry = [
@@ -95,8 +95,8 @@ def _machines_folders() -> set[str]:
 
 def install_environments(kit: Path, folders: list[Path]) -> None:
     """Install each under its own digest, with copies of the machine's folders: a sandbox sees nothing else."""
-    from polyshare.sandbox import environment, installer
-    from polyshare.sandbox.definitions import LOCK, environment_folder
+    from polyshare.runner.sandbox import environment, installer
+    from polyshare.runner.sandbox.definitions import LOCK, environment_folder
 
     for name in _ENVIRONMENTS:
         home = environment.home_of(environment.resolve(f"uv:{name}"), kit / "environments")

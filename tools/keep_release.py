@@ -8,7 +8,7 @@ import tomllib
 from collections.abc import Mapping
 from pathlib import Path
 
-from polyshare.sandbox import definitions, sources
+from polyshare.runner.sandbox import definitions, sources
 
 
 def main() -> None:

@@ -1,6 +1,6 @@
 """The OpenAPI document of all HTTP functions.
 
-It is derived from their routes and polyshare.api. Its examples are the requests in
+It is derived from their routes and polyshare.core.api. Its examples are the requests in
 harness/example_requests/<function>/, which the tests also send.
 """
 
@@ -20,15 +20,16 @@ from typing import Any
 
 import msgspec
 
-from polyshare import api, errors
-from polyshare.auth.tokens import AUDIENCE
-from polyshare.events import ROUTES
-from polyshare.integrations.mlaas.function import BasicAuthFunction
-from polyshare.web import FUNCTIONS
-from polyshare.web.files.form_files import FILE_FIELDS
-from polyshare.web.function import ApiFunction, EventFunction
-from polyshare.web.problems import PROBLEM, title_of
-from polyshare.web.route import Content, Route
+from polyshare import errors
+from polyshare.core import api
+from polyshare.core.events import ROUTES
+from polyshare.core.http.problems import PROBLEM, title_of
+from polyshare.registry.auth.tokens import AUDIENCE
+from polyshare.registry.mlaas.function import BasicAuthFunction
+from polyshare.registry.web import FUNCTIONS
+from polyshare.registry.web.files.form_files import FILE_FIELDS
+from polyshare.registry.web.function import ApiFunction, EventFunction
+from polyshare.registry.web.route import Content, Route
 
 API = tuple(name for name in FUNCTIONS if name not in ("page", "hf"))  # the functions with our own interface
 REQUESTS = Path(__file__).parents[1] / "harness" / "example_requests"

@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from polyshare.api import AssetDocument
+from polyshare.core.api import AssetDocument
 
 MEDIA_TYPE = "application/vnd.polyshare.proof+json"
 

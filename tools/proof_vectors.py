@@ -14,8 +14,8 @@ from pathlib import Path
 from harness.proofs.vectors import with_history, write_vector
 from harness.worlds.ledger_world import chain
 from harness.worlds.proven_world import ProvenWorld
-from polyshare.ledger.embedded.log import Witness
-from polyshare.ledger.embedded.witness import WitnessSigner, serve
+from polyshare.registry.ledger.log import Witness
+from polyshare.stack.ledger.witness import WitnessSigner, serve
 
 
 def main() -> None:

@@ -16,28 +16,28 @@ import msgspec
 
 from harness.paths import ROOT
 from polyshare import AsyncClient, Client, Model, cli, errors, verify
-from polyshare.api import WEBHOOK_EVENTS, AssetDocument, Conformance, LedgerProof, TrustRootDocument, WebhookData
 from polyshare.cli.examples import examples_of
 from polyshare.cli.table import COMMANDS
 from polyshare.client import Profile
-from polyshare.client.topics.credentials import Credentials
-from polyshare.client.topics.deliveries import Deliveries
-from polyshare.client.topics.evaluation import Evaluation
-from polyshare.client.topics.governance import Governance
-from polyshare.client.topics.queries import Queries
-from polyshare.client.topics.reading import Reading
-from polyshare.client.topics.registration import Registration
-from polyshare.client.topics.subscriptions import Subscriptions
-from polyshare.client.topics.translation import Translation
-from polyshare.operations.webhooks.delivery import RETRY_SECONDS
-from polyshare.operations.webhooks.subscriptions import MOST_WEBHOOKS, TEST_EVENT
-from polyshare.settings import Settings
+from polyshare.client.sdk.topics.credentials import Credentials
+from polyshare.client.sdk.topics.deliveries import Deliveries
+from polyshare.client.sdk.topics.evaluation import Evaluation
+from polyshare.client.sdk.topics.governance import Governance
+from polyshare.client.sdk.topics.queries import Queries
+from polyshare.client.sdk.topics.reading import Reading
+from polyshare.client.sdk.topics.registration import Registration
+from polyshare.client.sdk.topics.subscriptions import Subscriptions
+from polyshare.client.sdk.topics.translation import Translation
+from polyshare.core.api import WEBHOOK_EVENTS, AssetDocument, Conformance, LedgerProof, TrustRootDocument, WebhookData
+from polyshare.core.telemetry import logs
+from polyshare.core.telemetry.metrics import COUNTERS, HISTOGRAMS, SERVER, STATE
+from polyshare.core.telemetry.prometheus import prometheus_name
+from polyshare.registry.operations.webhooks.delivery import RETRY_SECONDS
+from polyshare.registry.operations.webhooks.sender import ATTEMPT_SECONDS
+from polyshare.registry.operations.webhooks.subscriptions import MOST_WEBHOOKS, TEST_EVENT
+from polyshare.registry.settings import Settings
+from polyshare.runner.translation.certificate import Certificate
 from polyshare.stack.embedded.choices import CHOICES
-from polyshare.telemetry import logs
-from polyshare.telemetry.metrics import COUNTERS, HISTOGRAMS, SERVER, STATE
-from polyshare.telemetry.prometheus import prometheus_name
-from polyshare.translation.certificate import Certificate
-from polyshare.transport.webhook import ATTEMPT_SECONDS
 from tools.definitions import Definition
 
 FOLDER = ROOT / "docs" / "reference"
@@ -233,7 +233,7 @@ def _is_record(kind: type) -> bool:
 
 
 def _title(kind: type) -> str:
-    return f"api.{kind.__name__}" if kind.__module__.startswith("polyshare.api") else f"class {kind.__name__}"
+    return f"api.{kind.__name__}" if kind.__module__.startswith("polyshare.core.api") else f"class {kind.__name__}"
 
 
 def _commands() -> Iterator[str]:

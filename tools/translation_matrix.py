@@ -17,7 +17,7 @@ from typing import Any
 from harness.paths import ROOT
 from harness.translation import declared, measurement, pretrained
 from polyshare.errors import NotFound
-from polyshare.sandbox import environment
+from polyshare.runner.sandbox import environment
 
 RESULTS = ROOT / "docs" / "translation-matrix.json"
 PAGE = ROOT / "docs" / "reference" / "translation-matrix.md"

@@ -30,7 +30,7 @@ jobs:
         run: test "$GITHUB_REF_NAME" = "v$(.venv/bin/python -c 'from importlib.metadata import version; print(version("polyshare"))')"
       - name: List the job environments
         run: |
-          environments=$(.venv/bin/python -c 'from polyshare.sandbox.definitions import names; print(*(f"uv:{name}" for name in names()))')
+          environments=$(.venv/bin/python -c 'from polyshare.runner.sandbox.definitions import names; print(*(f"uv:{name}" for name in names()))')
           echo "ENVIRONMENTS=$environments" >> "$GITHUB_ENV"
       - name: Log in
         env:

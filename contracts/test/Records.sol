@@ -104,7 +104,7 @@ function deploy(address owner, address writer) returns (AssetRegistry registry) 
 
 /// @dev Deploys a contract from its committed bytecode.
 function create(string memory name, address argument) returns (address created) {
-    bytes memory code = vm.getCode(string.concat("shared/polyshare/ledger/contracts/", name, ".json"));
+    bytes memory code = vm.getCode(string.concat("shared/polyshare/verify/ledger/contracts/", name, ".json"));
     code = bytes.concat(code, abi.encode(argument));
     assembly ("memory-safe") {
         created := create(0, add(code, 32), mload(code))

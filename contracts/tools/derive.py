@@ -12,7 +12,7 @@ CONTRACTS = ("AssetRegistry", "Dataset", "Model", "ImportedModel", "Translation"
 ROOT = Path(__file__).resolve().parents[2]
 FORGE = ROOT / "node_modules" / ".bin" / "forge"
 BUILT = ROOT / "contracts" / "out"
-DERIVED = ROOT / "shared" / "polyshare" / "ledger" / "contracts"
+DERIVED = ROOT / "shared" / "polyshare" / "verify" / "ledger" / "contracts"
 
 
 def main(arguments: list[str]) -> int:

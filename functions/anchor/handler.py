@@ -1,9 +1,9 @@
 """anchor: writes pending entries to the ledger. It is the only function with the ledger's signing key."""
 
-from polyshare.context import Ports
-from polyshare.events import Event
-from polyshare.operations.registration.anchor import anchor as write_pending
-from polyshare.web.function import EventFunction
+from polyshare.core.events import Event
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.registration.anchor import anchor as write_pending
+from polyshare.registry.web.function import EventFunction
 
 
 def run(ports: Ports, event: Event) -> None:

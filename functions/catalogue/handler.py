@@ -5,16 +5,16 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from polyshare import api
-from polyshare.domain.assets import Kind
-from polyshare.domain.conditions import MAX_CONDITIONS
+from polyshare.core import api
+from polyshare.core.domain.assets import Kind
+from polyshare.core.domain.conditions import MAX_CONDITIONS
 from polyshare.errors import Invalid
-from polyshare.operations.reading.lineage import lineage
-from polyshare.operations.reading.listing import MAX_PAGE, listing
-from polyshare.operations.storage.usage import usage as usage_of
-from polyshare.web.function import ApiFunction
-from polyshare.web.query import Cursor, CursorQuery, Organisation, OrganisationQuery, Query, documented
-from polyshare.web.route import Answer, Call, Route
+from polyshare.registry.operations.reading.lineage import lineage
+from polyshare.registry.operations.reading.listing import MAX_PAGE, listing
+from polyshare.registry.operations.storage.usage import usage as usage_of
+from polyshare.registry.web.function import ApiFunction
+from polyshare.registry.web.query import Cursor, CursorQuery, Organisation, OrganisationQuery, Query, documented
+from polyshare.registry.web.route import Answer, Call, Route
 
 _FIELD = " *[A-Za-z0-9_.-][A-Za-z0-9_ .-]{0,99}"
 _CONDITION = f"^{_FIELD}(={_FIELD}|[<>]=?-?[0-9]{{1,15}})$"

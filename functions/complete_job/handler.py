@@ -2,14 +2,14 @@
 
 from typing import TypeVar
 
-from polyshare import api
-from polyshare.operations.jobs import requests as jobs
-from polyshare.operations.jobs.attempts import begin_or_fail
-from polyshare.operations.jobs.results import complete as accept
-from polyshare.operations.jobs.results import keep_checkpoints
-from polyshare.web.function import ApiFunction
-from polyshare.web.query import Query
-from polyshare.web.route import Answer, Call, Handler, Route, StatusTypes
+from polyshare.core import api
+from polyshare.registry.operations.jobs import requests as jobs
+from polyshare.registry.operations.jobs.attempts import begin_or_fail
+from polyshare.registry.operations.jobs.results import complete as accept
+from polyshare.registry.operations.jobs.results import keep_checkpoints
+from polyshare.registry.web.function import ApiFunction
+from polyshare.registry.web.query import Query
+from polyshare.registry.web.route import Answer, Call, Handler, Route, StatusTypes
 
 _Body = TypeVar("_Body")
 

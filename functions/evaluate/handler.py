@@ -2,15 +2,15 @@
 
 from typing import Annotated
 
-from polyshare import api
-from polyshare.domain.scores import METRIC_NAMES
-from polyshare.operations.evaluations import views
-from polyshare.operations.evaluations.leaderboard import leaderboard as rank
-from polyshare.operations.reading.evaluation import evaluation
-from polyshare.operations.registration.evaluations import evaluate as register_evaluation
-from polyshare.web.function import ApiFunction
-from polyshare.web.query import Query, documented
-from polyshare.web.route import Answer, Call, Route
+from polyshare.core import api
+from polyshare.core.domain.scores import METRIC_NAMES
+from polyshare.registry.operations.evaluations import views
+from polyshare.registry.operations.evaluations.leaderboard import leaderboard as rank
+from polyshare.registry.operations.reading.evaluation import evaluation
+from polyshare.registry.operations.registration.evaluations import evaluate as register_evaluation
+from polyshare.registry.web.function import ApiFunction
+from polyshare.registry.web.query import Query, documented
+from polyshare.registry.web.route import Answer, Call, Route
 
 _SORTS = f"{METRIC_NAMES}, or a program's named score; default: accuracy, r2, or the first named score"
 

@@ -5,15 +5,15 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from polyshare import api
-from polyshare.domain.assets import check_name
-from polyshare.operations.reading.archive import translation_of
-from polyshare.operations.reading.fetch_asset import document, sign, work_files
-from polyshare.operations.reading.log import log_piece
-from polyshare.web.files.downloads import ArchiveQuery, FileQuery, attachment, file, proven, when_on_ledger
-from polyshare.web.function import ApiFunction
-from polyshare.web.query import LARGEST_INTEGER, Query
-from polyshare.web.route import Answer, Call, Content, Route
+from polyshare.core import api
+from polyshare.core.domain.assets import check_name
+from polyshare.registry.operations.reading.archive import translation_of
+from polyshare.registry.operations.reading.fetch_asset import document, sign, work_files
+from polyshare.registry.operations.reading.log import log_piece
+from polyshare.registry.web.files.downloads import ArchiveQuery, FileQuery, attachment, file, proven, when_on_ledger
+from polyshare.registry.web.function import ApiFunction
+from polyshare.registry.web.query import LARGEST_INTEGER, Query
+from polyshare.registry.web.route import Answer, Call, Content, Route
 
 _TAR = "application/x-tar"
 
@@ -54,7 +54,9 @@ async def onnx(call: Call[None, ArchiveQuery]) -> Answer:
 
 async def triton(call: Call[None, ArchiveQuery]) -> Answer:
     """An ONNX model with its labels, certificate and proof, in Triton's layout <name>/1/, which KServe unpacks."""
-    from polyshare.operations.deliveries.triton import triton_archive  # late: the other routes need no verifier
+    from polyshare.registry.operations.deliveries.triton import (
+        triton_archive,  # late: the other routes need no verifier
+    )
 
     work = partial(triton_archive, call.ports, call.caller, call.path["ref"], check_name(call.path["name"]))
     size, pieces = await when_on_ledger(call, work)
@@ -63,14 +65,14 @@ async def triton(call: Call[None, ArchiveQuery]) -> Answer:
 
 def delivery(call: Call[api.Deliver]) -> Answer:
     """The document of a delivery, for those who govern the model. 503 until the ledger has all its parts."""
-    from polyshare.operations.deliveries.making import deliver  # late: the other routes need no verifier
+    from polyshare.registry.operations.deliveries.making import deliver  # late: the other routes need no verifier
 
     return Answer(200, deliver(call.ports, call.caller, call.path["ref"], call.body))
 
 
 def delivery_archive(call: Call[api.Deliver]) -> Answer:
     """A delivery's folder as a tar archive, for those who govern the model. 503 until the ledger has all its parts."""
-    from polyshare.operations.deliveries import making  # late: the other routes need no verifier
+    from polyshare.registry.operations.deliveries import making  # late: the other routes need no verifier
 
     made = making.deliver(call.ports, call.caller, call.path["ref"], call.body)
     size, pieces = making.archive(call.ports, call.caller, made)

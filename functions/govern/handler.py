@@ -6,24 +6,24 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from polyshare import api
-from polyshare.domain.assets import LATEST_TIME, Visibility
+from polyshare.core import api
+from polyshare.core.domain.assets import LATEST_TIME, Visibility
+from polyshare.core.http.threads import in_thread
 from polyshare.errors import NotFound, Unavailable
-from polyshare.operations.audit import matching
-from polyshare.operations.deliveries import origins
-from polyshare.operations.governance import aliases, attestations, people, recall, tokens
-from polyshare.operations.governance import govern as operations
-from polyshare.operations.governance.impact import full_impact
-from polyshare.operations.governance.prune import prune as prune_name
-from polyshare.operations.governance.visibility import set_visibility
-from polyshare.operations.jobs import cancel as cancelling
-from polyshare.operations.retraining import listing, rules
-from polyshare.operations.retraining.stops import noticing_stops
-from polyshare.web.function import ApiFunction
-from polyshare.web.query import Cursor, Organisation, OrganisationQuery, Query, documented
-from polyshare.web.route import Answer, Call, Route
-from polyshare.web.threads import in_thread
-from polyshare.web.waiting import Waiter
+from polyshare.registry.operations.audit import matching
+from polyshare.registry.operations.deliveries import origins
+from polyshare.registry.operations.governance import aliases, attestations, people, recall, tokens
+from polyshare.registry.operations.governance import govern as operations
+from polyshare.registry.operations.governance.impact import full_impact
+from polyshare.registry.operations.governance.prune import prune as prune_name
+from polyshare.registry.operations.governance.visibility import set_visibility
+from polyshare.registry.operations.jobs import cancel as cancelling
+from polyshare.registry.operations.retraining import listing, rules
+from polyshare.registry.operations.retraining.stops import noticing_stops
+from polyshare.registry.web.function import ApiFunction
+from polyshare.registry.web.query import Cursor, Organisation, OrganisationQuery, Query, documented
+from polyshare.registry.web.route import Answer, Call, Route
+from polyshare.registry.web.waiting import Waiter
 
 _STOP_SECONDS = 25.0  # less than the longest long poll, which proxies and clients allow
 

@@ -4,27 +4,19 @@ from __future__ import annotations
 
 from typing import TypeVar
 
-from polyshare.integrations.huggingface import bodies
-from polyshare.integrations.huggingface.function import HubFunction
-from polyshare.integrations.huggingface.handlers import history
-from polyshare.integrations.huggingface.handlers.queries import (
+from polyshare.registry.huggingface import bodies
+from polyshare.registry.huggingface.function import HubFunction
+from polyshare.registry.huggingface.handlers import history
+from polyshare.registry.huggingface.handlers.queries import (
     CommitsQuery,
     PartQuery,
     ReadQuery,
     RepositoriesQuery,
     WriteQuery,
 )
-from polyshare.integrations.huggingface.handlers.reading import (
-    can_read,
-    can_write,
-    info,
-    paths_info,
-    resolve,
-    tree,
-    whoami,
-)
-from polyshare.integrations.huggingface.handlers.searching import search
-from polyshare.integrations.huggingface.handlers.uploading import (
+from polyshare.registry.huggingface.handlers.reading import can_read, can_write, info, paths_info, resolve, tree, whoami
+from polyshare.registry.huggingface.handlers.searching import search
+from polyshare.registry.huggingface.handlers.uploading import (
     PARTS,
     admit_part,
     commit,
@@ -37,8 +29,8 @@ from polyshare.integrations.huggingface.handlers.uploading import (
     validate_yaml,
     verify,
 )
-from polyshare.operations.access import organisation_of
-from polyshare.web.route import Auth, Content, Handler, Route
+from polyshare.registry.operations.access import organisation_of
+from polyshare.registry.web.route import Auth, Content, Handler, Route
 
 _Body = TypeVar("_Body")
 _CONTENT = {200: Content}

@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from typing import Annotated, Any
 from urllib.parse import quote
 
-from polyshare.domain.assets import Kind
+from polyshare.core.domain.assets import Kind
 from polyshare.errors import Invalid
-from polyshare.integrations.mlaas import bodies, operations
-from polyshare.integrations.mlaas.function import BasicAuthFunction
-from polyshare.operations.reading.content import archive, open_content, read
-from polyshare.web.files.form import form_parts
-from polyshare.web.query import Query, documented
-from polyshare.web.route import Answer, Call, Content, Route
+from polyshare.registry.mlaas import bodies, operations
+from polyshare.registry.mlaas.function import BasicAuthFunction
+from polyshare.registry.operations.reading.content import archive, open_content, read
+from polyshare.registry.web.files.form import form_parts
+from polyshare.registry.web.query import Query, documented
+from polyshare.registry.web.route import Answer, Call, Content, Route
 
 
 class VerifyQuery(Query, frozen=True):

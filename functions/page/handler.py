@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from polyshare import api
+from polyshare.core import api
 from polyshare.page.answers import Page, Redirect, ShownFile
 from polyshare.page.function import PageFunction
 from polyshare.page.handlers import aliases, assets, catalogue, comparison, datasets, files, fixed, settings, training
@@ -18,9 +18,9 @@ from polyshare.page.handlers.sign_in import (
     signed_in,
     use_link,
 )
-from polyshare.web.files.downloads import ArchiveQuery, FileQuery
-from polyshare.web.files.uploads import confirm_upload, upload_urls
-from polyshare.web.route import Content, Route
+from polyshare.registry.web.files.downloads import ArchiveQuery, FileQuery
+from polyshare.registry.web.files.uploads import confirm_upload, upload_urls
+from polyshare.registry.web.route import Content, Route
 
 _PAGE, _BYTES = {200: Page}, {200: Content}
 _REGISTERED: dict[int, type] = {201: api.Registered, 202: api.Uploading}

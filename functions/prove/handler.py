@@ -5,16 +5,16 @@ from typing import Annotated
 
 from msgspec import Meta, structs
 
-from polyshare import api
-from polyshare.ledger import artifacts
-from polyshare.operations.reading.hints import hint, is_news
-from polyshare.operations.reading.prove import contract, proof, trust
-from polyshare.operations.reading.prove import records as all_records
-from polyshare.web.function import ApiFunction
-from polyshare.web.query import LARGEST_INTEGER, CursorQuery, Query, documented
-from polyshare.web.route import Answer, Call, Route
-from polyshare.web.threads import together
-from polyshare.web.waiting import Waiter
+from polyshare.core import api
+from polyshare.core.http.threads import together
+from polyshare.registry.operations.reading.hints import hint, is_news
+from polyshare.registry.operations.reading.prove import contract, proof, trust
+from polyshare.registry.operations.reading.prove import records as all_records
+from polyshare.registry.web.function import ApiFunction
+from polyshare.registry.web.query import LARGEST_INTEGER, CursorQuery, Query, documented
+from polyshare.registry.web.route import Answer, Call, Route
+from polyshare.registry.web.waiting import Waiter
+from polyshare.verify.ledger import artifacts
 
 _FETCHES_A_SECOND = 10  # by the followers of one reference, for each instance of this function
 _LONGEST_SPREAD = 3600

@@ -5,15 +5,15 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from polyshare import api
-from polyshare.domain.assets import Caller
+from polyshare.core import api
+from polyshare.core.domain.assets import Caller
+from polyshare.core.http.threads import in_thread
 from polyshare.errors import NotFound
-from polyshare.operations.reading.status import queue, status
-from polyshare.web.function import ApiFunction
-from polyshare.web.query import LARGEST_INTEGER, Query, Wait
-from polyshare.web.route import Answer, Call, Route
-from polyshare.web.threads import in_thread
-from polyshare.web.waiting import Waiter
+from polyshare.registry.operations.reading.status import queue, status
+from polyshare.registry.web.function import ApiFunction
+from polyshare.registry.web.query import LARGEST_INTEGER, Query, Wait
+from polyshare.registry.web.route import Answer, Call, Route
+from polyshare.registry.web.waiting import Waiter
 
 _NO_CURSOR = -1
 _Since = Annotated[int, Meta(ge=0, le=LARGEST_INTEGER, description="the cursor of the last known status")]

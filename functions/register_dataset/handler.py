@@ -1,19 +1,19 @@
 """register_dataset: registers datasets from HTTP requests and from the inbox bucket."""
 
-from polyshare import api
-from polyshare.context import Ports
-from polyshare.domain.assets import Kind
+from polyshare.core import api
+from polyshare.core.domain.assets import Kind
+from polyshare.core.events import Event
 from polyshare.errors import Invalid
-from polyshare.events import Event
-from polyshare.operations.inbox.credentials import credentials
-from polyshare.operations.inbox.drops import look_at_keys
-from polyshare.operations.registration.files import register_dataset as register
-from polyshare.store.notifications import handshake, keys
-from polyshare.web.access.notifiers import is_validation
-from polyshare.web.files.form_registration import register_request
-from polyshare.web.files.uploads import confirm_upload, upload_urls
-from polyshare.web.function import EventFunction
-from polyshare.web.route import Answer, Call, Route
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.inbox.credentials import credentials
+from polyshare.registry.operations.inbox.drops import look_at_keys
+from polyshare.registry.operations.registration.files import register_dataset as register
+from polyshare.registry.store.notifications import handshake, keys
+from polyshare.registry.web.access.notifiers import is_validation
+from polyshare.registry.web.files.form_registration import register_request
+from polyshare.registry.web.files.uploads import confirm_upload, upload_urls
+from polyshare.registry.web.function import EventFunction
+from polyshare.registry.web.route import Answer, Call, Route
 
 
 def post(call: Call[api.RegisterDataset | None]) -> Answer:

@@ -4,18 +4,18 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from polyshare import api
-from polyshare.domain.assets import Kind
-from polyshare.operations.registration.caveats import training_warnings
-from polyshare.operations.registration.definitions import definitions
-from polyshare.operations.registration.environments import describe
-from polyshare.operations.registration.files import register_imported
-from polyshare.operations.registration.models import register_model as register
-from polyshare.web.files import uploads
-from polyshare.web.files.form_registration import register_request
-from polyshare.web.function import ApiFunction
-from polyshare.web.query import Query
-from polyshare.web.route import Answer, Call, Route
+from polyshare.core import api
+from polyshare.core.domain.assets import Kind
+from polyshare.registry.operations.registration.caveats import training_warnings
+from polyshare.registry.operations.registration.definitions import definitions
+from polyshare.registry.operations.registration.environments import describe
+from polyshare.registry.operations.registration.files import register_imported
+from polyshare.registry.operations.registration.models import register_model as register
+from polyshare.registry.web.files import uploads
+from polyshare.registry.web.files.form_registration import register_request
+from polyshare.registry.web.function import ApiFunction
+from polyshare.registry.web.query import Query
+from polyshare.registry.web.route import Answer, Call, Route
 
 
 class EnvironmentQuery(Query, frozen=True):
@@ -35,8 +35,8 @@ def imported(call: Call[api.RegisterImportedModel | None]) -> Answer:
 def delivery(call: Call[api.ImportDelivery | None]) -> Answer:
     """Import a delivery from a trusted origin, or apply its recalls and newer proofs to an earlier import."""
     # Late, because the other routes need no verifier.
-    from polyshare.operations.deliveries.importing import import_delivery
-    from polyshare.web.files.form_delivery import import_form
+    from polyshare.registry.operations.deliveries.importing import import_delivery
+    from polyshare.registry.web.files.form_delivery import import_form
 
     if call.body is None:
         return Answer(200, import_form(call))

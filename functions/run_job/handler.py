@@ -1,10 +1,10 @@
 """run_job: starts jobs whose inputs are ready, and stops cancelled ones."""
 
-from polyshare.context import Ports
-from polyshare.events import JOB_CANCELLED, Event
-from polyshare.operations.jobs.attempts import start_ready
-from polyshare.operations.jobs.cancel import stop_runs
-from polyshare.web.function import EventFunction
+from polyshare.core.events import JOB_CANCELLED, Event
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.jobs.attempts import start_ready
+from polyshare.registry.operations.jobs.cancel import stop_runs
+from polyshare.registry.web.function import EventFunction
 
 
 def ready(ports: Ports, event: Event) -> None:

@@ -3,14 +3,14 @@
 import threading
 from collections import defaultdict
 
-from polyshare.context import Ports
-from polyshare.events import SWEEP_DUE, Event
-from polyshare.operations.inbox.drops import forward
-from polyshare.operations.recovery.outdated import review
-from polyshare.operations.recovery.sweep import send_again
-from polyshare.operations.recovery.sweep import sweep as run
-from polyshare.store.notifications import keys
-from polyshare.web.metrics import TimerFunctionWithMetrics
+from polyshare.core.events import SWEEP_DUE, Event
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.inbox.drops import forward
+from polyshare.registry.operations.recovery.outdated import review
+from polyshare.registry.operations.recovery.sweep import send_again
+from polyshare.registry.operations.recovery.sweep import sweep as run
+from polyshare.registry.store.notifications import keys
+from polyshare.registry.web.metrics import TimerFunctionWithMetrics
 
 _sweeping: dict[str, threading.Lock] = defaultdict(threading.Lock)  # by `Ports.holder`
 

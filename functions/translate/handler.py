@@ -1,16 +1,16 @@
 """translate: translates models to ONNX, on request and after training; keeps their conformance statements."""
 
-from polyshare import api
-from polyshare.context import Ports
-from polyshare.events import Event
-from polyshare.operations.governance import conformance
-from polyshare.operations.registration.translations import translate as register_translation
-from polyshare.operations.registration.translations import translate_trained
-from polyshare.operations.retraining.rounds import advance_after
-from polyshare.web.files.form_translation import read_translation
-from polyshare.web.function import EventFunction
-from polyshare.web.query import CursorQuery
-from polyshare.web.route import Answer, Call, Route
+from polyshare.core import api
+from polyshare.core.events import Event
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.governance import conformance
+from polyshare.registry.operations.registration.translations import translate as register_translation
+from polyshare.registry.operations.registration.translations import translate_trained
+from polyshare.registry.operations.retraining.rounds import advance_after
+from polyshare.registry.web.files.form_translation import read_translation
+from polyshare.registry.web.function import EventFunction
+from polyshare.registry.web.query import CursorQuery
+from polyshare.registry.web.route import Answer, Call, Route
 
 
 def post(call: Call[api.Translate | None]) -> Answer:

@@ -1,11 +1,11 @@
 """webhooks: manages users' subscriptions, and sends their events."""
 
-from polyshare import api
-from polyshare.context import Ports
-from polyshare.events import Event
-from polyshare.operations.webhooks import delivery, subscriptions
-from polyshare.web.function import EventFunction
-from polyshare.web.route import Answer, Call, Route
+from polyshare.core import api
+from polyshare.core.events import Event
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.webhooks import delivery, subscriptions
+from polyshare.registry.web.function import EventFunction
+from polyshare.registry.web.route import Answer, Call, Route
 
 
 def add(call: Call[api.AddWebhook]) -> Answer:

@@ -7,7 +7,7 @@ from urllib.parse import urlencode
 
 from harness.paths import HARNESS
 from harness.worlds.world import IMAGE, Files
-from polyshare.domain.assets import Role
+from polyshare.core.domain.assets import Role
 
 KINDS = DATASET, MODEL, IMPORTED, TRANSLATION = "dataset", "model", "imported_model", "translation"
 NAMED, ONNX = (DATASET, MODEL, IMPORTED), (IMPORTED, TRANSLATION)

@@ -21,17 +21,17 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from harness.attackers.validators import EVIL, HONEST, Sealer, change, sealed
 from harness.fakes import ledger_state as fake_state
 from harness.proofs.vectors import FOLDER
-from polyshare.api import SealedHeader
-from polyshare.domain.assets import Kind
-from polyshare.domain.hashing import digest_bytes
-from polyshare.domain.manifest import Entry, Manifest
-from polyshare.domain.metadata import Metadata, keccak256
-from polyshare.domain.tree import Tree
-from polyshare.domain.trust_root import Log, Validators
-from polyshare.ledger.proofs import rlp
-from polyshare.ledger.proofs.headers import Header
-from polyshare.ledger.proofs.notes import WITNESS, Checkpoint, Note, VerifierKey, sign, verifier_key
-from polyshare.ledger.record import (
+from polyshare.core.api import SealedHeader
+from polyshare.core.domain import rlp
+from polyshare.core.domain.assets import Kind
+from polyshare.core.domain.hashing import digest_bytes
+from polyshare.core.domain.manifest import Entry, Manifest
+from polyshare.core.domain.metadata import Metadata, keccak256
+from polyshare.core.domain.tree import Tree
+from polyshare.core.domain.trust_root import Log, Validators
+from polyshare.verify.ledger.headers import Header
+from polyshare.verify.ledger.notes import WITNESS, Checkpoint, Note, VerifierKey, sign, verifier_key
+from polyshare.verify.ledger.record import (
     ATTESTATIONS,
     RESULT,
     REVOCATION,

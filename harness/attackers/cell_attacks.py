@@ -14,9 +14,9 @@ from pathlib import Path
 
 from harness.attackers import sandbox_attacks
 from harness.attackers.sandbox_attacks import LIMITS, Attack, Ended, denied, ended_as, filled
-from polyshare.domain.job import Role
-from polyshare.sandbox.isolation.cell_sandbox import CellSandbox
-from polyshare.sandbox.run import Mount, Prepared, Run
+from polyshare.core.domain.job import Role
+from polyshare.runner.sandbox.isolation.cell_sandbox import CellSandbox
+from polyshare.runner.sandbox.run import Mount, Prepared, Run
 
 _MARKS = """
 import ctypes, os, resource

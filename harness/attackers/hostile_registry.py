@@ -14,11 +14,11 @@ import rfc8785
 
 from harness.fakes.ledger import FakeLedger
 from harness.servers.http_server import reply, running, server_for
-from polyshare.domain.assets import Kind
-from polyshare.domain.hashing import digest_bytes
-from polyshare.domain.manifest import commitment
-from polyshare.domain.metadata import Metadata
-from polyshare.ledger.record import Record, asset_address, trust_root_document
+from polyshare.core.domain.assets import Kind
+from polyshare.core.domain.hashing import digest_bytes
+from polyshare.core.domain.manifest import commitment
+from polyshare.core.domain.metadata import Metadata
+from polyshare.verify.ledger.record import Record, asset_address, trust_root_document
 
 ROOT = FakeLedger().trust_root()
 DATA = b"bytes of the file"

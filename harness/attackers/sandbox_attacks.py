@@ -14,9 +14,9 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from polyshare.sandbox.isolation import bubblewrap, host
-from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Finished, Mount, Prepared, Run
+from polyshare.runner.sandbox.isolation import bubblewrap, host
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.sandbox.run import Finished, Mount, Prepared, Run
 
 MIB = 1024**2
 LIMITS = Limits(

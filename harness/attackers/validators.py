@@ -11,11 +11,11 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from harness.fakes.ledger_state import header_of
-from polyshare.api import SealedHeader
-from polyshare.domain.metadata import keccak256
-from polyshare.ledger.chain.keys import ORDER
-from polyshare.ledger.proofs import rlp
-from polyshare.ledger.proofs.headers import Header
+from polyshare.core.api import SealedHeader
+from polyshare.core.domain import rlp
+from polyshare.core.domain.metadata import keccak256
+from polyshare.registry.ledger.keys import ORDER
+from polyshare.verify.ledger.headers import Header
 
 
 class Sealer:

@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 
 from harness.worlds.http_world import HttpWorld, Reply
 from harness.worlds.world import ALICE, ANONYMOUS
-from polyshare.domain.assets import Caller
+from polyshare.core.domain.assets import Caller
 
 
 class Hub:

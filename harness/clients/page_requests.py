@@ -8,7 +8,7 @@ from urllib.parse import urlencode
 
 from harness.worlds.http_world import HttpWorld, Reply
 from harness.worlds.world import ALICE
-from polyshare.domain.assets import Caller
+from polyshare.core.domain.assets import Caller
 
 HTML = {"accept": "text/html"}
 EVIL = "<script>alert(1)</script>"

@@ -17,12 +17,12 @@ from typing import Any
 
 import psutil
 
-from polyshare.domain.job import Job
-from polyshare.jobs.argo import cell_pod
-from polyshare.jobs.argo.images import EnvironmentImage
-from polyshare.sandbox.isolation import bubblewrap, host
-from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Prepared
+from polyshare.core.domain.job import Job
+from polyshare.runner.jobs.argo import cell_pod
+from polyshare.runner.jobs.argo.images import EnvironmentImage
+from polyshare.runner.sandbox.isolation import bubblewrap, host
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.sandbox.run import Prepared
 
 
 def for_cells(job: Job, *environments: str, volume: int = 1, limits: Limits | None = None) -> Job:

@@ -7,7 +7,7 @@ from pathlib import Path
 from harness.cluster.images import Content
 from harness.cluster.world import SITE, Cluster
 from harness.paths import CACHE
-from polyshare.sandbox import environment
+from polyshare.runner.sandbox import environment
 
 
 def push(cluster: Cluster, name: str) -> str:

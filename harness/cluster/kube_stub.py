@@ -20,7 +20,7 @@ from typing import Any
 from urllib.parse import parse_qs, unquote, urlsplit
 
 from harness.servers.http_server import QuietHandler, listening
-from polyshare.jobs.argo.kubernetes import KubernetesApi
+from polyshare.core.transport.kubernetes import KubernetesApi
 
 TOKEN = "service-account"
 _PATH = re.compile(r"/(?:api/v1|apis/[^/]+/[^/]+)/namespaces/([^/]+)/([a-z]+)(?:/([^/]+))?(/log)?")

@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any
 
 from harness.cluster.kube_stub import Kube
-from polyshare.sandbox import environment
-from polyshare.sandbox.choose import choose
-from polyshare.sandbox.run import Mount, Run
+from polyshare.runner.sandbox import environment
+from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.run import Mount, Run
 
 
 @contextmanager

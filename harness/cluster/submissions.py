@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import time
 
-from polyshare.domain.job import Job
-from polyshare.jobs.argo.runner import ArgoRunner
+from polyshare.core.domain.job import Job
+from polyshare.runner.jobs.argo.runner import ArgoRunner
 
 
 def submit(runner: ArgoRunner, count: int, prefix: str = "bench") -> float:

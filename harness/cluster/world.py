@@ -24,7 +24,7 @@ import yaml
 from harness.cluster.images import Content, ImageRegistry
 from harness.machines.machine import Machine
 from harness.paths import HARNESS, ROOT
-from polyshare.stack.layout import write_json
+from polyshare.stack.folder.layout import write_json
 
 FOLDER = ROOT / "infra" / "workflows"
 _PACKAGES = ("httpx", "kubernetes", "msgspec", "pycryptodome", "rfc8785", "webencodings")  # of the steps of a job

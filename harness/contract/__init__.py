@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-from polyshare.domain.job_request import CONTRACT_REVISION
+from polyshare.core.domain.job_request import CONTRACT_REVISION
 
 SOURCE = Path(__file__).parent
 ROWS = b"a,b\n1,2\n3,4\n"

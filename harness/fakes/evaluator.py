@@ -9,12 +9,12 @@ import sys
 import tempfile
 from pathlib import Path
 
-from polyshare.domain.evaluation import FILE, PROBLEM
-from polyshare.jobs import evaluation
-from polyshare.jobs.contract import JobFolders
-from polyshare.jobs.scorer import ScorerRuns, ScoringFailed
-from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Finished
+from polyshare.core.domain.evaluation import FILE, PROBLEM
+from polyshare.runner.jobs import evaluation
+from polyshare.runner.jobs.contract import JobFolders
+from polyshare.runner.jobs.scorer import ScorerRuns, ScoringFailed
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.sandbox.run import Finished
 
 
 def evaluate(options, inputs):

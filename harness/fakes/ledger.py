@@ -8,14 +8,24 @@ from typing import Any
 
 from harness.fakes import ledger_state as fake_state
 from harness.fakes.ledger_state import Contract
-from polyshare.api import LedgerProof
-from polyshare.domain.assets import Kind
-from polyshare.domain.metadata import keccak256
-from polyshare.domain.trust_root import AssetState, Log, TrustRoot
+from polyshare.core.api import LedgerProof
+from polyshare.core.domain.assets import Kind
+from polyshare.core.domain.metadata import keccak256
+from polyshare.core.domain.trust_root import AssetState, Log, TrustRoot
 from polyshare.errors import Invalid, NotFound, TooLarge
-from polyshare.ledger.chain.gas import gas_of_all
-from polyshare.ledger.reasons import Reason
-from polyshare.ledger.record import (
+from polyshare.registry.ledger.gas import gas_of_all
+from polyshare.registry.ledger.reasons import Reason
+from polyshare.registry.ports import (
+    AttestationEntry,
+    Entries,
+    Entry,
+    Receipt,
+    Register,
+    Result,
+    Revocation,
+    SignedTransaction,
+)
+from polyshare.verify.ledger.record import (
     ATTESTATIONS,
     COMPLETED,
     COUNT,
@@ -32,7 +42,6 @@ from polyshare.ledger.record import (
     record_of,
     result_digest,
 )
-from polyshare.ports import AttestationEntry, Entries, Entry, Receipt, Register, Result, Revocation, SignedTransaction
 
 _ZERO = bytes(32)
 _WRITER = keccak256(b"writer")[12:]

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from polyshare.api import LedgerProof, LogProof, SealedHeader
-from polyshare.domain.metadata import keccak256
-from polyshare.domain.tree import Tree
-from polyshare.ledger.proofs import rlp
-from polyshare.ledger.proofs.notes import Checkpoint, Note, VerifierKey, sign, verifier_key
-from polyshare.ledger.proofs.trie import EMPTY
+from polyshare.core.api import LedgerProof, LogProof, SealedHeader
+from polyshare.core.domain import rlp
+from polyshare.core.domain.metadata import keccak256
+from polyshare.core.domain.tree import Tree
+from polyshare.verify.ledger.notes import Checkpoint, Note, VerifierKey, sign, verifier_key
+from polyshare.verify.ledger.trie import EMPTY
 
 _SECRET = keccak256(b"the fake ledger's log")
 

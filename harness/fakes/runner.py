@@ -14,14 +14,14 @@ from io import BytesIO
 from typing import Any, Protocol
 
 from harness.fakes.evaluator import evaluate
-from polyshare.domain.channels import channel_files
-from polyshare.domain.hashing import digest_bytes, hash_bytes, part_count, part_range
-from polyshare.domain.job import Job, RunnerState, RunState
-from polyshare.domain.listing import Dropped, FileList, read
-from polyshare.domain.manifest import LIST, Entry, is_pack, pack_path
+from polyshare.core.domain.channels import channel_files
+from polyshare.core.domain.hashing import digest_bytes, hash_bytes, part_count, part_range
+from polyshare.core.domain.job import Job, RunnerState, RunState
+from polyshare.core.domain.listing import Dropped, FileList, read
+from polyshare.core.domain.manifest import LIST, Entry, is_pack, pack_path
 from polyshare.errors import Conflict, Mismatch, PolyshareError
-from polyshare.jobs.record import RunRecord
-from polyshare.sandbox.limits import Limits
+from polyshare.runner.jobs.record import RunRecord
+from polyshare.runner.sandbox.limits import Limits
 
 _OUTCOMES = {"ingest": "ingested", "train": "trained", "translate": "translated", "evaluate": "evaluated"}
 _STOP = (401, 403, 404, 409, 410)

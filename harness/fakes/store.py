@@ -10,10 +10,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from urllib.parse import parse_qsl, quote, unquote, urlencode, urlsplit
 
-from polyshare.domain.manifest import LARGEST_DOCUMENT
+from polyshare.core.domain.manifest import LARGEST_DOCUMENT
 from polyshare.errors import Mismatch, NotFound
-from polyshare.ports import Bucket, Clock, Head, Intake, Signed, StoredObject, SystemClock
-from polyshare.store.answers import check_size
+from polyshare.registry.ports import Bucket, Clock, Head, Intake, Signed, StoredObject, SystemClock
+from polyshare.registry.store.answers import check_size
 
 _CHECKSUM = "x-amz-checksum-sha256"
 _MOST_PARTS = 10_000

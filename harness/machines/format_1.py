@@ -20,15 +20,15 @@ from harness.machines.machine import Machine, choose_port, wait_until
 from harness.machines.releases import RELEASES, checkout, environ
 from harness.paths import BIN, CACHE
 from harness.servers.postgres_server import Server
-from polyshare.bootstrap import open_store
-from polyshare.ledger.chain.keys import load_key
-from polyshare.ledger.embedded.anvil import ensure_anvil
-from polyshare.ports import Bucket
-from polyshare.settings import Settings
-from polyshare.stack.layout import read_json, write_json
-from polyshare.stack.timer import Timer, post_sweep
-from polyshare.store.s3 import S3Store
-from polyshare.upgrade.former import Former
+from polyshare.registry.bootstrap import open_store
+from polyshare.registry.format_1.former import Former
+from polyshare.registry.ledger.keys import load_key
+from polyshare.registry.ports import Bucket
+from polyshare.registry.settings import Settings
+from polyshare.registry.store.s3 import S3Store
+from polyshare.stack.folder.layout import read_json, write_json
+from polyshare.stack.ledger.anvil import ensure_anvil
+from polyshare.stack.supervision.timer import Timer, post_sweep
 
 
 class Embedded:
@@ -158,7 +158,8 @@ class Cluster(Embedded):
 
     def _serve(self, machine: Machine) -> None:
         spool, token = self._settings["runner_spool"], Path(self._settings["event_token_file"]).read_text()
-        self._runner = self._start(machine, "polyshare.jobs.local", "--spool", spool, "--cache", str(CACHE))
+        runner = "polyshare.jobs.local" if machine is self.old else "polyshare.runner.jobs.local"
+        self._runner = self._start(machine, runner, "--spool", spool, "--cache", str(CACHE))
         options = "--host", "127.0.0.1", "--port", str(self._port), "--log-level", "warning"
         package = "polyshare.stack" if machine is self.old else "polyshare.stack.embedded"
         self._start(machine, "uvicorn", "--factory", f"{package}.app:create", *options)

@@ -22,11 +22,11 @@ from harness.machines import forked
 from harness.paths import CACHE
 from polyshare import Client
 from polyshare.client import Profile
-from polyshare.ledger.embedded.node_folder import NodeFolder
+from polyshare.registry.ledger.node_folder import NodeFolder
 from polyshare.stack.embedded.data_folder import holder
-from polyshare.stack.layout import Layout, read_json
-from polyshare.stack.listening import is_free
+from polyshare.stack.folder.layout import Layout, read_json
 from polyshare.stack.seaweedfs.weed import remove_sockets
+from polyshare.stack.supervision.listening import is_free
 
 if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client

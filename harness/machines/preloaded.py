@@ -5,7 +5,7 @@ import gc
 import rich.progress  # noqa: F401
 
 import polyshare.client
-import polyshare.hardware.run
+import polyshare.runner.hardware.run
 import polyshare.stack.backup.restore
 import polyshare.stack.backup.write
 import polyshare.stack.doctor.machine

@@ -14,11 +14,11 @@ from harness.samples.parcels import write
 from harness.worlds.served_model import as_model, call
 from polyshare.client.mlflow_model import OnnxModel
 from polyshare.errors import Invalid
-from polyshare.hardware import unsandboxed
-from polyshare.hardware.model_folder import read_certificate
-from polyshare.hardware.providers import PROVIDERS, Target
-from polyshare.hardware.run import InputPath
-from polyshare.hardware.workbench import NotRun
+from polyshare.runner.hardware import unsandboxed
+from polyshare.runner.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.providers import PROVIDERS, Target
+from polyshare.runner.hardware.run import InputPath
+from polyshare.runner.hardware.workbench import NotRun
 from polyshare.toolkit.inference import Predictor, Refused
 from polyshare.toolkit.inference.evaluation.evaluating import evaluate
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest

@@ -8,7 +8,7 @@ import pytest
 from harness.paths import VECTORS
 from harness.samples.echo_model import echo_model, naming_model, operator_model
 from harness.samples.parcels import text, write
-from polyshare.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.model_folder import read_certificate
 from polyshare.toolkit.inference.evaluation.evaluating import evaluate
 from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest

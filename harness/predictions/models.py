@@ -10,7 +10,7 @@ import pandas as pd
 
 from harness.paths import VECTORS
 from harness.samples.echo_model import token_model, weighted_model
-from polyshare.translation import certificate
+from polyshare.runner.translation import certificate
 
 ZONE = ZoneInfo("America/Los_Angeles")
 WORDS = ["[PAD]", "[UNK]", "[CLS]", "[SEP]", "[MASK]", "dull", "fine", "10", "/", "a", "film", "none"]

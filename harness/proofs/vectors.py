@@ -12,9 +12,9 @@ import msgspec
 
 from harness.paths import ROOT
 from harness.worlds.proven_world import ProvenWorld, attestation
-from polyshare.api import AssetDocument
-from polyshare.domain.trust_root import TrustRoot
-from polyshare.ledger.record import trust_root, trust_root_document
+from polyshare.core.api import AssetDocument
+from polyshare.core.domain.trust_root import TrustRoot
+from polyshare.verify.ledger.record import trust_root, trust_root_document
 
 FOLDER = ROOT / "tests" / "vectors" / "proofs"
 

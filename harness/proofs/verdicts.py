@@ -14,8 +14,8 @@ from typing import Any
 
 from harness.attackers.attacks import ATTACKS, Case, attacked, case
 from harness.paths import ROOT
-from polyshare.ledger.record import trust_root
 from polyshare.verify import Outcome, Report, verify
+from polyshare.verify.ledger.record import trust_root
 
 FILE = ROOT / "tests" / "vectors" / "verdicts.json"
 PAGE = ROOT / "shared" / "polyshare" / "verify" / "javascript" / "verify.html"

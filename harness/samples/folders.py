@@ -6,8 +6,8 @@ import os
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from polyshare.disk.progress import Silent
-from polyshare.domain.manifest import is_own
+from polyshare.core.disk.progress import Silent
+from polyshare.core.domain.manifest import is_own
 
 
 def write(folder: Path, files: Mapping[str, str | bytes]) -> Path:

@@ -12,7 +12,7 @@ import pyarrow as pa
 import pyarrow.parquet
 from PIL import Image, ImageDraw
 
-from polyshare.domain.channels import channel_files
+from polyshare.core.domain.channels import channel_files
 from polyshare.toolkit.data.training.dataset import Dataset
 
 HEADER = ["town", "shipped", "weight", "price", "late"]

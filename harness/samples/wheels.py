@@ -9,9 +9,9 @@ from pathlib import Path
 
 import msgspec
 
-from polyshare.domain.wheel import Wheel
-from polyshare.jobs.launcher.install import LOCK
-from polyshare.jobs.requirements import Lock
+from polyshare.core.domain.requirements import Lock
+from polyshare.core.domain.wheel import Wheel
+from polyshare.runner.jobs.launcher.install import LOCK
 
 
 def make(folder: Path, name: str, version: str = "1.0", *requires: str) -> Path:

@@ -11,7 +11,7 @@ from email.utils import formatdate
 from urllib.parse import quote, urlsplit
 
 from harness.servers.stores import ACCOUNT, ACCOUNT_KEY
-from polyshare.store.inbox import CloudInbox
+from polyshare.registry.store.inbox import CloudInbox
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,7 @@ import httpx
 from harness.paths import ROOT
 from harness.servers.http_server import free_port, listening
 from harness.servers.served import Served
-from polyshare.web import FUNCTIONS
+from polyshare.registry.web import FUNCTIONS
 
 
 class Instance(Served):

@@ -22,7 +22,7 @@ from Crypto.PublicKey import RSA
 from Crypto.Signature import pkcs1_15
 
 from harness.servers.http_server import QuietHandler, listening
-from polyshare.store.inbox import CloudInbox
+from polyshare.registry.store.inbox import CloudInbox
 
 _PAGE = 3  # objects per page, so that listings have several pages
 

@@ -16,12 +16,12 @@ from urllib.parse import quote, unquote
 
 from harness.fakes.runner import entry_of
 from harness.servers.http_server import QuietHandler, listening
-from polyshare.domain.assets import Action
-from polyshare.domain.hashing import part_count
-from polyshare.domain.job import Job
-from polyshare.domain.listing import Dropped, write
-from polyshare.domain.manifest import LIST
-from polyshare.domain.reader_messages import explained
+from polyshare.core.domain.assets import Action
+from polyshare.core.domain.hashing import part_count
+from polyshare.core.domain.job import Job
+from polyshare.core.domain.listing import Dropped, write
+from polyshare.core.domain.manifest import LIST
+from polyshare.core.domain.reader_messages import explained
 from polyshare.toolkit.data.report import MESSAGES
 
 

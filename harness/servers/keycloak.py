@@ -16,7 +16,7 @@ import httpx
 from harness.machines.machine import wait_until
 from harness.paths import ROOT
 from harness.servers.http_server import free_port
-from polyshare.stack.listening import answers
+from polyshare.stack.supervision.listening import answers
 
 PROGRAM = ROOT / ".make/keycloak/bin/kc.sh"
 PASSWORD = "only for tests"

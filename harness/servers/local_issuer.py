@@ -10,7 +10,7 @@ from joserfc import jwt
 from joserfc.jwk import ECKey, KeySet
 
 from harness.servers.http_server import QuietHandler
-from polyshare.auth.tokens import AUDIENCE
+from polyshare.registry.auth.tokens import AUDIENCE
 
 NOW = 1_700_000_000.0
 

@@ -14,7 +14,7 @@ from harness.paths import CACHE
 @contextmanager
 def daemon(spool: Path, slots: int = 2) -> Iterator[subprocess.Popen[bytes]]:
     """The runner as a process of its own."""
-    command = [sys.executable, "-m", "polyshare.jobs.local", "--spool", str(spool), "--cache", str(CACHE)]
+    command = [sys.executable, "-m", "polyshare.runner.jobs.local", "--spool", str(spool), "--cache", str(CACHE)]
     process = subprocess.Popen([*command, "--slots", str(slots)])
     try:
         yield process

@@ -18,10 +18,10 @@ import pytest
 
 from harness.servers.http_server import free_port
 from harness.worlds.world import STORE_ROLE
-from polyshare.ports import Bucket
-from polyshare.stack.listening import answers
-from polyshare.store.keys import AccessKey, StaticCredentials
-from polyshare.store.s3 import S3Store
+from polyshare.registry.ports import Bucket
+from polyshare.registry.store.keys import AccessKey, StaticCredentials
+from polyshare.registry.store.s3 import S3Store
+from polyshare.stack.supervision.listening import answers
 
 ROOT_KEY = ("root-access", "root-secret")
 

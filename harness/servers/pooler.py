@@ -11,7 +11,7 @@ from contextlib import contextmanager
 import pytest
 
 from harness.servers.postgres_server import NOBODY
-from polyshare.waiting import wait_until
+from polyshare.core.waiting import wait_until
 
 SETTINGS = """
 [databases]

@@ -20,7 +20,7 @@ import pytest
 
 from harness.servers.http_server import Responder, reply, running, server_for
 from polyshare.client import Client, Profile
-from polyshare.domain.hashing import hash_bytes, part_count
+from polyshare.core.domain.hashing import hash_bytes, part_count
 
 
 class ScriptedServer:

@@ -9,14 +9,14 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from polyshare.ports import Bucket, Signed
-from polyshare.stack.keyring import Keyring
-from polyshare.stack.layout import Layout
-from polyshare.stack.listening import inner_ports
-from polyshare.stack.processes import Supervisor
+from polyshare.registry.ports import Bucket, Signed
+from polyshare.registry.store.keys import StaticCredentials
+from polyshare.registry.store.s3 import S3Store
+from polyshare.stack.folder.keyring import Keyring
+from polyshare.stack.folder.layout import Layout
 from polyshare.stack.seaweedfs import weed
-from polyshare.store.keys import StaticCredentials
-from polyshare.store.s3 import S3Store
+from polyshare.stack.supervision.listening import inner_ports
+from polyshare.stack.supervision.processes import Supervisor
 
 
 @dataclass(frozen=True)

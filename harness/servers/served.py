@@ -19,8 +19,8 @@ from joserfc.jwk import ECKey, KeySet
 
 from harness.servers.http_server import free_port
 from harness.worlds.catalogue_copies import note_as_compared
-from polyshare.auth.tokens import AUDIENCE
-from polyshare.events import ASSET_REGISTERED, Event
+from polyshare.core.events import ASSET_REGISTERED, Event
+from polyshare.registry.auth.tokens import AUDIENCE
 
 ISSUER, TOKEN = "https://issuer.example.org", "the-platforms-own-token"
 
@@ -40,7 +40,7 @@ class FunctionHost:
         named = {f"POLYSHARE_{name.upper()}": value for name, value in self.settings.items()}
         with log.open("ab") as output:
             process = subprocess.Popen(
-                [sys.executable, "-m", "polyshare.web.serve"],
+                [sys.executable, "-m", "polyshare.registry.web.serve"],
                 env={**kept, **named, "FUNCTION_TARGET": function, "PORT": str(port), **environ},
                 stdout=output,
                 stderr=subprocess.STDOUT,

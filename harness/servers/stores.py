@@ -19,9 +19,9 @@ import pytest
 from harness.machines.machine import choose_port, wait_until
 from harness.paths import ROOT
 from harness.servers.http_server import QuietHandler, listening
-from polyshare.bootstrap import open_store
-from polyshare.settings import Settings
-from polyshare.store.probe import Service
+from polyshare.registry.bootstrap import open_store
+from polyshare.registry.settings import Settings
+from polyshare.registry.store.probe import Service
 
 KINDS = ("azurite", "fake-gcs", "moto")
 ACCOUNT, ACCOUNT_KEY = "devstoreaccount1", base64.b64encode(b"a key for tests only").decode()

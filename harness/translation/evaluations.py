@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import Any
 
 from harness.translation import workshop
-from polyshare.hardware.model_folder import read_certificate
-from polyshare.translation.pipeline import Translated
+from polyshare.runner.hardware.model_folder import read_certificate
+from polyshare.runner.translation.pipeline import Translated
 
 
 def command(made: Translated, data: Path, out: Path, **parameters: object) -> list[str]:

@@ -13,8 +13,8 @@ import pytest
 
 from harness.paths import ROOT
 from harness.translation import workshop
-from polyshare.sandbox.run import Prepared
-from polyshare.translation.translators import GATE
+from polyshare.runner.sandbox.run import Prepared
+from polyshare.runner.translation.translators import GATE
 
 FOLDER = ROOT / ".make" / "translation"
 _MAX_FAILURE = 300  # characters

@@ -35,8 +35,8 @@ def record(answers: Mapping[str, Any]) -> None:
 
 def check(translated: Any, folder: Path, rows: Any) -> Any:
     """Assert that a translation answers `rows` as the program in `folder` did. Returns the certificate."""
+    from polyshare.runner.translation import certificate
     from polyshare.toolkit.inference.predictor import Predictor
-    from polyshare.translation import certificate
 
     document = certificate.decode(translated.certificate.read_bytes())
     answers = Predictor(translated.model, document.rules()).predict(rows).outputs

@@ -12,14 +12,14 @@ from pathlib import Path
 from harness.paths import CACHE, ROOT, TRANSLATION
 from harness.translation import declared
 from harness.translation.models import real_data
-from polyshare.sandbox import environment
-from polyshare.sandbox.choose import choose
-from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import NO_TELEMETRY, PROGRAMS, Finished, Mount, Prepared, Run, never
-from polyshare.translation import model_search, pipeline
-from polyshare.translation.options import ConversionOptions
-from polyshare.translation.pipeline import Translated
-from polyshare.translation.runs import Execute
+from polyshare.runner.sandbox import environment
+from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.sandbox.run import NO_TELEMETRY, PROGRAMS, Finished, Mount, Prepared, Run, never
+from polyshare.runner.translation import model_search, pipeline
+from polyshare.runner.translation.options import ConversionOptions
+from polyshare.runner.translation.pipeline import Translated
+from polyshare.runner.translation.runs import Execute
 
 LIMITS = Limits(wall_seconds=240)
 

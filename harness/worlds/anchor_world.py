@@ -9,12 +9,12 @@ from typing import Any
 import sqlalchemy as sa
 
 from harness.worlds.ledger_world import Assets, stages_and_events, states
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.tables import assets as asset_rows
-from polyshare.catalogue.tables import stages, transactions, writes
-from polyshare.domain.assets import Kind
-from polyshare.ledger.record import result_digest
-from polyshare.ports import Ledger
+from polyshare.core.domain.assets import Kind
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.tables import assets as asset_rows
+from polyshare.registry.catalogue.tables import stages, transactions, writes
+from polyshare.registry.ports import Ledger
+from polyshare.verify.ledger.record import result_digest
 
 
 class Family:

@@ -4,9 +4,9 @@ from contextlib import closing
 
 import sqlalchemy as sa
 
-from polyshare.catalogue import position, tables
-from polyshare.catalogue.database import Catalogue
-from polyshare.operations.evaluations.pins import PINNED, UNPINNED
+from polyshare.registry.catalogue import position, tables
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.operations.evaluations.pins import PINNED, UNPINNED
 
 _NOT_JOURNALLED = {"row", "anchored", "result_anchored", "revocation_anchored", "journalled", "erase_again"}
 _LOST_BY_ERASURE = ("is_visibility_set", "provenance", "request")

@@ -1,12 +1,12 @@
 """Followers of the model of served_model.py, which poll only when a test says so."""
 
 from harness.worlds.served_model import REF
-from polyshare.client.connection import Connection
-from polyshare.client.copies import CopiedRegistry, Policy
-from polyshare.disk.progress import Silent
+from polyshare.client.calls.connection import Connection
+from polyshare.client.fetching.copies import CopiedRegistry, Policy
+from polyshare.client.serving.copy_store import CopyStore
+from polyshare.client.serving.follower import Follower
+from polyshare.core.disk.progress import Silent
 from polyshare.errors import Unavailable
-from polyshare.serving.copy_store import CopyStore
-from polyshare.serving.follower import Follower
 
 
 def follower_of(

@@ -18,11 +18,11 @@ from joserfc.jwk import ECKey, KeySet
 
 from harness.paths import ROOT
 from harness.worlds.world import ALICE, World, permitted
-from polyshare.api import InboxCredentials
-from polyshare.auth.tokens import AUDIENCE, AcceptedIssuer, TokenAuthenticator
-from polyshare.catalogue import tables
-from polyshare.domain.assets import Caller
-from polyshare.events import ROUTES, Event
+from polyshare.core.api import InboxCredentials
+from polyshare.core.domain.assets import Caller
+from polyshare.core.events import ROUTES, Event
+from polyshare.registry.auth.tokens import AUDIENCE, AcceptedIssuer, TokenAuthenticator
+from polyshare.registry.catalogue import tables
 
 ISSUER = "https://issuer.example.org"
 EVENT_TOKEN = "the platform's own"

@@ -16,23 +16,23 @@ from typing import Any, NoReturn
 import pytest
 import sqlalchemy as sa
 
-from polyshare.auth.tokens import TokenAuthenticator
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.tables import assets, outbox, stages, writes
-from polyshare.context import Ports
-from polyshare.domain.assets import Kind
-from polyshare.domain.trust_root import TrustRoot
-from polyshare.events import HttpBus
-from polyshare.ledger.chain.contract import read_address
-from polyshare.ledger.chain.deploy import deploy
-from polyshare.ledger.chain.keys import Key, make_key
-from polyshare.ledger.chain.writer import ChainLedger
-from polyshare.ledger.embedded import node
-from polyshare.ledger.embedded.node_folder import NodeFolder
-from polyshare.ledger.record import Record, asset_address
-from polyshare.ledger.rpc import Nodes, Rpc
-from polyshare.ports import AttestationEntry, Entry, Ledger, Register, Result, Revocation
-from polyshare.settings import Settings
+from polyshare.core.domain.assets import Kind
+from polyshare.core.domain.trust_root import TrustRoot
+from polyshare.core.events import HttpBus
+from polyshare.registry.auth.tokens import TokenAuthenticator
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.tables import assets, outbox, stages, writes
+from polyshare.registry.context import Ports
+from polyshare.registry.ledger.contract import read_address
+from polyshare.registry.ledger.deploy import deploy
+from polyshare.registry.ledger.keys import Key, make_key
+from polyshare.registry.ledger.node_folder import NodeFolder
+from polyshare.registry.ledger.writer import ChainLedger
+from polyshare.registry.ports import AttestationEntry, Entry, Ledger, Register, Result, Revocation
+from polyshare.registry.settings import Settings
+from polyshare.stack.ledger import node
+from polyshare.verify.ledger.record import Record, asset_address
+from polyshare.verify.ledger.rpc import Nodes, Rpc
 
 _SETTINGS = Settings(
     database="sqlite://",

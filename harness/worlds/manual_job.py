@@ -3,9 +3,9 @@
 from hashlib import sha256
 
 from harness.worlds.world import ANONYMOUS, Files
-from polyshare.api.complete_job import WORK_UPLOAD_PREFIX
-from polyshare.jobs.record import RunRecord
-from polyshare.ports import Signed
+from polyshare.core.api.complete_job import WORK_UPLOAD_PREFIX
+from polyshare.registry.ports import Signed
+from polyshare.runner.jobs.record import RunRecord
 
 
 class ManualJob:

@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any
 
 from harness.worlds.world import Files, World
-from polyshare.api import Registered
-from polyshare.disk import folder
-from polyshare.disk.progress import Silent
+from polyshare.core.api import Registered
+from polyshare.core.disk import folder
+from polyshare.core.disk.progress import Silent
 
 SMALL = {f"train/{n:03}/é{n}.txt": f"file {n}".encode() * (n % 7) for n in range(300)} | {"large.bin": bytes(2**20 + 1)}
 

@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 import rfc8785
 
-from polyshare.api import (
+from polyshare.core.api import (
     AssetDocument,
     Attestation,
     Chain,
@@ -27,15 +27,15 @@ from polyshare.api import (
     ResultDocument,
     RevokedDocument,
 )
-from polyshare.domain.assets import Kind
-from polyshare.domain.hashing import digest_bytes
-from polyshare.domain.manifest import Entry, Manifest, commitment
-from polyshare.domain.metadata import Metadata
-from polyshare.domain.signature import training_root
-from polyshare.ledger.record import Record, asset_address, revocation_digest
-from polyshare.ports import AttestationEntry, Ledger, Register, Result, Revocation
+from polyshare.core.domain.assets import Kind
+from polyshare.core.domain.hashing import digest_bytes
+from polyshare.core.domain.manifest import Entry, Manifest, commitment
+from polyshare.core.domain.metadata import Metadata
+from polyshare.core.domain.signature import training_root
+from polyshare.registry.ports import AttestationEntry, Ledger, Register, Result, Revocation
 from polyshare.verify import ProofSource, Report, verify
-from polyshare.verify.attestations import digest
+from polyshare.verify.checks.attestations import digest
+from polyshare.verify.ledger.record import Record, asset_address, revocation_digest
 
 ENVIRONMENT = "uv:sklearn@sha256:" + "ab" * 32
 FILES = {"train/a.csv": b"1,2\n", "test/b.csv": b"3,4\n"}

@@ -13,8 +13,8 @@ from typing import Any
 
 import sqlalchemy as sa
 
-from polyshare.catalogue import database, tables
-from polyshare.catalogue.engine import make_engine
+from polyshare.registry.catalogue import database, tables
+from polyshare.registry.catalogue.engine import make_engine
 
 
 def install() -> None:

@@ -12,11 +12,11 @@ import httpx
 
 from harness.fakes.runner import FakeRunner
 from harness.worlds.world import RunnerTransport
-from polyshare.api import CompleteJob, decode
+from polyshare.core.api import CompleteJob, decode
 from polyshare.errors import PolyshareError
-from polyshare.jobs.ingest.copy import ingest
-from polyshare.jobs.remote import Fenced, Remote
-from polyshare.ports import Signed
+from polyshare.registry.ports import Signed
+from polyshare.runner.jobs.ingest.copy import ingest
+from polyshare.runner.jobs.remote import Fenced, Remote
 
 _MEMORY = "memory://"
 

@@ -9,8 +9,8 @@ import sqlalchemy as sa
 from harness.paths import VECTORS
 from harness.samples.parcels import changed, parcels, text
 from harness.worlds.world import ALICE
-from polyshare.catalogue.tables import assets
-from polyshare.domain.metadata import Metadata
+from polyshare.core.domain.metadata import Metadata
+from polyshare.registry.catalogue.tables import assets
 
 STORED = VECTORS / "translation-format-2"
 _FLIPPED = 12  # of 150 labels

@@ -17,8 +17,8 @@ from harness.paths import VECTORS
 from harness.samples.parcels import HEADER, parcels
 from harness.worlds.vouched_registry import vouched_registry
 from polyshare.client.profile import save_profile
-from polyshare.serving.server.app import Application
-from polyshare.telemetry.opentelemetry import Telemetry
+from polyshare.client.serving.server.app import Application
+from polyshare.core.telemetry.opentelemetry import Telemetry
 
 REF = "acme/late@production"
 STORED = VECTORS / "translation-format-2"

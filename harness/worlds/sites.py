@@ -12,7 +12,7 @@ from harness.worlds.scored_models import add_rows, evaluate, translation
 from harness.worlds.vouched_registry import vouched_registry
 from harness.worlds.world import ADMIN, ALICE, rebuilt
 from polyshare.client import Client
-from polyshare.ledger.record import trust_root
+from polyshare.verify.ledger.record import trust_root
 
 PRODUCTION = "acme/late@production"
 DOCUMENT = "polyshare-delivery.json"

@@ -10,12 +10,12 @@ from pathlib import Path
 
 from harness.attackers.validators import HONEST, sealed
 from harness.worlds.world_server import WorldServer, serving
-from polyshare.api import LedgerProof
 from polyshare.client import Profile
-from polyshare.domain.trust_root import Validators
-from polyshare.ledger.embedded.log import HeaderLog
-from polyshare.ledger.proofs.headers import Header
-from polyshare.ledger.record import trust_root_document
+from polyshare.core.api import LedgerProof
+from polyshare.core.domain.trust_root import Validators
+from polyshare.registry.ledger.log import HeaderLog
+from polyshare.verify.ledger.headers import Header
+from polyshare.verify.ledger.record import trust_root_document
 
 
 @contextmanager

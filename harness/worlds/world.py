@@ -21,25 +21,25 @@ from harness.fakes.ledger import FakeLedger
 from harness.fakes.runner import FakeRunner, entry_of
 from harness.fakes.store import MemoryStore
 from harness.paths import ROOT
-from polyshare import api
-from polyshare.auth.tokens import TokenAuthenticator
-from polyshare.catalogue import outbox
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.tables import stages
-from polyshare.context import Ports
-from polyshare.domain.assets import ANONYMOUS, Caller, Role
-from polyshare.domain.hashing import part_count, part_range
+from polyshare.core import api
+from polyshare.core.domain.assets import ANONYMOUS, Caller, Role
+from polyshare.core.domain.hashing import part_count, part_range
+from polyshare.core.events import ROUTES, SWEEP_DUE, Event
 from polyshare.errors import Invalid, NotFound, PolyshareError, Unauthenticated, Unavailable
-from polyshare.events import ROUTES, SWEEP_DUE, Event
-from polyshare.ledger.record import trust_root_document
-from polyshare.operations.recovery.outdated import check_database
-from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.ports import Bucket, Ledger, Signed, Store
-from polyshare.settings import Settings
-from polyshare.store.inbox import StoreInbox
-from polyshare.web.function import Function
-from polyshare.web.query import read_query
-from polyshare.web.route import Call
+from polyshare.registry.auth.tokens import TokenAuthenticator
+from polyshare.registry.catalogue import outbox
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.tables import stages
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.recovery.outdated import check_database
+from polyshare.registry.operations.recovery.rebuild import rebuild
+from polyshare.registry.ports import Bucket, Ledger, Signed, Store
+from polyshare.registry.settings import Settings
+from polyshare.registry.store.inbox import StoreInbox
+from polyshare.registry.web.function import Function
+from polyshare.registry.web.query import read_query
+from polyshare.registry.web.route import Call
+from polyshare.verify.ledger.record import trust_root_document
 
 IMAGE = "oci:example.org/trainer@sha256:" + "5e" * 32
 ALICE = Caller("alice", {"acme": Role.PUBLISHER})

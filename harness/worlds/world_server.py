@@ -15,8 +15,8 @@ from harness.servers.http_server import reply, running, server_for
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.world import ALICE
 from polyshare.client import Client, Profile
-from polyshare.domain.assets import Caller
-from polyshare.ports import Bucket, Signed
+from polyshare.core.domain.assets import Caller
+from polyshare.registry.ports import Bucket, Signed
 
 _STORE = "/store/"
 

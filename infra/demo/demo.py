@@ -22,11 +22,11 @@ from pathlib import Path
 from typing import Any
 
 from polyshare.client.profile import save_profile
-from polyshare.disk.private_files import write_private
+from polyshare.core.disk.private_files import write_private
+from polyshare.core.transport.kubernetes import KubernetesApi, kind
+from polyshare.core.waiting import wait_until
 from polyshare.errors import Conflict, Invalid, Misconfigured, PolyshareError, Unavailable
-from polyshare.jobs.argo.kubernetes import KubernetesApi, kind
 from polyshare.stack.doctor.cluster_controllers import installed_products
-from polyshare.waiting import wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
 NAMESPACE, PORT = "polyshare", 8443

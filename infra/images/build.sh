@@ -52,8 +52,8 @@ lay_out() {  # fills the context with the packages and programs of the image
     digest=$(python - "${image#uv:}" "$context/programs" <<'END'
 import sys
 from pathlib import Path
-from polyshare.sandbox.definitions import folder_digest
-from polyshare.sandbox.environment import copy_files
+from polyshare.runner.sandbox.definitions import folder_digest
+from polyshare.runner.sandbox.environment import copy_files
 
 copy_files(sys.argv[1], Path(sys.argv[2]))
 print(folder_digest(Path(sys.argv[2])).hex()[:32])

@@ -25,10 +25,10 @@ python=../../.venv/bin/python
 
 environments=$($python - "$prefix/env-" "$@" <<'END'
 import sys
-from polyshare.jobs.argo.images import EnvironmentImage
-from polyshare.sandbox.definitions import translator_of
-from polyshare.sandbox.environment import resolve
-from polyshare.translation.translators import GATE
+from polyshare.runner.jobs.argo.images import EnvironmentImage
+from polyshare.runner.sandbox.definitions import translator_of
+from polyshare.runner.sandbox.environment import resolve
+from polyshare.runner.translation.translators import GATE
 
 wanted = sys.argv[2:] or ["uv:sklearn", "uv:torch"]
 found = [translator_of(name.removeprefix("uv:")) for name in wanted]

@@ -19,17 +19,17 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from polyshare.disk.private_files import write_private
-from polyshare.domain.trust_root import TrustRoot, Validators
+from polyshare.core.disk.private_files import write_private
+from polyshare.core.domain import rlp
+from polyshare.core.domain.trust_root import TrustRoot, Validators
+from polyshare.core.events import EventTokens
 from polyshare.errors import Conflict, Invalid, PolyshareError
-from polyshare.events import EventTokens
-from polyshare.ledger import artifacts
-from polyshare.ledger.chain.contract import created_address
-from polyshare.ledger.chain.keys import make_key
-from polyshare.ledger.proofs import rlp
-from polyshare.ledger.record import trust_root_document
+from polyshare.registry.ledger.contract import created_address
+from polyshare.registry.ledger.keys import make_key
 from polyshare.stack.embedded.issuer import issue
 from polyshare.stack.seaweedfs.weed import identity, roles
+from polyshare.verify.ledger import artifacts
+from polyshare.verify.ledger.record import trust_root_document
 
 VALIDATORS = 4
 GAS_LIMIT = 20_000_000  # a full block must be filled well inside its period, or GoQuorum proposes empty ones

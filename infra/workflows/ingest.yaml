@@ -41,7 +41,7 @@ spec:
       image: "{{workflow.parameters.image}}"
       imagePullPolicy: IfNotPresent
       terminationMessagePolicy: FallbackToLogsOnError     # the last lines become the workflow's message
-      command: [python, -m, polyshare.jobs.argo.entrypoint]
+      command: [python, -m, polyshare.runner.jobs.argo.entrypoint]
       args: [perform]
       env:
       - {name: POLYSHARE_JOB, value: /run/polyshare/job}

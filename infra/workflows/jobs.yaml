@@ -1,6 +1,6 @@
 # A training, a translation or an evaluation, in one of two shapes (docs/jobs.md):
 #   cells    One pod. Its main container has the job's token, and the runs happen in sidecars that have closed their network.
-#   closed   place → perform. Argo's own pods must reach the API server, so each run is a plain Job (jobs/argo/pod.py).
+#   closed   place → perform. Argo's own pods must reach the API server, so each run is a plain Job (runner/jobs/argo/pod.py).
 # If the pod with cells fails, the same workflow goes on with closed pods. Kueue admits Jobs, so its trainings have no cells.
 apiVersion: v1
 kind: List
@@ -25,7 +25,7 @@ items:
       - {name: placed-priority, value: ""}                # a higher one, with which a run gets the room that was held for it
       # The runner sets the rest.
       - {name: shape, value: closed}
-      - {name: cells, value: "{}"}                        # a patch of the pod, from jobs/argo/cell_pod.py
+      - {name: cells, value: "{}"}                        # a patch of the pod, from runner/jobs/argo/cell_pod.py
       - {name: semaphore, value: trainings}               # the job's key in queues.yaml
     synchronization: {semaphores: [{configMapKeyRef: {name: polyshare-queues, key: "{{workflow.parameters.semaphore}}"}}]}
     archiveLogs: false
@@ -79,7 +79,7 @@ items:
         image: "{{workflow.parameters.image}}"
         imagePullPolicy: IfNotPresent
         terminationMessagePolicy: FallbackToLogsOnError   # the last lines become the workflow's message
-        command: [python, -m, polyshare.jobs.argo.entrypoint]
+        command: [python, -m, polyshare.runner.jobs.argo.entrypoint]
         args: [perform]
         env:
         - {name: POLYSHARE_JOB, value: /run/polyshare/job}
@@ -118,7 +118,7 @@ items:
         nodeSelector: {{workflow.parameters.node-selector}}
       container:
         <<: *step
-        command: [python, -m, polyshare.jobs.argo.in_cells]
+        command: [python, -m, polyshare.runner.jobs.argo.in_cells]
         args: []
         volumeMounts: [*job, *tmp, {name: own, mountPath: /job}]
 - apiVersion: argoproj.io/v1alpha1

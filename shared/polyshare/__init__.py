@@ -24,8 +24,8 @@ from polyshare.errors import (
 
 if TYPE_CHECKING:
     from polyshare.client import Client
-    from polyshare.client.asynchronous import AsyncClient
-    from polyshare.serving.model import Model, load
+    from polyshare.client.sdk.asynchronous import AsyncClient
+    from polyshare.client.serving.model import Model, load
 
 __all__ = [
     "AsyncClient",
@@ -47,9 +47,9 @@ __all__ = [
 ]
 _MODULES = {
     "Client": "client",
-    "AsyncClient": "client.asynchronous",
-    "Model": "serving.model",
-    "load": "serving.model",
+    "AsyncClient": "client.sdk.asynchronous",
+    "Model": "client.serving.model",
+    "load": "client.serving.model",
 }
 
 

@@ -9,10 +9,10 @@ import httpx
 import pytest
 
 from harness.machines.machine import Machine
-from polyshare.client.join import accept
+from polyshare.client.trust.join import accept
 from polyshare.errors import Invalid, Mismatch
-from polyshare.store.keys import StaticCredentials
-from polyshare.store.sign import UrlSigner
+from polyshare.registry.store.keys import StaticCredentials
+from polyshare.registry.store.sign import UrlSigner
 
 
 @pytest.mark.slow

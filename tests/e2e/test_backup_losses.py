@@ -10,14 +10,14 @@ import threading
 import pytest
 
 from harness.machines.machine import Machine, wait_until
-from polyshare.disk.progress import Silent
+from polyshare.core.disk.progress import Silent
 from polyshare.errors import Conflict
-from polyshare.ledger.embedded.witness import WitnessSigner, serve
-from polyshare.ledger.proofs.notes import VerifierKey
-from polyshare.operations.recovery.check import CheckTally
+from polyshare.registry.operations.recovery.check import CheckTally
 from polyshare.stack.backup.folder import locked
 from polyshare.stack.backup.inspect import inspect, open_backup
 from polyshare.stack.backup.journal import read_entries
+from polyshare.stack.ledger.witness import WitnessSigner, serve
+from polyshare.verify.ledger.notes import VerifierKey
 
 pytestmark = pytest.mark.slow
 

@@ -18,9 +18,9 @@ from botocore.exceptions import ClientError
 
 from harness.machines.machine import Machine, s3, wait_until
 from harness.servers.upload_keys import assert_only_uploads
-from polyshare.api import InboxCredentials
 from polyshare.client import Client
-from polyshare.domain.assets import Visibility
+from polyshare.core.api import InboxCredentials
+from polyshare.core.domain.assets import Visibility
 from polyshare.errors import NotFound
 
 pytestmark = pytest.mark.slow

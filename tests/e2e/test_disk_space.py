@@ -17,8 +17,8 @@ from botocore.exceptions import ClientError, ConnectionError, HTTPClientError
 from harness.machines.machine import Machine, wait_until
 from harness.machines.small_disk import fill, mounted, mounted_ext4
 from polyshare.errors import PolyshareError, TooLarge
-from polyshare.store.disk import free_bytes
-from polyshare.store.volumes import list_volumes
+from polyshare.registry.store.disk import free_bytes
+from polyshare.registry.store.volumes import list_volumes
 
 pytestmark = pytest.mark.slow
 MIB = 1024**2

@@ -7,7 +7,7 @@ import json
 from harness.cluster import cluster_api
 from harness.machines.machine import Machine
 from polyshare import Client
-from polyshare.sandbox.gpus import gpus
+from polyshare.runner.sandbox.gpus import gpus
 from polyshare.stack.doctor.end_to_end import run_jobs
 
 

@@ -17,7 +17,7 @@ import pytest
 
 from harness.access.planted import unzipped
 from harness.machines.machine import PARTS, Machine, s3, wait_until
-from polyshare.catalogue.stages import ERASURE_COMPLETE, PURGED
+from polyshare.registry.catalogue.stages import ERASURE_COMPLETE, PURGED
 from polyshare.stack.seaweedfs.weed import index_draft
 
 pytestmark = pytest.mark.slow

@@ -9,7 +9,7 @@ import pytest
 from harness.machines.machine import Machine, wait_until
 from harness.paths import ROOT
 from harness.servers.faas import freezing
-from polyshare.stack.timer import post_sweep
+from polyshare.stack.supervision.timer import post_sweep
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 

@@ -19,7 +19,7 @@ import pytest
 
 from harness.machines.machine import Machine, polyshare_command
 from harness.paths import CACHE, HARNESS
-from polyshare.sandbox import environment
+from polyshare.runner.sandbox import environment
 
 pytestmark = [
     pytest.mark.slow,

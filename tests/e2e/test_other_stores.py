@@ -15,9 +15,9 @@ from harness.machines.machine import Machine, polyshare_command, wait_until
 from harness.paths import ROOT
 from harness.samples.folders import write
 from harness.servers.stores import KINDS, emulating, new_name
-from polyshare.operations.inbox.sources import SINCE
-from polyshare.ports import Bucket
-from polyshare.store.probe import as_store
+from polyshare.registry.operations.inbox.sources import SINCE
+from polyshare.registry.ports import Bucket
+from polyshare.registry.store.probe import as_store
 
 pytestmark = pytest.mark.slow
 MIB = 1024**2

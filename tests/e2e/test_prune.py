@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from harness.machines.machine import Machine
-from polyshare import api
-from polyshare.domain.hashing import part_count
+from polyshare.core import api
+from polyshare.core.domain.hashing import part_count
 from polyshare.errors import TooLarge
 
 

@@ -12,9 +12,9 @@ import pandas
 import pytest
 
 from harness.machines.machine import Machine
-from polyshare.domain.hashing import SMALLEST_PART
+from polyshare.client.integrations.filesystem import FileSystem
+from polyshare.core.domain.hashing import SMALLEST_PART
 from polyshare.errors import Invalid
-from polyshare.integrations.fsspec.filesystem import FileSystem
 
 pytestmark = pytest.mark.slow
 

@@ -11,9 +11,9 @@ from harness.paths import ROOT
 from harness.servers.receiver import receiving
 from harness.servers.seaweedfs import s3_store
 from polyshare.errors import PolyshareError
-from polyshare.ports import Bucket
-from polyshare.stack.keyring import Keyring
-from polyshare.stack.timer import post_sweep
+from polyshare.registry.ports import Bucket
+from polyshare.stack.folder.keyring import Keyring
+from polyshare.stack.supervision.timer import post_sweep
 
 pytestmark = pytest.mark.slow
 ROWS = ROOT / "examples/digit.csv"

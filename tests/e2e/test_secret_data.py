@@ -7,8 +7,8 @@ import yaml
 from harness.samples.parcels import HEADER, changed, parcels, text, write
 from harness.translation.workshop import run
 from polyshare import Client
+from polyshare.client.integrations.filesystem import FileSystem
 from polyshare.errors import Conflict, NotFound
-from polyshare.integrations.fsspec.filesystem import FileSystem
 
 pytestmark = pytest.mark.slow
 

@@ -18,8 +18,8 @@ import pytest
 from harness.machines.machine import PARTS, Machine, choose_port, polyshare_command, wait_until
 from polyshare.stack.doctor.machine import examine
 from polyshare.stack.embedded.data_folder import holder
-from polyshare.stack.keyring import Keyring
-from polyshare.stack.layout import read_json
+from polyshare.stack.folder.keyring import Keyring
+from polyshare.stack.folder.layout import read_json
 
 pytestmark = pytest.mark.slow
 

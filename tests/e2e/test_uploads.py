@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from harness.machines.machine import Machine, polyshare_command, s3
-from polyshare.api import InboxCredentials
+from polyshare.core.api import InboxCredentials
 
 pytestmark = pytest.mark.slow
 

@@ -11,10 +11,10 @@ import pytest
 
 from harness.clients.traffic import counting
 from polyshare import Client
-from polyshare.disk.progress import Silent
-from polyshare.domain.hashing import SMALLEST_PART
+from polyshare.client.integrations.filesystem import FileSystem
+from polyshare.core.disk.progress import Silent
+from polyshare.core.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict, PolyshareError
-from polyshare.integrations.fsspec.filesystem import FileSystem
 
 pytestmark = pytest.mark.slow
 MANY = {f"{part}/{n}.txt": f"{part} {n}\n" * 400 for part in ("train", "test") for n in range(200)}

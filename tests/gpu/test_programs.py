@@ -10,9 +10,9 @@ import numpy as np
 import pytest
 
 from harness.machines.machine import choose_port, polyshare_command, wait_until
-from polyshare.hardware.providers import PROVIDERS, Target
-from polyshare.sandbox.gpus import gpus, models
-from polyshare.stack.doctor.gpu import try_chain
+from polyshare.runner.hardware.providers import PROVIDERS, Target
+from polyshare.runner.local.gpu_check import try_chain
+from polyshare.runner.sandbox.gpus import gpus, models
 from tests.gpu.user import ENVIRONMENTS, GPUS, IN_SANDBOX, KIT, LONG, ON_PROVIDER, PROVIDER, RUNTIME, venv_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(LONG)]

@@ -10,8 +10,8 @@ import numpy as np
 from PIL import Image, ImageDraw
 
 from harness.paths import CACHE
-from polyshare.sandbox import environment
-from polyshare.sandbox.gpus import gpus
+from polyshare.runner.sandbox import environment
+from polyshare.runner.sandbox.gpus import gpus
 
 PROGRAMS = Path(__file__).with_name("programs")
 KIT = os.environ.get("POLYSHARE_TEST_GPU_KIT")  # the environments of tools/gpu_kit.py

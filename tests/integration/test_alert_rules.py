@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 from harness.paths import ROOT
-from polyshare.telemetry.metrics import STATE
-from polyshare.telemetry.prometheus import prometheus_name
+from polyshare.core.telemetry.metrics import STATE
+from polyshare.core.telemetry.prometheus import prometheus_name
 from tools.references import anchor
 
 FOLDER = ROOT / "infra/prometheus"

@@ -11,12 +11,12 @@ from harness.cluster.cells import for_cells, sidecars
 from harness.cluster.kube_stub import serving
 from harness.paths import CACHE, ROOT
 from harness.samples import wheels
-from polyshare.domain.assets import Action
-from polyshare.domain.evaluation import OPTIONS
-from polyshare.domain.job import Job, RunState
-from polyshare.jobs.argo import cell_pod, in_cells
-from polyshare.jobs.argo.runner import ArgoRunner
-from polyshare.sandbox import environment
+from polyshare.core.domain.assets import Action
+from polyshare.core.domain.evaluation import OPTIONS
+from polyshare.core.domain.job import Job, RunState
+from polyshare.runner.jobs.argo import cell_pod, in_cells
+from polyshare.runner.jobs.argo.runner import ArgoRunner
+from polyshare.runner.sandbox import environment
 
 ROWS = {"digits.csv": (ROOT / "examples/digits/test/digits.csv").read_bytes()}
 PINNED = "uv:sklearn@sha256:" + "0" * 64

@@ -18,7 +18,7 @@ from unittest import mock
 import httpx
 import pytest
 
-import polyshare.jobs.argo.follow as following
+import polyshare.runner.jobs.argo.follow as following
 from harness.cluster import kubelet
 from harness.cluster.kube_stub import Kube
 from harness.cluster.kube_stub import serving as serving_kube
@@ -28,18 +28,18 @@ from harness.paths import CACHE
 from harness.samples import costs, wheels
 from harness.servers.job_platform import Platform
 from harness.worlds.scored_models import ROWS, translation
-from polyshare.domain.job import NO_ROOM as GIVES_UP_TURN
-from polyshare.domain.job import Job
-from polyshare.domain.saved import LOST_ATTEMPT, RESUMED
+from polyshare.core.domain.job import NO_ROOM as GIVES_UP_TURN
+from polyshare.core.domain.job import Job
+from polyshare.core.domain.saved import LOST_ATTEMPT, RESUMED
 from polyshare.errors import Unavailable
-from polyshare.jobs import steps
-from polyshare.jobs.argo import closed_training
-from polyshare.jobs.argo.closed_training import ClosedTraining
-from polyshare.jobs.argo.entrypoint import Step
-from polyshare.jobs.argo.follow import Disrupted, PodOutcome, follow
-from polyshare.jobs.argo.images import EnvironmentImage
-from polyshare.sandbox import environment
-from polyshare.sandbox.limits import Limits
+from polyshare.runner.jobs import steps
+from polyshare.runner.jobs.argo import closed_training
+from polyshare.runner.jobs.argo.closed_training import ClosedTraining
+from polyshare.runner.jobs.argo.entrypoint import Step
+from polyshare.runner.jobs.argo.follow import Disrupted, PodOutcome, follow
+from polyshare.runner.jobs.argo.images import EnvironmentImage
+from polyshare.runner.sandbox import environment
+from polyshare.runner.sandbox.limits import Limits
 
 IMAGE = "oci:registry.example.org/trainer@sha256:" + "ab" * 32
 MACHINE = {"architecture": "x86_64", "cpu": "x86-64-v3", "threads": "1"}

@@ -14,7 +14,7 @@ from harness.documentation.devices import download_jar, shell
 from harness.documentation.manual import blocks
 from harness.machines.machine import Machine, wait_until
 from harness.paths import ROOT
-from polyshare.translation import model_search
+from polyshare.runner.translation import model_search
 from tests.translation.tables import device
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900), pytest.mark.filterwarnings("ignore:notice")]

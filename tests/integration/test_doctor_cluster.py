@@ -10,13 +10,13 @@ from typing import Any
 import pytest
 
 from harness.cluster import cluster_api
-from polyshare.advice.finding import Finding
 from polyshare.cli import main
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import KubernetesApi
 from polyshare.errors import Unavailable
-from polyshare.jobs.argo.kubernetes import KubernetesApi
+from polyshare.registry.web import FUNCTIONS
 from polyshare.stack.doctor.cluster_processors import compare_with_this_machine
 from polyshare.stack.doctor.diagnosis import examine_cluster
-from polyshare.web import FUNCTIONS
 
 NAMESPACE = "fn-doctor"
 SERVING, EVENTING = f"/apis/serving.knative.dev/v1/namespaces/{NAMESPACE}", "/apis/eventing.knative.dev/v1"

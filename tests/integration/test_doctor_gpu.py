@@ -10,9 +10,9 @@ import pytest
 from harness.machines.machine import Machine
 from harness.paths import CACHE
 from harness.translation import workshop
-from polyshare.hardware.providers import PROVIDERS, Target
-from polyshare.sandbox.gpus import gpus
-from polyshare.stack.doctor.gpu import try_chain, try_inference
+from polyshare.runner.hardware.providers import PROVIDERS, Target
+from polyshare.runner.local.gpu_check import try_chain, try_inference
+from polyshare.runner.sandbox.gpus import gpus
 
 
 @pytest.mark.slow

@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from harness.cluster.cluster_api import api_server
-from polyshare.advice.finding import Finding
 from polyshare.cli import main
-from polyshare.jobs.argo.kubernetes import KubernetesApi
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import KubernetesApi
 from polyshare.stack.doctor.cluster_access import EarlierResults
 from polyshare.stack.doctor.cluster_servers import servers
 

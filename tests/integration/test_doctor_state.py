@@ -19,13 +19,13 @@ from harness.servers import minio, postgres_server
 from harness.servers.http_server import free_port
 from harness.servers.seaweedfs import s3_store
 from harness.worlds.ledger_world import chain
-from polyshare.advice.finding import Finding
-from polyshare.catalogue import migrate
-from polyshare.jobs.argo.kubernetes import KubernetesApi
-from polyshare.ledger.record import trust_root_document
-from polyshare.ports import Bucket
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import KubernetesApi
+from polyshare.registry.catalogue import migrate
+from polyshare.registry.ports import Bucket
 from polyshare.stack.doctor.cluster_access import EarlierResults, ForwardedServers
 from polyshare.stack.doctor.cluster_state import buckets, database, journal, ledger
+from polyshare.verify.ledger.record import trust_root_document
 
 pytestmark = pytest.mark.slow
 

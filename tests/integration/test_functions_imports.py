@@ -18,7 +18,7 @@ import pytest
 from benchmarks.functions import USER_FACING
 from harness.worlds.catalogue_copies import note_as_compared
 from harness.worlds.http_world import EVENT_TOKEN
-from polyshare.web import FUNCTIONS
+from polyshare.registry.web import FUNCTIONS
 
 pytestmark = pytest.mark.slow
 
@@ -28,11 +28,11 @@ NEVER = {
     *("kubernetes", "argo_workflows", "hera", "rich", "pytest", "hypothesis", "moto"),
 }
 # The verifier and the runner's side of jobs, which would slow the start of the functions that users wait for.
-RARELY_NEEDED = {"polyshare.verify", "polyshare.jobs.contract"}
+RARELY_NEEDED = {"polyshare.verify", "polyshare.runner.jobs.contract"}
 # Creates the application as the images do, sends it the requests, and prints answers and imported modules.
 PROGRAM = """
 import asyncio, gc, json, os, sys
-from polyshare.web.serve import application
+from polyshare.registry.web.serve import application
 app = application(os.environ["FUNCTION_TARGET"])
 started = sorted(sys.modules)
 collector = {"enabled": gc.isenabled(), "frozen": gc.get_freeze_count(), "tracked": len(gc.get_objects())}
@@ -130,8 +130,8 @@ def test_first_response_needs_neither_store_nor_ledger(function: str, path: str,
 def test_prove_reads_the_ledger_without_its_library(tmp_path: Path) -> None:
     program = (
         "import sys\n"
-        "from polyshare.ledger.chain.writer import ChainLedger\n"
-        "from polyshare.settings import Settings\n"
+        "from polyshare.registry.ledger.writer import ChainLedger\n"
+        "from polyshare.registry.settings import Settings\n"
         "import os\n"
         "ledger = ChainLedger.from_settings(Settings.read(os.environ))\n"
         "try:\n"

@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from harness.paths import CACHE
-from polyshare.jobs import contract
-from polyshare.sandbox import environment
-from polyshare.sandbox.choose import choose
-from polyshare.sandbox.limits import Limits
+from polyshare.runner.jobs import contract
+from polyshare.runner.sandbox import environment
+from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.limits import Limits
 
 pytestmark = pytest.mark.exhaustive
 

@@ -15,14 +15,14 @@ import pytest
 from harness.paths import CACHE
 from harness.translation.workshop import Workshop, handmade_translator, prepare
 from polyshare.errors import Invalid, Mismatch
-from polyshare.hardware.conform import Conformance, conform
-from polyshare.hardware.providers import PROVIDERS, Target
-from polyshare.hardware.workbench import NotRun
-from polyshare.sandbox.run import Prepared
-from polyshare.translation import certificate
-from polyshare.translation.description import Signature
-from polyshare.translation.model_search import NativeModel
-from polyshare.translation.translators import Translator
+from polyshare.runner.hardware.conform import Conformance, conform
+from polyshare.runner.hardware.providers import PROVIDERS, Target
+from polyshare.runner.hardware.workbench import NotRun
+from polyshare.runner.sandbox.run import Prepared
+from polyshare.runner.translation import certificate
+from polyshare.runner.translation.description import Signature
+from polyshare.runner.translation.model_search import NativeModel
+from polyshare.runner.translation.translators import Translator
 
 pytestmark = pytest.mark.slow
 

@@ -14,15 +14,15 @@ from harness.paths import CACHE, HARNESS
 from harness.translation.workshop import prepare, run
 from polyshare.cli import main
 from polyshare.errors import Invalid, Unavailable
-from polyshare.hardware.providers import PROVIDERS, Target, named
-from polyshare.hardware.run import InputPath, RunResult
-from polyshare.hardware.run import run as run_model
-from polyshare.hardware.workbench import NotRun, Workbench
-from polyshare.sandbox import definitions
-from polyshare.sandbox.choose import choose
-from polyshare.sandbox.gpus import gpu_devices
-from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Run
+from polyshare.runner.hardware.providers import PROVIDERS, Target, named
+from polyshare.runner.hardware.run import InputPath, RunResult
+from polyshare.runner.hardware.run import run as run_model
+from polyshare.runner.hardware.workbench import NotRun, Workbench
+from polyshare.runner.sandbox import definitions
+from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.gpus import gpu_devices
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.sandbox.run import Run
 
 pytestmark = pytest.mark.slow
 

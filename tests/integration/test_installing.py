@@ -15,7 +15,7 @@ from harness.paths import BIN, ROOT
 from harness.samples import wheels
 
 pytestmark = pytest.mark.slow
-ADVISE = "from polyshare.advice.installing import install_extra; print(install_extra('inbox'))"
+ADVISE = "from polyshare.core.advice.installing import install_extra; print(install_extra('inbox'))"
 
 
 def run(*command, **options):

@@ -13,8 +13,8 @@ from harness.servers.http_server import free_port
 from harness.worlds.ledger_world import Chain, chain
 from polyshare.cli import main
 from polyshare.client import Client
-from polyshare.ledger.chain.read import check_trust_root
-from polyshare.ledger.record import trust_root
+from polyshare.verify.ledger.read import check_trust_root
+from polyshare.verify.ledger.record import trust_root
 
 
 @pytest.fixture(scope="module")

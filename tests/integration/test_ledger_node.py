@@ -16,16 +16,16 @@ import pytest
 from harness.machines.machine import wait_until
 from harness.servers.http_server import free_port
 from harness.worlds.ledger_world import Assets, Chain, chain
-from polyshare.domain.assets import Kind
+from polyshare.core.domain.assets import Kind
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.ledger.chain.gas import gas_of_all
-from polyshare.ledger.chain.read import read_asset, read_registry
-from polyshare.ledger.chain.writer import ChainLedger
-from polyshare.ledger.embedded import node
-from polyshare.ledger.record import trust_root_document
-from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal
-from polyshare.ports import Entry, Register
-from polyshare.sandbox.isolation import bubblewrap
+from polyshare.registry.ledger.gas import gas_of_all
+from polyshare.registry.ledger.writer import ChainLedger
+from polyshare.registry.ports import Entry, Register
+from polyshare.runner.sandbox.isolation import bubblewrap
+from polyshare.stack.ledger import node
+from polyshare.verify.ledger.read import read_asset, read_registry
+from polyshare.verify.ledger.record import trust_root_document
+from polyshare.verify.ledger.rpc import NodeRefused, Rpc, hexadecimal
 
 
 @pytest.fixture
@@ -203,7 +203,7 @@ def test_gas_estimate_covers_actual_use_without_large_excess(running: Chain) -> 
 
 
 def test_ledger_is_created_from_settings(running: Chain, tmp_path: Path) -> None:
-    from polyshare.settings import Settings
+    from polyshare.registry.settings import Settings
 
     settings = Settings.read(
         {

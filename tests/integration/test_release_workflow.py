@@ -9,8 +9,8 @@ import pytest
 import yaml
 
 from harness.paths import ROOT
-from polyshare.sandbox import definitions
-from polyshare.sandbox.isolation import bubblewrap
+from polyshare.runner.sandbox import definitions
+from polyshare.runner.sandbox.isolation import bubblewrap
 
 JOBS = yaml.safe_load((ROOT / ".github/workflows/release.yml").read_text())["jobs"]
 

@@ -18,16 +18,16 @@ from harness.machines.machine import s3, wait_until
 from harness.paths import ROOT
 from harness.servers.receiver import receiving
 from harness.worlds.http_world import ISSUER, HttpWorld
-from polyshare import events
-from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
-from polyshare.bootstrap import build, open_store
+from polyshare.core import events
+from polyshare.core.events import BrokerBus, Event, EventTokens
 from polyshare.errors import Invalid, Misconfigured, PolyshareError, Unauthenticated
-from polyshare.events import BrokerBus, Event, EventTokens
-from polyshare.ports import Bucket
-from polyshare.settings import Settings
-from polyshare.stack.layout import Layout
-from polyshare.stack.listening import answers, inner_ports
+from polyshare.registry.auth.tokens import AcceptedIssuer, TokenAuthenticator
+from polyshare.registry.bootstrap import build, open_store
+from polyshare.registry.ports import Bucket
+from polyshare.registry.settings import Settings
+from polyshare.stack.folder.layout import Layout
 from polyshare.stack.seaweedfs import weed
+from polyshare.stack.supervision.listening import answers, inner_ports
 
 SCRIPT = "infra/terraform/make_secrets.py"
 

@@ -5,9 +5,9 @@ import pytest
 
 from harness.paths import CACHE, VECTORS
 from harness.samples.parcels import from_german_excel, parcels, text, write
-from polyshare.hardware.conform import conform
-from polyshare.hardware.providers import PROVIDERS, Target
-from polyshare.hardware.run import InputPath, run
+from polyshare.runner.hardware.conform import conform
+from polyshare.runner.hardware.providers import PROVIDERS, Target
+from polyshare.runner.hardware.run import InputPath, run
 
 pytestmark = pytest.mark.slow
 

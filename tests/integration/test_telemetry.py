@@ -22,9 +22,9 @@ from harness.servers.served import FunctionHost
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.served_model import as_model, call
 from harness.worlds.world import IMAGE
-from polyshare.telemetry import logs, tracing
-from polyshare.telemetry.metrics import HISTOGRAMS, STATE
-from polyshare.telemetry.opentelemetry import Telemetry
+from polyshare.core.telemetry import logs, tracing
+from polyshare.core.telemetry.metrics import HISTOGRAMS, STATE
+from polyshare.core.telemetry.opentelemetry import Telemetry
 from polyshare.toolkit.inference import Predictor
 
 TRACE, SPAN = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"

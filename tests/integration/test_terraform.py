@@ -8,8 +8,8 @@ from dataclasses import fields
 import pytest
 
 from harness.paths import ROOT
-from polyshare.settings import Settings
-from polyshare.web import FUNCTIONS
+from polyshare.registry.settings import Settings
+from polyshare.registry.web import FUNCTIONS
 
 TERRAFORM = ROOT / "infra" / "terraform"
 

@@ -16,13 +16,13 @@ from harness.fakes.ledger_state import header_of
 from harness.paths import ROOT
 from harness.servers.http_server import free_port, running
 from harness.worlds.ledger_world import Assets, Chain, chain
-from polyshare.api import LedgerProof, SealedHeader
-from polyshare.domain.trust_root import Log, TrustRoot
+from polyshare.core.api import LedgerProof, SealedHeader
+from polyshare.core.domain.trust_root import Log, TrustRoot
 from polyshare.errors import Undecided
-from polyshare.ledger.embedded.log import HeaderLog, Standing, Witness
-from polyshare.ledger.embedded.witness import WitnessSigner, serve
-from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint
-from polyshare.verify.proof import check_block
+from polyshare.registry.ledger.log import HeaderLog, Standing, Witness
+from polyshare.stack.ledger.witness import WitnessSigner, serve
+from polyshare.verify.checks.proof import check_block
+from polyshare.verify.ledger.notes import VerifierKey, check_checkpoint
 
 PROGRAMS = ROOT / ".make" / "witness"
 Start = Callable[[VerifierKey], Witness]  # starts a witness that knows a log

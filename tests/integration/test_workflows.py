@@ -13,9 +13,9 @@ import yaml
 
 from harness.cluster.world import manifests
 from harness.paths import ROOT
-from polyshare.domain.assets import Action
-from polyshare.domain.job import Job
-from polyshare.jobs.argo import queues
+from polyshare.core.domain.assets import Action
+from polyshare.core.domain.job import Job
+from polyshare.runner.jobs.argo import queues
 
 FOLDER = ROOT / "infra" / "workflows"
 ARGO = os.environ.get("ARGO") or shutil.which("argo")

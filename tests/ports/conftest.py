@@ -8,7 +8,7 @@ from harness.servers import minio as minio_server
 from harness.servers.seaweedfs import SeaweedFS, serving
 from harness.servers.stores import Emulator, emulating
 from harness.worlds.ledger_world import Deployed, chain, qbft
-from polyshare.store.s3 import S3Store
+from polyshare.registry.store.s3 import S3Store
 
 
 @pytest.fixture(scope="session")

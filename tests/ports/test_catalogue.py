@@ -17,29 +17,29 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import ADMIN, ALICE, CAROL, EVERYBODY, Files, World, rebuilt_on
-from polyshare import api, events
-from polyshare.catalogue import outbox
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.engine import make_engine
-from polyshare.catalogue.lease import Superseded, acquire
-from polyshare.catalogue.tables import assets, inbox_drops, jobs, leases, stages, uploads, writes
-from polyshare.catalogue.tables import outbox as outbox_rows
-from polyshare.domain.manifest import Manifest
+from polyshare.core import api, events
+from polyshare.core.domain.manifest import Manifest
 from polyshare.errors import Conflict, Forbidden, PolyshareError, Unavailable
-from polyshare.operations import journal
-from polyshare.operations.governance.govern import audit_log
-from polyshare.operations.inbox import drops
-from polyshare.operations.jobs.attempts import start
-from polyshare.operations.reading.listing import listing
-from polyshare.operations.reading.status import status
-from polyshare.operations.recovery import rebuild
-from polyshare.operations.registration.anchor import anchor
-from polyshare.operations.registration.register import freeze
-from polyshare.operations.rule import READABLE, caller_values
-from polyshare.operations.uploads.checks import check_contents
-from polyshare.operations.uploads.lifecycle import collect
-from polyshare.operations.uploads.parts import Wanted, sign_parts
-from polyshare.ports import Bucket
+from polyshare.registry.catalogue import outbox
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.engine import make_engine
+from polyshare.registry.catalogue.lease import Superseded, acquire
+from polyshare.registry.catalogue.tables import assets, inbox_drops, jobs, leases, stages, uploads, writes
+from polyshare.registry.catalogue.tables import outbox as outbox_rows
+from polyshare.registry.operations import journal
+from polyshare.registry.operations.governance.govern import audit_log
+from polyshare.registry.operations.inbox import drops
+from polyshare.registry.operations.jobs.attempts import start
+from polyshare.registry.operations.reading.listing import listing
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.operations.recovery import rebuild
+from polyshare.registry.operations.registration.anchor import anchor
+from polyshare.registry.operations.registration.register import freeze
+from polyshare.registry.operations.rule import READABLE, caller_values
+from polyshare.registry.operations.uploads.checks import check_contents
+from polyshare.registry.operations.uploads.lifecycle import collect
+from polyshare.registry.operations.uploads.parts import Wanted, sign_parts
+from polyshare.registry.ports import Bucket
 
 MANY = 4
 
@@ -428,7 +428,7 @@ def test_database_errors_contain_no_values(database: str) -> None:
 
 def test_new_sqlite_database_is_planned_as_a_large_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        "polyshare.catalogue.database.make_engine", make_engine
+        "polyshare.registry.catalogue.database.make_engine", make_engine
     )  # not from the tests' copy of the tables
     catalogue = Catalogue(f"sqlite:///{tmp_path}/catalogue.db")
     query = "SELECT id FROM assets WHERE erased IS NOT NULL AND id > '' ORDER BY id LIMIT 10"

@@ -20,11 +20,11 @@ from harness.servers.http_server import free_port
 from harness.servers.postgres_server import MakeDatabase, Server, server
 from harness.worlds import retrained
 from harness.worlds.world import World
-from polyshare.catalogue import engine, migrate, names, tables
-from polyshare.catalogue.__main__ import main
-from polyshare.catalogue.database import Catalogue
+from polyshare.catalogue import main
 from polyshare.errors import Conflict, Misconfigured, Unavailable
-from polyshare.stack.formats import FORMAT
+from polyshare.registry.catalogue import engine, migrate, names, tables
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.stack.folder.formats import FORMAT
 
 FOLDER = Path(migrate.__file__).with_name("migrations")
 

@@ -8,8 +8,8 @@ import pytest
 import sqlalchemy as sa
 
 from harness.servers.postgres_server import Server
-from polyshare.catalogue.database import Catalogue
 from polyshare.errors import Unavailable
+from polyshare.registry.catalogue.database import Catalogue
 
 
 def test_open_connections_last_and_new_ones_wait_for_the_file(postgres: Server, tmp_path: Path) -> None:

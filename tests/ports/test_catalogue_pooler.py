@@ -7,9 +7,9 @@ import pytest
 import sqlalchemy as sa
 
 from harness.servers.pooler import pooler
-from polyshare.catalogue import migrate, tables
-from polyshare.catalogue.assets import get_assets
-from polyshare.catalogue.database import Catalogue
+from polyshare.registry.catalogue import migrate, tables
+from polyshare.registry.catalogue.assets import get_assets
+from polyshare.registry.catalogue.database import Catalogue
 
 PREPARED = sa.text("SELECT count(*) FROM pg_prepared_statements")
 LIMITS = sa.text(

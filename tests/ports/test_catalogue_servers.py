@@ -9,11 +9,11 @@ from harness.servers.http_server import free_port
 from harness.servers.postgres_server import BIN, server
 from harness.worlds.catalogue_copies import note_as_compared
 from harness.worlds.http_world import HttpWorld
-from polyshare.catalogue.__main__ import main
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.urls import parse_url, servers_of
+from polyshare.catalogue import main
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.stack.database_dump import dump_postgresql
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.urls import parse_url, servers_of
+from polyshare.stack.folder.database_dump import dump_postgresql
 
 
 @pytest.fixture(scope="module")

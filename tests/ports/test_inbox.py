@@ -23,10 +23,10 @@ from harness.servers.google_storage import Google
 from harness.servers.seaweedfs import over_http
 from harness.servers.stores import ACCOUNT
 from harness.worlds.world import RunnerTransport, World
-from polyshare.catalogue.tables import assets
 from polyshare.errors import Invalid, Misconfigured, NotFound, TooLarge, Unavailable
-from polyshare.ports import Bucket, Inbox, Signed
-from polyshare.store.inbox import CloudInbox, StoreInbox
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.ports import Bucket, Inbox, Signed
+from polyshare.registry.store.inbox import CloudInbox, StoreInbox
 
 Read = Callable[[Signed], tuple[int, bytes]]
 Drop = Callable[[str, bytes], None]

@@ -23,19 +23,19 @@ from harness.machines.machine import s3
 from harness.paths import ROOT as ROOT_FOLDER
 from harness.servers.minio import ROOT_KEY, Minio, SessionCredentials
 from harness.servers.upload_keys import assert_only_uploads
-from polyshare.api import InboxCredentials
-from polyshare.domain.assets import Uploader
+from polyshare.core.api import InboxCredentials
+from polyshare.core.domain.assets import Uploader
 from polyshare.errors import Invalid, Misconfigured, Unavailable
-from polyshare.operations.inbox.sources import QUIET_STATUS, status_key
-from polyshare.ports import Bucket
-from polyshare.settings import Settings
-from polyshare.stack.layout import Layout
-from polyshare.stack.listening import answers, inner_ports
+from polyshare.registry.operations.inbox.sources import QUIET_STATUS, status_key
+from polyshare.registry.ports import Bucket
+from polyshare.registry.settings import Settings
+from polyshare.registry.store.inbox_gate import InboxGate
+from polyshare.registry.store.inbox_session import inbox_session
+from polyshare.registry.store.keys import AccessKey, StaticCredentials
+from polyshare.registry.store.sign import UrlSigner
+from polyshare.stack.folder.layout import Layout
 from polyshare.stack.seaweedfs import weed
-from polyshare.store.inbox_gate import InboxGate
-from polyshare.store.inbox_session import inbox_session
-from polyshare.store.keys import AccessKey, StaticCredentials
-from polyshare.store.sign import UrlSigner
+from polyshare.stack.supervision.listening import answers, inner_ports
 
 INBOX, BLOBS = weed.BUCKETS["inbox"], weed.BUCKETS["blobs"]
 ROOT = ("root-access", "root-secret")

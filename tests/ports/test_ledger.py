@@ -11,17 +11,17 @@ import pytest
 
 from harness.fakes.ledger import FakeLedger
 from harness.worlds.ledger_world import CHAINS, Assets, Deployed
-from polyshare.api import LedgerProof
-from polyshare.domain.assets import Kind
-from polyshare.domain.metadata import keccak256
+from polyshare.core.api import LedgerProof
+from polyshare.core.domain.assets import Kind
+from polyshare.core.domain.metadata import keccak256
 from polyshare.errors import NotFound
-from polyshare.ledger.chain.gas import TRANSACTION, gas_of
-from polyshare.ledger.chain.read import read_registry
-from polyshare.ledger.proofs import prover
-from polyshare.ledger.proofs.headers import Header
-from polyshare.ledger.record import COUNT, HEAD, SUCCESSOR, clone_code, next_head, record_of, result_digest
-from polyshare.ports import Ledger, Receipt, Register
-from polyshare.verify.proof import ProvenState, check_block
+from polyshare.registry.ledger.gas import TRANSACTION, gas_of
+from polyshare.registry.ports import Ledger, Receipt, Register
+from polyshare.verify.checks.proof import ProvenState, check_block
+from polyshare.verify.ledger import prover
+from polyshare.verify.ledger.headers import Header
+from polyshare.verify.ledger.read import read_registry
+from polyshare.verify.ledger.record import COUNT, HEAD, SUCCESSOR, clone_code, next_head, record_of, result_digest
 
 ZERO = bytes(32)
 

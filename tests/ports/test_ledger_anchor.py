@@ -15,15 +15,15 @@ import sqlalchemy as sa
 from harness.fakes.ledger import FakeLedger
 from harness.worlds.anchor_world import CrashCountdown, CrashingCatalogue, CrashingLedger, Family, ProcessKilled
 from harness.worlds.ledger_world import CHAINS, Assets, SettableClock, ports_for, states
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.tables import transactions, writes
-from polyshare.domain.assets import Kind
+from polyshare.core.domain.assets import Kind
 from polyshare.errors import Unavailable
-from polyshare.ledger.chain.gas import size_of
-from polyshare.ledger.chain.read import read_registry
-from polyshare.ledger.rpc import Nodes
-from polyshare.operations.registration.anchor import anchor
-from polyshare.ports import Ledger, Register
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.tables import transactions, writes
+from polyshare.registry.ledger.gas import size_of
+from polyshare.registry.operations.registration.anchor import anchor
+from polyshare.registry.ports import Ledger, Register
+from polyshare.verify.ledger.read import read_registry
+from polyshare.verify.ledger.rpc import Nodes
 
 
 @pytest.fixture(params=["fake", *CHAINS])
@@ -92,7 +92,7 @@ def test_a_backlog_fits_any_node_and_is_split_after_a_refusal(catalogue, most_en
 
 
 def test_sizes_of_entries_are_those_of_the_call(fake):
-    from polyshare.ledger.chain.contract import call_data
+    from polyshare.registry.ledger.contract import call_data
 
     assets = Assets(fake.trust_root())
     model = assets.record(Kind.MODEL, 2)

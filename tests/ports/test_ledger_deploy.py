@@ -12,19 +12,19 @@ import pytest
 from harness.servers.http_server import free_port
 from harness.worlds.ledger_world import CHAINS, Assets, Chain, Deployed, chain, qbft, read_contract_of
 from polyshare.errors import Conflict, Forbidden, Misconfigured, Mismatch, TooLarge, Unavailable
-from polyshare.ledger.chain.contract import call_data, created_address, is_writer, send_raw, wait_for_receipt
-from polyshare.ledger.chain.deploy import DeploymentStep, allow, deploy, plan, send
-from polyshare.ledger.chain.keys import make_key
-from polyshare.ledger.chain.read import check_trust_root, read_registry
-from polyshare.ledger.chain.rights import accepting, allowing, read_rights, transferring
-from polyshare.ledger.chain.signing import sign_transaction
-from polyshare.ledger.chain.writer import ChainLedger
-from polyshare.ledger.embedded import node
-from polyshare.ledger.embedded.journal import Journal
-from polyshare.ledger.embedded.node_folder import NodeFolder
-from polyshare.ledger.record import trust_root_document
-from polyshare.ledger.rpc import NodeRefused, Nodes, Rpc, hexadecimal
-from polyshare.settings import Settings
+from polyshare.registry.ledger.contract import call_data, created_address, is_writer, send_raw, wait_for_receipt
+from polyshare.registry.ledger.deploy import DeploymentStep, allow, deploy, plan, send
+from polyshare.registry.ledger.journal import Journal
+from polyshare.registry.ledger.keys import make_key
+from polyshare.registry.ledger.node_folder import NodeFolder
+from polyshare.registry.ledger.rights import accepting, allowing, read_rights, transferring
+from polyshare.registry.ledger.signing import sign_transaction
+from polyshare.registry.ledger.writer import ChainLedger
+from polyshare.registry.settings import Settings
+from polyshare.stack.ledger import node
+from polyshare.verify.ledger.read import check_trust_root, read_registry
+from polyshare.verify.ledger.record import trust_root_document
+from polyshare.verify.ledger.rpc import NodeRefused, Nodes, Rpc, hexadecimal
 
 
 @pytest.fixture(params=CHAINS, scope="module")

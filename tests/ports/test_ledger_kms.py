@@ -22,13 +22,13 @@ from moto.server import ThreadedMotoServer
 from harness.servers.http_server import free_port
 from harness.worlds.ledger_world import Assets, Chain, chain
 from polyshare.cli import main
-from polyshare.domain.metadata import keccak256
+from polyshare.core.domain.metadata import keccak256
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.ledger.chain.deploy import deploy
-from polyshare.ledger.chain.keys import ORDER
-from polyshare.ledger.chain.kms import KmsSigner
-from polyshare.ledger.chain.signing import find_signer, sign_transaction
-from polyshare.ledger.chain.writer import ChainLedger
+from polyshare.registry.ledger.deploy import deploy
+from polyshare.registry.ledger.keys import ORDER
+from polyshare.registry.ledger.kms import KmsSigner
+from polyshare.registry.ledger.signing import find_signer, sign_transaction
+from polyshare.registry.ledger.writer import ChainLedger
 
 REGION = "eu-central-1"
 

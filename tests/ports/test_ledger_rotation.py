@@ -11,14 +11,14 @@ import sqlalchemy as sa
 
 from harness.worlds.anchor_world import CrashCountdown, CrashingLedger, Family, ProcessKilled
 from harness.worlds.ledger_world import CHAINS, Assets, Deployed, SettableClock, chain, ports_for, qbft, states
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.tables import transactions
 from polyshare.errors import Misconfigured
-from polyshare.ledger.chain.deploy import deploy, send
-from polyshare.ledger.chain.keys import make_key
-from polyshare.ledger.chain.rights import allowing
-from polyshare.ledger.chain.writer import ChainLedger
-from polyshare.operations.registration.anchor import anchor
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.tables import transactions
+from polyshare.registry.ledger.deploy import deploy, send
+from polyshare.registry.ledger.keys import make_key
+from polyshare.registry.ledger.rights import allowing
+from polyshare.registry.ledger.writer import ChainLedger
+from polyshare.registry.operations.registration.anchor import anchor
 
 
 @pytest.fixture(params=CHAINS, scope="module")

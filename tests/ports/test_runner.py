@@ -19,11 +19,11 @@ import pytest
 
 from harness.cluster.kube_stub import Kube, serving
 from harness.fakes.runner import FakeRunner
-from polyshare.domain.job import NO_ROOM, Job, Runner, RunnerState, RunState
+from polyshare.core.domain.job import NO_ROOM, Job, Runner, RunnerState, RunState
+from polyshare.core.transport.kubernetes import WORKFLOWS
 from polyshare.errors import Invalid, Unavailable
-from polyshare.jobs.argo.kubernetes import WORKFLOWS
-from polyshare.jobs.argo.runner import ArgoRunner
-from polyshare.jobs.local import LocalRunner
+from polyshare.runner.jobs.argo.runner import ArgoRunner
+from polyshare.runner.jobs.local import LocalRunner
 
 
 class Nobody:

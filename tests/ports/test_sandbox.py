@@ -20,9 +20,9 @@ import pytest
 from harness.attackers.sandbox_attacks import ATTACKS, Ended, attack, bare, check
 from harness.machines.machine import wait_until
 from harness.paths import ROOT
-from polyshare.sandbox.isolation import bubblewrap, host
-from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import HOME, Mount, Prepared, Run
+from polyshare.runner.sandbox.isolation import bubblewrap, host
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.sandbox.run import HOME, Mount, Prepared, Run
 
 pytestmark = pytest.mark.slow
 
@@ -115,8 +115,8 @@ def start_runner(tmp_path: Path, before: str = "") -> subprocess.Popen[bytes]:
     """Start a process that runs an endless program in the sandbox. Just before, it prints a line and runs `before`."""
     (tmp_path / "model").mkdir(parents=True)
     starter = (
-        "import os, sys; from pathlib import Path; from polyshare.sandbox.isolation import bubblewrap\n"
-        "from polyshare.sandbox.run import *; from harness.attackers.sandbox_attacks import bare\n"
+        "import os, sys; from pathlib import Path; from polyshare.runner.sandbox.isolation import bubblewrap\n"
+        "from polyshare.runner.sandbox.run import *; from harness.attackers.sandbox_attacks import bare\n"
         f"folder = Path({str(tmp_path)!r})\n"
         "code = \"import time\\nwhile True: open('/opt/ml/model/alive', 'a').write('x'); time.sleep(.05)\"\n"
         "sandbox = bubblewrap.probe(); print(flush=True)\n"

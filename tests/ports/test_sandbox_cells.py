@@ -9,11 +9,11 @@ import pytest
 from harness.attackers.cell_attacks import ATTACKS, MEMORY, attack
 from harness.attackers.sandbox_attacks import bare, check
 from harness.cluster.cells import for_cells, sidecars
-from polyshare.domain.assets import Action
-from polyshare.domain.job import Job
+from polyshare.core.domain.assets import Action
+from polyshare.core.domain.job import Job
 from polyshare.errors import Unavailable
-from polyshare.sandbox.isolation.cell_sandbox import CellSandbox
-from polyshare.sandbox.run import Mount, Prepared, Run
+from polyshare.runner.sandbox.isolation.cell_sandbox import CellSandbox
+from polyshare.runner.sandbox.run import Mount, Prepared, Run
 
 pytestmark = pytest.mark.slow
 

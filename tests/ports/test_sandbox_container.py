@@ -12,10 +12,10 @@ import pytest
 
 from harness.paths import CACHE, ROOT
 from polyshare.errors import Invalid, NotFound, Unavailable
-from polyshare.sandbox import environment
-from polyshare.sandbox.isolation import bubblewrap, container
-from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Finished, Mount, Prepared, Run
+from polyshare.runner.sandbox import environment
+from polyshare.runner.sandbox.isolation import bubblewrap, container
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.sandbox.run import Finished, Mount, Prepared, Run
 
 pytestmark = pytest.mark.slow
 

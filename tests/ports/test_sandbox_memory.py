@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from harness.attackers.sandbox_attacks import MIB, bare
-from polyshare.sandbox.isolation import bubblewrap
-from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Run
+from polyshare.runner.sandbox.isolation import bubblewrap
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.sandbox.run import Run
 
 pytestmark = pytest.mark.slow
 

@@ -14,11 +14,11 @@ from harness.attackers.sandbox_attacks import bare
 from harness.machines.machine import wait_until
 from harness.paths import ROOT
 from harness.samples.folders import write
-from polyshare.sandbox.choose import choose
-from polyshare.sandbox.isolation import bubblewrap, landlock
-from polyshare.sandbox.isolation.process import PlainProcess
-from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Mount, Run
+from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.isolation import bubblewrap, landlock
+from polyshare.runner.sandbox.isolation.process import PlainProcess
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.sandbox.run import Mount, Run
 
 pytestmark = pytest.mark.slow
 
@@ -35,7 +35,7 @@ while not os.listdir(model): time.sleep(0.01)
 # Runs a command under a seccomp filter that refuses to set RLIMIT_MSGQUEUE with EPERM, as gVisor does.
 LIKE_GVISOR = """
 import os, platform, resource, struct, sys
-from polyshare.sandbox.isolation import keeper
+from polyshare.runner.sandbox.isolation import keeper
 LOAD, IF_EQUAL, RETURN = 0x20, 0x15, 0x06
 prlimit = {"x86_64": 302, "aarch64": 261}[platform.machine()]
 rules = [
@@ -100,9 +100,8 @@ def test_cancelled_program_gets_sigterm(tmp_path):
 
 
 def start_runner(run, *prefix):
-    imports = (
-        "from pathlib import *; from polyshare.sandbox.run import *; from polyshare.sandbox.isolation import process"
-    )
+    imports = "from pathlib import *; from polyshare.runner.sandbox.run import *"
+    imports += "; from polyshare.runner.sandbox.isolation import process"
     code = f"{imports}\nprint(process.PlainProcess().run({run!r}).reason, process.PlainProcess().gaps)"
     return subprocess.Popen([*prefix, sys.executable, "-c", code], stdout=subprocess.PIPE, text=True)
 

@@ -19,9 +19,9 @@ from harness.fakes.store import MemoryStore
 from harness.servers.seaweedfs import SeaweedFS, over_http, s3_store
 from harness.servers.stores import Emulator, new_name
 from polyshare.errors import Mismatch, NotFound, Unavailable
-from polyshare.ports import Bucket, Signed, Store
-from polyshare.store.probe import as_store
-from polyshare.store.s3 import S3Store
+from polyshare.registry.ports import Bucket, Signed, Store
+from polyshare.registry.store.probe import as_store
+from polyshare.registry.store.s3 import S3Store
 
 BIG = 5 * 1024 * 1024  # the minimum size of all parts but the last in S3
 Make = Callable[[str, Signed, bytes], tuple[int, bytes]]

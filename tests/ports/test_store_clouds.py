@@ -14,12 +14,12 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
 from harness.servers.stores import ACCOUNT, emulating, new_name
-from polyshare.domain.store_url import StoreUrl
+from polyshare.core.domain.store_url import StoreUrl
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.ports import Bucket
-from polyshare.store.azure import AzureStore
-from polyshare.store.google import GoogleStore
-from polyshare.store.probe import probe
+from polyshare.registry.ports import Bucket
+from polyshare.registry.store.azure import AzureStore
+from polyshare.registry.store.google import GoogleStore
+from polyshare.registry.store.probe import probe
 
 pytestmark = pytest.mark.slow
 BUCKETS = {bucket: f"test-{bucket}" for bucket in Bucket}

@@ -14,11 +14,11 @@ from harness.servers.minio import ROOT_KEY, Minio
 from harness.servers.seaweedfs import SeaweedFS, s3_store
 from harness.servers.stores import new_name, proxy
 from polyshare.errors import Misconfigured
-from polyshare.ports import Bucket
-from polyshare.store.__main__ import main
-from polyshare.store.keys import StaticCredentials
-from polyshare.store.probe import as_store, probe
-from polyshare.store.s3 import S3Store
+from polyshare.registry.ports import Bucket
+from polyshare.registry.store.__main__ import main
+from polyshare.registry.store.keys import StaticCredentials
+from polyshare.registry.store.probe import as_store, probe
+from polyshare.registry.store.s3 import S3Store
 
 CHECKSUM = "x-amz-checksum-sha256"
 Fault = Callable[[str, bytes, dict[str, str]], int | None]  # path, body and headers → the proxy's own status

@@ -9,13 +9,13 @@ import pytest
 
 from harness.servers.minio import Minio
 from harness.worlds.world import World
-from polyshare.catalogue.tables import assets
 from polyshare.errors import Conflict
-from polyshare.operations.uploads.lifecycle import drop
-from polyshare.ports import Bucket
-from polyshare.store.inbox import StoreInbox
-from polyshare.store.probe import probe
-from polyshare.store.s3 import S3Store
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.operations.uploads.lifecycle import drop
+from polyshare.registry.ports import Bucket
+from polyshare.registry.store.inbox import StoreInbox
+from polyshare.registry.store.probe import probe
+from polyshare.registry.store.s3 import S3Store
 
 
 @pytest.fixture

@@ -18,12 +18,12 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 
 from harness.servers.http_server import QuietHandler
-from polyshare import bootstrap
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.ports import Bucket
-from polyshare.settings import Settings
-from polyshare.store.keys import RoleCredentials
-from polyshare.store.s3 import S3Store
+from polyshare.registry import bootstrap
+from polyshare.registry.ports import Bucket
+from polyshare.registry.settings import Settings
+from polyshare.registry.store.keys import RoleCredentials
+from polyshare.registry.store.s3 import S3Store
 
 REGION = "eu-west-1"
 HOUR, SOON = 3600, 300  # botocore renews sessions that expire within 10 minutes

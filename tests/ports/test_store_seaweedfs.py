@@ -27,13 +27,13 @@ from botocore.parsers import ResponseParserError
 from harness.servers.http_server import QuietHandler
 from harness.servers.seaweedfs import serving
 from polyshare.errors import Invalid
-from polyshare.ports import Bucket
-from polyshare.stack.keyring import Keyring
-from polyshare.stack.layout import Layout, read_json
-from polyshare.stack.listening import inner_ports
-from polyshare.stack.processes import Supervisor
+from polyshare.registry.ports import Bucket
+from polyshare.stack.folder.keyring import Keyring
+from polyshare.stack.folder.layout import Layout, read_json
 from polyshare.stack.seaweedfs import weed
 from polyshare.stack.seaweedfs.inbox_keys import InboxKeys
+from polyshare.stack.supervision.listening import inner_ports
+from polyshare.stack.supervision.processes import Supervisor
 
 INBOX, BLOBS = weed.BUCKETS["inbox"], weed.BUCKETS["blobs"]
 

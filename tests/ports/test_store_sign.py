@@ -15,8 +15,8 @@ from botocore.credentials import Credentials
 from hypothesis import given
 from hypothesis import strategies as st
 
-from polyshare.store.keys import AccessKey
-from polyshare.store.sign import UrlSigner
+from polyshare.registry.store.keys import AccessKey
+from polyshare.registry.store.sign import UrlSigner
 
 KEY = AccessKey("AKIDEXAMPLE", "wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY")
 SESSION = AccessKey(KEY.access, KEY.secret, "IQoJb3JpZ2luX2VjE/+aBc==")
@@ -65,7 +65,7 @@ def test_signed_urls_equal_those_of_botocore(
 
 
 def test_signing_imports_no_aws_library() -> None:
-    code = "import polyshare.store.s3, polyshare.store.sign, sys; print(*sys.modules)"
+    code = "import polyshare.registry.store.s3, polyshare.registry.store.sign, sys; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True, timeout=60).stdout
     assert not {"boto3", "botocore", "httpx", "requests"} & set(loaded.split())
 

@@ -16,15 +16,15 @@ from harness.seed import SEED
 from harness.servers.seaweedfs import over_http
 from harness.servers.stores import new_name
 from harness.worlds.world import Files, RunnerTransport, World
-from polyshare import api
-from polyshare.catalogue.tables import assets
-from polyshare.domain.hashing import SMALLEST_PART
+from polyshare.core import api
+from polyshare.core.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict, Mismatch, NotFound
-from polyshare.operations.uploads.damage import marked_keys
-from polyshare.ports import Bucket, Signed
-from polyshare.store.inbox import StoreInbox
-from polyshare.store.probe import as_store
-from polyshare.store.staging import STAGING, StagingStore
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.operations.uploads.damage import marked_keys
+from polyshare.registry.ports import Bucket, Signed
+from polyshare.registry.store.inbox import StoreInbox
+from polyshare.registry.store.probe import as_store
+from polyshare.registry.store.staging import STAGING, StagingStore
 
 pytestmark = pytest.mark.slow
 LARGE = bytes(SMALLEST_PART) + b"tail"

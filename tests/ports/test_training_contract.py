@@ -6,10 +6,10 @@ import pytest
 
 from harness import contract
 from polyshare.errors import Unavailable
-from polyshare.jobs.steps import perform
-from polyshare.sandbox import environment
-from polyshare.sandbox.isolation import bubblewrap, container, landlock
-from polyshare.sandbox.isolation.process import PlainProcess
+from polyshare.runner.jobs.steps import perform
+from polyshare.runner.sandbox import environment
+from polyshare.runner.sandbox.isolation import bubblewrap, container, landlock
+from polyshare.runner.sandbox.isolation.process import PlainProcess
 
 
 def engine():

@@ -4,7 +4,7 @@ import re
 
 import httpx
 
-from polyshare.transport.addresses import function_url
+from polyshare.core.transport.addresses import function_url
 
 
 def check_pages(client):

@@ -12,7 +12,7 @@ import pytest
 from harness.machines import releases
 from harness.machines.machine import wait_until
 from polyshare.errors import PolyshareError
-from polyshare.stack.layout import read_json
+from polyshare.stack.folder.layout import read_json
 
 PROGRAMS = Path(__file__).with_name("programs")
 PREDICT = "run", "fetched/translation/model.onnx", "--input", "digit.csv", "--output"

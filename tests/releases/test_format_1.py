@@ -19,19 +19,20 @@ from msgspec import convert, to_builtins
 from harness.machines.format_1 import Cluster, Embedded
 from harness.machines.machine import polyshare_command, wait_until
 from harness.proofs.verdicts import in_javascript
-from polyshare import Client, api
+from polyshare import Client
 from polyshare.client import Profile
 from polyshare.client.proofs.successor import follow
-from polyshare.domain.metadata import Metadata
-from polyshare.domain.migrated import FORMER_ADDRESS, FORMER_TIME
+from polyshare.core import api
+from polyshare.core.domain.metadata import Metadata
+from polyshare.core.domain.migrated import FORMER_ADDRESS, FORMER_TIME
 from polyshare.errors import Erased, NotFound
-from polyshare.ledger.chain.deploy import deploy
-from polyshare.ledger.chain.keys import make_key
-from polyshare.ledger.record import trust_root_document
-from polyshare.ledger.rpc import Rpc
-from polyshare.ports import Bucket
-from polyshare.stack.layout import read_json
+from polyshare.registry.ledger.deploy import deploy
+from polyshare.registry.ledger.keys import make_key
+from polyshare.registry.ports import Bucket
+from polyshare.stack.folder.layout import read_json
 from polyshare.verify import LocalFiles, verify, verify_document
+from polyshare.verify.ledger.record import trust_root_document
+from polyshare.verify.ledger.rpc import Rpc
 from tests.releases.pages import check_pages
 from tests.releases.registries import check_refused
 

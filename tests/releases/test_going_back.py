@@ -12,8 +12,8 @@ from harness.documentation.manual import blocks
 from harness.machines import releases
 from harness.machines.machine import Machine, polyshare_command, wait_until
 from harness.paths import ROOT
-from polyshare.stack.formats import FORMAT, format_of
-from polyshare.stack.layout import Layout, read_json
+from polyshare.stack.folder.formats import FORMAT, format_of
+from polyshare.stack.folder.layout import Layout, read_json
 from tests.releases import registries
 
 pytestmark = pytest.mark.slow

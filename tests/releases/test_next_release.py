@@ -17,10 +17,10 @@ import sqlalchemy as sa
 from harness.machines.machine import Machine
 from harness.paths import ROOT, STARTUP
 from harness.servers.postgres_server import MakeDatabase
-from polyshare.catalogue.migrate import upgrade
-from polyshare.catalogue.tables import REVISION
-from polyshare.stack.formats import FORMAT, format_of, write_format
-from polyshare.stack.layout import Layout, read_json
+from polyshare.registry.catalogue.migrate import upgrade
+from polyshare.registry.catalogue.tables import REVISION
+from polyshare.stack.folder.formats import FORMAT, format_of, write_format
+from polyshare.stack.folder.layout import Layout, read_json
 
 pytestmark = pytest.mark.slow
 
@@ -45,13 +45,15 @@ def next_release(tmp_path_factory: pytest.TempPathFactory) -> dict[str, str]:
     shared = shutil.copytree(ROOT / "shared", tmp_path_factory.mktemp("next") / "shared")
     shared.with_name("functions").symlink_to(ROOT / "functions")
     package = shared / "polyshare"
-    formats = package / "stack/formats.py"
+    formats = package / "stack/folder/formats.py"
     formats.write_text(formats.read_text().replace(f"FORMAT = {FORMAT}", f"FORMAT = {NEXT}"))
     for before, after, table in ((REVISION, FIRST, "audit"), (FIRST, SECOND, "tokens")):
-        (package / f"catalogue/migrations/versions/r{after}.py").write_text(MIGRATION.format(before, after, table))
-        with (package / "catalogue/tables.py").open("a") as file:
+        (package / f"registry/catalogue/migrations/versions/r{after}.py").write_text(
+            MIGRATION.format(before, after, table)
+        )
+        with (package / "registry/catalogue/tables.py").open("a") as file:
             file.write(f"REVISION = {after!r}\n{table}.append_column(sa.Column('note', sa.Text))\n")
-    kept = package / f"ledger/contracts/format-{FORMAT}"
+    kept = package / f"verify/ledger/contracts/format-{FORMAT}"
     kept.mkdir(exist_ok=True)
     for path in kept.parent.glob("*.json"):
         artifact = read_json(Path(shutil.copy(path, kept)))

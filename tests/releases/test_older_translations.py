@@ -10,10 +10,10 @@ import pytest
 
 from harness.machines import releases
 from harness.worlds.world import ADMIN, ALICE, World, listed_for, rebuilt
-from polyshare.catalogue.migrate import upgrade
 from polyshare.errors import Erased
-from polyshare.operations.reading.status import status
-from polyshare.ports import Bucket
+from polyshare.registry.catalogue.migrate import upgrade
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.ports import Bucket
 from polyshare.stack.doctor.machine import older_translations
 
 pytestmark = pytest.mark.slow

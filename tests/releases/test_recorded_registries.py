@@ -9,8 +9,8 @@ import pytest
 
 from harness.machines import releases
 from harness.machines.machine import Machine
-from polyshare.stack.formats import FORMAT
-from polyshare.stack.layout import read_json
+from polyshare.stack.folder.formats import FORMAT
+from polyshare.stack.folder.layout import read_json
 from tests.releases import registries
 from tests.releases.pages import check_pages
 from tests.releases.record import archive_of

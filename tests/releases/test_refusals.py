@@ -12,9 +12,9 @@ import sqlalchemy as sa
 from harness.machines import releases
 from harness.machines.machine import Machine
 from harness.servers.postgres_server import MakeDatabase
-from polyshare.catalogue import migrate
 from polyshare.errors import Conflict
-from polyshare.stack.formats import FORMAT
+from polyshare.registry.catalogue import migrate
+from polyshare.stack.folder.formats import FORMAT
 from tests.releases.registries import check_refused
 
 pytestmark = pytest.mark.slow

@@ -10,7 +10,7 @@ import pytest
 from harness.machines import releases
 from harness.paths import ROOT
 
-CONTRACTS = "shared/polyshare/ledger/contracts"
+CONTRACTS = "shared/polyshare/verify/ledger/contracts"
 DIGESTS = {  # by the first format that had these contracts
     2: "0be88b8897569cb597b1dc434cbd1f2abc363272eb419502c41e7e601ec15d7f",
 }
@@ -30,4 +30,5 @@ def test_released_contracts_are_kept(number: int) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("number", releases.SINCE_FORMAT_2)
 def test_the_contracts_of_each_release_are_pinned(number: int) -> None:
-    assert digest(releases.checkout(releases.RELEASES[number]) / CONTRACTS) in DIGESTS.values()
+    (contracts,) = releases.checkout(releases.RELEASES[number]).glob("shared/polyshare/**/ledger/contracts")
+    assert digest(contracts) in DIGESTS.values()

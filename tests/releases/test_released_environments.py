@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from harness.machines import releases
-from polyshare.sandbox import definitions, sources
+from polyshare.runner.sandbox import definitions, sources
 
 pytestmark = pytest.mark.slow
 

@@ -17,9 +17,9 @@ import pytest
 from harness.machines import releases
 from harness.machines.machine import Machine, wait_until
 from harness.paths import CACHE
-from polyshare.sandbox import sources
-from polyshare.stack.formats import FORMAT
-from polyshare.stack.layout import read_json
+from polyshare.runner.sandbox import sources
+from polyshare.stack.folder.formats import FORMAT
+from polyshare.stack.folder.layout import read_json
 from tests.releases import registries
 from tests.releases.pages import check_pages
 

@@ -8,10 +8,10 @@ from harness.machines import releases
 from harness.machines.machine import Machine
 from harness.paths import ROOT
 from harness.samples.folders import write
-from polyshare.jobs import contract
-from polyshare.sandbox import sources
-from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Prepared
+from polyshare.runner.jobs import contract
+from polyshare.runner.sandbox import sources
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.sandbox.run import Prepared
 
 pytestmark = pytest.mark.slow
 LIBRARY = "shared/polyshare"

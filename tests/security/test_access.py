@@ -10,14 +10,14 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import ADMIN, ALICE, ANONYMOUS, World
-from polyshare.catalogue.tables import jobs
-from polyshare.domain.assets import Caller, Role
-from polyshare.domain.hashing import digest_bytes
+from polyshare.core.domain.assets import Caller, Role
+from polyshare.core.domain.hashing import digest_bytes
 from polyshare.errors import Forbidden, NotFound
-from polyshare.operations.jobs.requests import begin
-from polyshare.operations.reading.fetch_asset import document
-from polyshare.operations.reading.status import status
-from polyshare.operations.recovery.rebuild import rebuild
+from polyshare.registry.catalogue.tables import jobs
+from polyshare.registry.operations.jobs.requests import begin
+from polyshare.registry.operations.reading.fetch_asset import document
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.operations.recovery.rebuild import rebuild
 
 OWNER = Caller("olga", {"other": Role.PUBLISHER})
 FRAMEWORK = {"framework": "scikit-learn"}  # the framework used to translate the fake runner's models

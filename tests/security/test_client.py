@@ -18,8 +18,8 @@ from hypothesis import strategies as st
 
 from harness.attackers.hostile_registry import HostileRegistry, document, hostile_registry
 from polyshare.cli import main
+from polyshare.core.transport.connections import Connections
 from polyshare.errors import Invalid
-from polyshare.transport.connections import Connections
 
 OURS = re.compile(r"\x1b\[(?:0|1|2|3[1-6])m(?!EVIL)")
 STEERING = re.compile(r"[\x00-\x09\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")

@@ -14,7 +14,7 @@ import pytest
 import uvicorn
 
 from harness.machines.machine import Machine
-from polyshare.web.connection import LimitedProtocol
+from polyshare.core.http.connection import LimitedProtocol
 
 GET = b"GET / HTTP/1.1\r\nhost: here\r\n"
 POST = b"POST / HTTP/1.1\r\nhost: here\r\ncontent-length: 12\r\n\r\n"

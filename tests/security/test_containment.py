@@ -17,9 +17,9 @@ import pytest
 from harness.paths import CACHE
 from harness.servers.job_platform import Platform, serving
 from harness.servers.local_runner import daemon
-from polyshare.domain.job import Job, RunnerState, RunState
-from polyshare.jobs.local import LocalRunner
-from polyshare.sandbox import environment
+from polyshare.core.domain.job import Job, RunnerState, RunState
+from polyshare.runner.jobs.local import LocalRunner
+from polyshare.runner.sandbox import environment
 
 pytestmark = pytest.mark.slow
 
@@ -152,7 +152,15 @@ def test_second_runner_on_the_same_spool_is_rejected(tmp_path: Path) -> None:
     with daemon(tmp_path / "spool"):
         while not (tmp_path / "spool" / "running").is_dir():
             time.sleep(0.05)
-        command = [sys.executable, "-m", "polyshare.jobs.local", "--spool", str(tmp_path / "spool"), "--cache", "x"]
+        command = [
+            sys.executable,
+            "-m",
+            "polyshare.runner.jobs.local",
+            "--spool",
+            str(tmp_path / "spool"),
+            "--cache",
+            "x",
+        ]
         second = subprocess.run(command, capture_output=True, text=True, timeout=30, check=False)
     assert second.returncode != 0
     assert "another runner uses" in second.stderr

@@ -11,7 +11,7 @@ import pytest
 from harness.machines.machine import Machine, wait_until
 from harness.paths import CACHE, ROOT
 from harness.samples.parcels import write
-from polyshare.sandbox import environment, sources
+from polyshare.runner.sandbox import environment, sources
 
 
 @pytest.fixture

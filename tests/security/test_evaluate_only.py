@@ -12,10 +12,10 @@ from harness.servers.receiver import receiving
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.scored_models import ROWS, add_model, add_rows, evaluate, translation
 from harness.worlds.world import ADMIN, ALICE, CAROL, DAVE, World
-from polyshare.domain.assets import Caller, Role
+from polyshare.core.domain.assets import Caller, Role
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
-from polyshare.operations.evaluations.views import OTHER_ERROR, PARTNER_ERRORS
-from polyshare.operations.recovery.rebuild import rebuild
+from polyshare.registry.operations.evaluations.views import OTHER_ERROR, PARTNER_ERRORS
+from polyshare.registry.operations.recovery.rebuild import rebuild
 
 MARKER = "zyxwell"
 PARTNERS_ADMIN = Caller("cora", {"other": Role.ADMIN})

@@ -17,11 +17,11 @@ import pytest
 from harness.machines.machine import Machine, wait_until
 from harness.servers.job_platform import Platform, serving
 from polyshare.errors import Invalid
-from polyshare.jobs import steps
-from polyshare.jobs.remote import read_document
-from polyshare.jobs.steps import Place
-from polyshare.sandbox.run import Finished
-from polyshare.translation import isolated_find, model_search
+from polyshare.runner.jobs import steps
+from polyshare.runner.jobs.remote import read_document
+from polyshare.runner.jobs.steps import Place
+from polyshare.runner.sandbox.run import Finished
+from polyshare.runner.translation import isolated_find, model_search
 
 DONE = Finished("done", "", 0, 1, 1, 1)
 DEEP = b"[" * 500_000

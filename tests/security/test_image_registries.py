@@ -14,10 +14,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 
 from harness.servers.http_server import running
 from harness.worlds.world import World
+from polyshare.core.transport.destinations import Destinations
 from polyshare.errors import Invalid, Unavailable
-from polyshare.sandbox import image_tags
-from polyshare.sandbox.isolation import container
-from polyshare.transport.destinations import Destinations
+from polyshare.runner.sandbox import image_tags
+from polyshare.runner.sandbox.isolation import container
 
 DIGEST = "sha256:" + "ab" * 32
 

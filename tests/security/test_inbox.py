@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from harness.worlds.world import World
-from polyshare.ports import Bucket
+from polyshare.registry.ports import Bucket
 
 HUGE = 40_000_000
 

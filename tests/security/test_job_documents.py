@@ -11,9 +11,9 @@ import pytest
 from harness.paths import CACHE
 from harness.servers.job_platform import Platform
 from polyshare.errors import Invalid
-from polyshare.jobs.remote import JobUrl
-from polyshare.jobs.steps import Place, perform
-from polyshare.sandbox import environment
+from polyshare.runner.jobs.remote import JobUrl
+from polyshare.runner.jobs.steps import Place, perform
+from polyshare.runner.sandbox import environment
 
 PIN = f"sha256:{'0' * 64}"
 

@@ -18,18 +18,18 @@ from harness.machines.machine import wait_until
 from harness.paths import CACHE
 from harness.servers.job_platform import Platform
 from harness.servers.local_runner import daemon
-from polyshare.domain.job import Job
-from polyshare.jobs.local import MOST_FAILURES, LocalRunner
-from polyshare.sandbox import environment
-from polyshare.translation import model_search
+from polyshare.core.domain.job import Job
+from polyshare.runner.jobs.local import MOST_FAILURES, LocalRunner
+from polyshare.runner.sandbox import environment
+from polyshare.runner.translation import model_search
 
 pytestmark = pytest.mark.slow
 
 SUBMIT_AND_RUN = """
 import json, sys
 from pathlib import Path
-from polyshare.domain.job import Job
-from polyshare.jobs.local import Daemon, LocalRunner
+from polyshare.core.domain.job import Job
+from polyshare.runner.jobs.local import Daemon, LocalRunner
 spool = Path(sys.argv[3], "spool")
 LocalRunner(spool).submit(Job(**json.loads(sys.argv[1])))
 Daemon(spool, Path(sys.argv[2])).run()

@@ -12,7 +12,7 @@ import pytest
 
 from harness.machines.machine import Machine, wait_until
 from harness.paths import ROOT
-from polyshare.stack.layout import read_json
+from polyshare.stack.folder.layout import read_json
 
 ADDRESS = "0x" + "11" * 20
 

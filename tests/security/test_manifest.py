@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from polyshare.domain.manifest import check_together
+from polyshare.core.domain.manifest import check_together
 from polyshare.errors import Invalid, TooLarge
 
 
@@ -28,7 +28,7 @@ def test_deep_folders_are_checked_in_linear_time() -> None:
 
 
 def test_folders_are_counted_once_and_limited(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("polyshare.domain.manifest._MOST_FOLDERS", 1000)
+    monkeypatch.setattr("polyshare.core.domain.manifest._MOST_FOLDERS", 1000)
     check_together(sorted(f"{number % 990}/d/{number}" if number % 2 else f"e/{number}" for number in range(900)))
     with pytest.raises(TooLarge, match="over 1,000 folders"):
         check_together(f"{number}/" + "d/" * 400 for number in range(3))

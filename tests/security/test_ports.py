@@ -13,7 +13,7 @@ import pytest
 
 from harness.machines.machine import Machine
 from polyshare.stack.embedded.app import create
-from polyshare.stack.layout import read_json, write_json
+from polyshare.stack.folder.layout import read_json, write_json
 
 pytestmark = pytest.mark.slow
 

@@ -13,8 +13,8 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from harness.attackers.attacks import Case, case
-from polyshare.ledger.record import trust_root
 from polyshare.verify import verify
+from polyshare.verify.ledger.record import trust_root
 
 FAST = settings(max_examples=50, deadline=2000, suppress_health_check=[HealthCheck.function_scoped_fixture])
 EMPTY = "gA=="  # the node of an empty trie, which nothing needs

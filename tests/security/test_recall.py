@@ -5,13 +5,13 @@ from contextlib import closing
 import pytest
 
 from harness.worlds.world import ALICE, BOB, CAROL, Files, World, listed_for, rebuilt
-from polyshare.catalogue.assets import get_asset
-from polyshare.catalogue.tables import files
-from polyshare.domain.assets import ANONYMOUS
+from polyshare.core.domain.assets import ANONYMOUS
 from polyshare.errors import Conflict, Forbidden, NotFound
-from polyshare.operations.journal.changes import ErasureBegun
-from polyshare.operations.reading.status import status
-from polyshare.ports import Bucket
+from polyshare.registry.catalogue.assets import get_asset
+from polyshare.registry.catalogue.tables import files
+from polyshare.registry.operations.journal.changes import ErasureBegun
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.ports import Bucket
 
 pytestmark = pytest.mark.in_ci("sqlite")
 

@@ -15,9 +15,9 @@ from harness.worlds.scored_models import add_rows
 from harness.worlds.served_model import ROWS, late_registry
 from harness.worlds.world import BOB, IMAGE
 from polyshare import Client
-from polyshare.catalogue.tables import assets
 from polyshare.cli import main, table
 from polyshare.errors import Conflict
+from polyshare.registry.catalogue.tables import assets
 
 MODEL, DATASET = "acme/late@1", "acme/parcels@1"
 COMMAND_DOORS = {

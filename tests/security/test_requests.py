@@ -12,7 +12,7 @@ import pytest
 
 from harness.machines.machine import Machine
 from harness.worlds.http_world import HttpWorld, Reply
-from polyshare.events import SWEEP_DUE, Event
+from polyshare.core.events import SWEEP_DUE, Event
 
 NOBODYS = "0199f3a1-5c3e-7b02-9c55-0d8f6f2f1a11"
 LISTS = b"[" + b"[]," * 1_500_000 + b"[]]"

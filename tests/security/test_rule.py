@@ -23,9 +23,9 @@ from harness.access.doors import (
 from harness.access.rule import Facts
 from harness.worlds.http_world import FOLDER, HttpWorld
 from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, DAVE, READER, function
-from polyshare.domain.assets import ANONYMOUS
-from polyshare.operations.reading.status import status
-from polyshare.operations.recovery.outdated import check_database
+from polyshare.core.domain.assets import ANONYMOUS
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.operations.recovery.outdated import check_database
 
 OTHERS = """
 # Jobs, which have their requester's access: see test_access.py.

@@ -12,8 +12,8 @@ import uvicorn
 
 from harness.machines.machine import wait_until
 from harness.worlds.http_world import HttpWorld
-from polyshare.web.connection import LimitedProtocol
-from polyshare.web.unsent import UnsentAnswers
+from polyshare.core.http.connection import LimitedProtocol
+from polyshare.core.http.unsent import UnsentAnswers
 
 MIB = 1024**2
 LARGE = 8 * MIB  # more than a kernel takes

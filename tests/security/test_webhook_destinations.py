@@ -8,10 +8,10 @@ import pytest
 
 from harness.servers.receiver import receiving
 from harness.worlds.http_world import HttpWorld
+from polyshare.core.events import Event
+from polyshare.core.transport.destinations import Destinations
 from polyshare.errors import Misconfigured
-from polyshare.events import Event
-from polyshare.transport.destinations import Destinations
-from polyshare.transport.webhook import send
+from polyshare.registry.operations.webhooks.sender import send
 
 INTERNAL = """127.0.0.1 0.0.0.0 10.1.2.3 172.16.0.1 192.168.1.1 169.254.0.1 100.64.0.1 224.0.0.1 255.255.255.255
 :: ::1 fe80::1 fd00::1 ff0e::1 ::ffff:10.0.0.1 64:ff9b::a00:1 2002:a00:1::1 ::10.0.0.1"""

@@ -6,10 +6,10 @@ import pandas as pd
 import pytest
 
 from harness.seed import SEED
-from polyshare.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.model_folder import read_certificate
+from polyshare.runner.translation.runs import TranslationFailed
 from polyshare.toolkit.inference.evaluation import evaluating
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest
-from polyshare.translation.runs import TranslationFailed
 
 pytestmark = pytest.mark.slow
 

@@ -10,7 +10,7 @@ from PIL import Image
 
 from harness.samples import pictures
 from harness.seed import SEED
-from polyshare.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.model_folder import read_certificate
 from polyshare.toolkit.inference import Refused
 from tests.translation.tables import device
 

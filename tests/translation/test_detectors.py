@@ -8,10 +8,10 @@ import pytest
 from PIL import Image, ImageDraw
 
 from harness.seed import SEED
-from polyshare.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.model_folder import read_certificate
+from polyshare.runner.translation.pipeline import TranslationFailed
 from polyshare.toolkit.inference import Refused
 from polyshare.toolkit.programs import box_sets
-from polyshare.translation.pipeline import TranslationFailed
 from tests.translation.tables import device
 
 pytestmark = pytest.mark.slow

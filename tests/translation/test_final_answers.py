@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from polyshare.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.model_folder import read_certificate
 from tests.translation.programs import call_arguments, final_answers, later_rows
 from tests.translation.programs.outcomes import Refusal, outcome
 

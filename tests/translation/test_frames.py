@@ -12,13 +12,13 @@ import pytest
 from harness.paths import CACHE
 from harness.translation.workshop import run
 from polyshare.client.mlflow_model import OnnxModel
-from polyshare.hardware.conform import conform
-from polyshare.hardware.providers import Target, named
-from polyshare.hardware.run import InputPath
-from polyshare.hardware.unsandboxed import run as run_onnx
-from polyshare.translation import certificate
-from polyshare.translation.options import ConversionOptions
-from polyshare.translation.pipeline import TranslationFailed
+from polyshare.runner.hardware.conform import conform
+from polyshare.runner.hardware.providers import Target, named
+from polyshare.runner.hardware.run import InputPath
+from polyshare.runner.hardware.unsandboxed import run as run_onnx
+from polyshare.runner.translation import certificate
+from polyshare.runner.translation.options import ConversionOptions
+from polyshare.runner.translation.pipeline import TranslationFailed
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ import pytest
 
 from harness.translation import from_gpu
 from harness.translation.workshop import Workshop, run
-from polyshare.translation import certificate
+from polyshare.runner.translation import certificate
 
 PROGRAM = """
 import sys, torch

@@ -10,14 +10,14 @@ import jsonschema
 import pytest
 
 from harness.translation.workshop import Workshop, handmade_translator, prepare
-from polyshare.sandbox.run import Prepared
-from polyshare.translation import agreement, certificate
-from polyshare.translation.certificate import Certificate
-from polyshare.translation.description import Signature
-from polyshare.translation.model_search import NativeModel
-from polyshare.translation.options import ConversionOptions
-from polyshare.translation.pipeline import TranslationFailed
-from polyshare.translation.translators import Translator
+from polyshare.runner.sandbox.run import Prepared
+from polyshare.runner.translation import agreement, certificate
+from polyshare.runner.translation.certificate import Certificate
+from polyshare.runner.translation.description import Signature
+from polyshare.runner.translation.model_search import NativeModel
+from polyshare.runner.translation.options import ConversionOptions
+from polyshare.runner.translation.pipeline import TranslationFailed
+from polyshare.runner.translation.translators import Translator
 
 pytestmark = pytest.mark.slow
 

@@ -3,8 +3,8 @@
 import numpy as np
 import pytest
 
-from polyshare.hardware.model_folder import read_certificate
-from polyshare.translation.runs import TranslationFailed
+from polyshare.runner.hardware.model_folder import read_certificate
+from polyshare.runner.translation.runs import TranslationFailed
 from tests.translation.programs.final_answers import write_measures
 
 pytestmark = pytest.mark.slow

@@ -13,8 +13,8 @@ import pytest
 from harness.paths import TRANSLATION
 from harness.translation.workshop import Workshop, run
 from polyshare.errors import Invalid
-from polyshare.sandbox.limits import Limits
-from polyshare.translation.pipeline import TranslationFailed
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.translation.pipeline import TranslationFailed
 
 pytestmark = pytest.mark.slow
 

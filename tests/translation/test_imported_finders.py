@@ -15,14 +15,14 @@ from harness.samples import finders
 from harness.seed import SEED
 from polyshare.client.mlflow_model import OnnxModel
 from polyshare.errors import Invalid
-from polyshare.hardware import unsandboxed
-from polyshare.hardware.conform import conform
-from polyshare.hardware.model_folder import read_certificate
-from polyshare.hardware.providers import Target, named
-from polyshare.hardware.run import InputPath
+from polyshare.runner.hardware import unsandboxed
+from polyshare.runner.hardware.conform import conform
+from polyshare.runner.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.providers import Target, named
+from polyshare.runner.hardware.run import InputPath
+from polyshare.runner.translation.options import ConversionOptions
+from polyshare.runner.translation.pipeline import TranslationFailed
 from polyshare.toolkit.inference import Predictor, Refused
-from polyshare.translation.options import ConversionOptions
-from polyshare.translation.pipeline import TranslationFailed
 from tests.translation.tables import device
 
 pytestmark = pytest.mark.slow

@@ -6,7 +6,7 @@ import pytest
 
 from harness.paths import VECTORS
 from harness.translation.workshop import Workshop
-from polyshare.translation.pipeline import TranslationFailed
+from polyshare.runner.translation.pipeline import TranslationFailed
 
 pytestmark = pytest.mark.slow
 

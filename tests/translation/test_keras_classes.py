@@ -9,7 +9,7 @@ import pytest
 
 from harness.translation import own_answers
 from harness.translation.workshop import Workshop, run
-from polyshare.translation.pipeline import TranslationFailed
+from polyshare.runner.translation.pipeline import TranslationFailed
 
 pytestmark = pytest.mark.exhaustive
 

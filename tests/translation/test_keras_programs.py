@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from harness.translation import own_answers, workshop
-from polyshare.translation.pipeline import TranslationFailed
+from polyshare.runner.translation.pipeline import TranslationFailed
 
 pytestmark = pytest.mark.exhaustive  # a minute, mostly for three imports of TensorFlow
 

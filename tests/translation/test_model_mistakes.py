@@ -10,8 +10,8 @@ import numpy as np
 import pytest
 
 from harness.translation.workshop import Workshop, run
-from polyshare.translation import certificate
-from polyshare.translation.pipeline import TranslationFailed
+from polyshare.runner.translation import certificate
+from polyshare.runner.translation.pipeline import TranslationFailed
 
 pytestmark = pytest.mark.exhaustive
 

@@ -16,8 +16,8 @@ from harness.paths import TRANSLATION
 from harness.translation import declared, from_gpu
 from harness.translation.measurement import measuring
 from harness.translation.workshop import Workshop, run, train
-from polyshare.translation import certificate
-from polyshare.translation.pipeline import Translated, TranslationFailed
+from polyshare.runner.translation import certificate
+from polyshare.runner.translation.pipeline import Translated, TranslationFailed
 
 AGAIN = TRANSLATION / "again.py"
 MODELS = declared.models()

@@ -13,13 +13,13 @@ import pytest
 
 from harness.predictions.doors import Doors, Refusal
 from harness.translation.workshop import Workshop
-from polyshare.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.model_folder import read_certificate
+from polyshare.runner.translation import model_search
+from polyshare.runner.translation.answers import MissingStep, OtherAnswers
+from polyshare.runner.translation.options import ConversionOptions
+from polyshare.runner.translation.runs import TranslationFailed
 from polyshare.toolkit.inference import Predictor, Refused
 from polyshare.toolkit.inference.evaluation.failure import Failure
-from polyshare.translation import model_search
-from polyshare.translation.answers import MissingStep, OtherAnswers
-from polyshare.translation.options import ConversionOptions
-from polyshare.translation.runs import TranslationFailed
 from tests.translation.programs import call_arguments, final_answers, series
 from tests.translation.programs import generated as ways
 from tests.translation.programs.generated import cases

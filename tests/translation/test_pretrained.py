@@ -11,12 +11,12 @@ from harness.paths import CACHE
 from harness.translation import pretrained, workshop
 from harness.translation.measurement import measuring
 from harness.translation.workshop import Workshop
-from polyshare.hardware.providers import Target, named
-from polyshare.hardware.run import InputPath, limits_for, run
-from polyshare.sandbox.limits import Limits
-from polyshare.translation import certificate
-from polyshare.translation.options import ConversionOptions
-from polyshare.translation.pipeline import TranslationFailed
+from polyshare.runner.hardware.providers import Target, named
+from polyshare.runner.hardware.run import InputPath, limits_for, run
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.translation import certificate
+from polyshare.runner.translation.options import ConversionOptions
+from polyshare.runner.translation.pipeline import TranslationFailed
 from tests.translation.tables import device
 
 pytestmark = pytest.mark.slow

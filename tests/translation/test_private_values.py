@@ -13,14 +13,14 @@ from harness.access.planted import Planted
 from harness.paths import CACHE
 from harness.samples.folders import write
 from harness.seed import SEED
-from polyshare.domain.job_request import CONTRACT_REVISION
-from polyshare.jobs import contract
-from polyshare.jobs.row_search.__main__ import search
-from polyshare.sandbox import environment, sources
-from polyshare.sandbox.choose import choose
-from polyshare.sandbox.limits import Limits
+from polyshare.core.domain.job_request import CONTRACT_REVISION
+from polyshare.runner.jobs import contract
+from polyshare.runner.jobs.row_search.__main__ import search
+from polyshare.runner.sandbox import environment, sources
+from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.translation.pipeline import TranslationFailed
 from polyshare.toolkit.data.report import MESSAGES
-from polyshare.translation.pipeline import TranslationFailed
 from tests.translation.programs.trainings import Trained
 from tests.translation.tables.spellings import RIGHT_USES, SPELLINGS, WITH_ROWS, spelled
 

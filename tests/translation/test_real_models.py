@@ -15,8 +15,8 @@ from harness.paths import TRANSLATION
 from harness.translation import declared
 from harness.translation.measurement import measuring
 from harness.translation.workshop import Workshop, run, train
-from polyshare.translation import certificate
-from polyshare.translation.pipeline import TranslationFailed
+from polyshare.runner.translation import certificate
+from polyshare.runner.translation.pipeline import TranslationFailed
 
 pytestmark = pytest.mark.exhaustive
 MODELS = declared.models(declared.REAL)

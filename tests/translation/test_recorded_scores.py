@@ -5,8 +5,8 @@ import pandas as pd
 import pytest
 
 from harness.samples.measurements import csv, drift, meter, notes, ordinary, patients, two_sites
-from polyshare.jobs.steps import perform
-from polyshare.sandbox import environment
+from polyshare.runner.jobs.steps import perform
+from polyshare.runner.sandbox import environment
 
 FOREST = {"estimator": "random_forest", "n_estimators": 10}
 TRAINERS = [

@@ -11,14 +11,14 @@ from harness.translation import workshop
 from harness.translation.workshop import Workshop
 from harness.worlds import served_model
 from polyshare.errors import Mismatch
-from polyshare.hardware.conform import conform
-from polyshare.hardware.providers import Target, named
-from polyshare.hardware.run import InputPath, limits_for, run
-from polyshare.sandbox.limits import Limits
+from polyshare.runner.hardware.conform import conform
+from polyshare.runner.hardware.providers import Target, named
+from polyshare.runner.hardware.run import InputPath, limits_for, run
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.translation import certificate
+from polyshare.runner.translation.options import ConversionOptions
+from polyshare.runner.translation.pipeline import TranslationFailed
 from polyshare.toolkit.inference import Predictor
-from polyshare.translation import certificate
-from polyshare.translation.options import ConversionOptions
-from polyshare.translation.pipeline import TranslationFailed
 
 pytestmark = pytest.mark.slow
 CPU = Target(named("cpu"))

@@ -8,12 +8,12 @@ import pytest
 
 from harness.paths import CACHE, ROOT
 from harness.samples.staff import LOWEST_SALARY, staff
-from polyshare.domain.job_request import CONTRACT_REVISION
-from polyshare.domain.row_values import FIELD, from_field
-from polyshare.domain.saved import was_searched_for_row_values
-from polyshare.jobs.row_search import find_row_values
-from polyshare.jobs.steps import Place, perform
-from polyshare.sandbox import environment
+from polyshare.core.domain.job_request import CONTRACT_REVISION
+from polyshare.core.domain.row_values import FIELD, from_field
+from polyshare.core.domain.saved import was_searched_for_row_values
+from polyshare.runner.jobs.row_search import find_row_values
+from polyshare.runner.jobs.steps import Place, perform
+from polyshare.runner.sandbox import environment
 
 pytestmark = pytest.mark.slow
 

@@ -9,10 +9,10 @@ import pytest
 
 from harness.paths import TRANSLATION
 from harness.translation.workshop import Workshop, run, train
-from polyshare.sandbox.run import PROGRAMS
-from polyshare.translation import certificate
-from polyshare.translation.options import ConversionOptions
-from polyshare.translation.pipeline import Translated, TranslationFailed
+from polyshare.runner.sandbox.run import PROGRAMS
+from polyshare.runner.translation import certificate
+from polyshare.runner.translation.options import ConversionOptions
+from polyshare.runner.translation.pipeline import Translated, TranslationFailed
 
 pytestmark = pytest.mark.slow
 

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from harness.seed import SEED
-from polyshare.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.model_folder import read_certificate
 from polyshare.toolkit.inference import Refused
 
 pytestmark = pytest.mark.slow

@@ -7,7 +7,7 @@ import json
 import numpy as np
 import pytest
 
-from polyshare.translation import certificate
+from polyshare.runner.translation import certificate
 from tests.translation.tables.cases import Case
 from tests.translation.tables.generator import TARGET, Table, as_csv
 from tests.translation.tables.journey import Outcome, travel

@@ -10,7 +10,7 @@ import pytest
 
 from harness.translation import own_answers, workshop
 from polyshare.errors import Invalid
-from polyshare.translation.pipeline import TranslationFailed
+from polyshare.runner.translation.pipeline import TranslationFailed
 
 PROGRAMS = [
     "bundle",

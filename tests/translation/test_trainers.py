@@ -14,9 +14,9 @@ from harness.samples.parcels import write
 from harness.servers.job_platform import Platform
 from harness.translation.evaluations import evaluated
 from harness.translation.workshop import Workshop
-from polyshare.jobs.steps import Place, perform
-from polyshare.sandbox import environment
-from polyshare.translation import certificate
+from polyshare.runner.jobs.steps import Place, perform
+from polyshare.runner.sandbox import environment
+from polyshare.runner.translation import certificate
 
 pytestmark = pytest.mark.exhaustive
 

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.bootstrap import build
 from polyshare.errors import Misconfigured
-from polyshare.ports import Bucket
-from polyshare.settings import Settings
+from polyshare.registry.bootstrap import build
+from polyshare.registry.ports import Bucket
+from polyshare.registry.settings import Settings
 
 
 def test_jobs_get_urls_of_the_store_as_they_reach_it(tmp_path: Path) -> None:

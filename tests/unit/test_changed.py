@@ -8,7 +8,7 @@ from tools.suites.changed import SUBJECTS, code_of, covering, files_of
 
 
 def test_a_file_or_folder_gets_the_tests_and_suites_of_its_subjects():
-    assert covering(["shared/polyshare/upgrade"]) == (["tests/releases/test_format_1.py"], [])
+    assert covering(["shared/polyshare/registry/format_1"]) == (["tests/releases/test_format_1.py"], [])
     tests, suites = covering(["shared/polyshare/client/auth/browser.py"])
     assert "tests/e2e/test_old_pickles.py" in tests
     assert suites == ["keycloak", "arm64", "windows"]

@@ -15,11 +15,11 @@ import sqlalchemy as sa
 from harness.paths import ROOT
 from harness.servers.http_server import QuietHandler, listening
 from harness.worlds.http_world import EVENT_TOKEN, HttpWorld, Reply
-from polyshare import events
-from polyshare.catalogue import outbox, tables
+from polyshare.core import events
+from polyshare.core.events import BrokerBus, Event
+from polyshare.core.transport.addresses import function_url
 from polyshare.errors import Invalid, Unavailable
-from polyshare.events import BrokerBus, Event
-from polyshare.transport.addresses import function_url
+from polyshare.registry.catalogue import outbox, tables
 
 EVENT = Event(events.JOB_READY, "0199f3a1-5c3e-7b02-9c55-0d8f6f2f1a11", subject="a", data={"b": 1.5, "a": ["é"]})
 

@@ -28,7 +28,7 @@ def test_troubleshooting_quotes_messages_that_exist():
 
 
 def test_nothing_advises_to_install_polyshare_by_its_name():
-    """On PyPI, the name is not ours. Messages use advice/installing.py, and pages link to install.md."""
+    """On PyPI, the name is not ours. Messages use core/advice/installing.py, and pages link to install.md."""
     pattern = rb"polyshare\[[a-z{]|(pipx?|uv tool) install ['\"]?polyshare|uv add ['\"]?polyshare"
     files = [
         *source_files(ROOT, "shared", "functions", "docs", "examples", "infra"),
@@ -36,4 +36,4 @@ def test_nothing_advises_to_install_polyshare_by_its_name():
         *ROOT.glob("*/*.md"),
     ]
     found = {path for path in files if re.search(pattern, path.read_bytes())}
-    assert found == {DOCS / "install.md", ROOT / "shared/polyshare/advice/installing.py"}
+    assert found == {DOCS / "install.md", ROOT / "shared/polyshare/core/advice/installing.py"}

@@ -10,9 +10,9 @@ import pytest
 from harness.paths import ROOT
 from harness.worlds.http_world import HttpWorld
 from polyshare import Client, verify
-from polyshare.api import WebhookData
-from polyshare.settings import Settings
-from polyshare.telemetry import logs
+from polyshare.core.api import WebhookData
+from polyshare.core.telemetry import logs
+from polyshare.registry.settings import Settings
 from tools import references
 from tools.definitions import Definition
 

@@ -1,7 +1,7 @@
 import pytest
 
 from polyshare.errors import Misconfigured
-from polyshare.settings import Settings
+from polyshare.registry.settings import Settings
 
 REQUIRED = {
     f"POLYSHARE_{name}": "x" for name in ("DATABASE", "FUNCTIONS_URL", "EVENT_TOKEN_FILE", "JWT_ISSUER", "JWKS_FILE")

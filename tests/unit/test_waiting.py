@@ -5,7 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from polyshare import waiting
+from polyshare.core import waiting
 
 
 @pytest.fixture

@@ -16,9 +16,9 @@ from collections.abc import Sequence
 
 import click
 
-from polyshare.advice import shell
 from polyshare.cli import table
 from polyshare.cli.output import configure_streams, echo, echo_json, style
+from polyshare.core.advice import shell
 from polyshare.errors import Misconfigured, PolyshareError, Unavailable, Undecided, printable
 
 FAILED = 1
@@ -122,7 +122,7 @@ def _fail_unexpectedly(as_json: bool, error: Exception) -> int:
 
 
 def _missing_extra(arguments: Sequence[str], error: ModuleNotFoundError) -> str:
-    from polyshare.advice.installing import install_extra
+    from polyshare.core.advice.installing import install_extra
 
     command = next((word for word in arguments if not word.startswith("-")), "")
     if error.name in _EXTRA_OF_PACKAGE:

@@ -14,8 +14,8 @@ import click
 from polyshare.cli.output import Output, echo, heading, style, table
 
 if TYPE_CHECKING:
-    from polyshare.api import AssetDocument, Attestation, Repeated
     from polyshare.client import Client
+    from polyshare.core.api import AssetDocument, Attestation, Repeated
 
 COLOURS = {"MATCH": "green", "SAME-MODEL": "green", "MISMATCH": "red", "DIFFERENT-ENVIRONMENT": "yellow"}
 
@@ -65,7 +65,7 @@ def print_attestation(made: Attestation | None) -> None:
 
 def print_attestations(document: AssetDocument) -> None:
     """The tally by class of machine."""
-    from polyshare.verify.attestations import outcome_of
+    from polyshare.verify.checks.attestations import outcome_of
 
     heading("repeated by organisations")
     classes: dict[str, list[Attestation]] = {}

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from polyshare.api import AssetDocument, Lineage, Listed, Relative, Status
 from polyshare.cli.output import echo, fields, heading, label, style, when
-from polyshare.domain.assets import COMPLETE, shown_state
-from polyshare.domain.inheritance import stated
-from polyshare.domain.metadata import Metadata, Scalar
-from polyshare.domain.reader_messages import explained
+from polyshare.core.api import AssetDocument, Lineage, Listed, Relative, Status
+from polyshare.core.domain.assets import COMPLETE, shown_state
+from polyshare.core.domain.inheritance import stated
+from polyshare.core.domain.metadata import Metadata, Scalar
+from polyshare.core.domain.reader_messages import explained
 from polyshare.toolkit.reports import MESSAGES, Line, StoredReport
 from polyshare.verify.document import data_report
 

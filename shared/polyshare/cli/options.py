@@ -7,9 +7,9 @@ from typing import Any
 
 import click
 
-from polyshare.domain.metadata import Scalar
-from polyshare.domain.row_values import Reveal
-from polyshare.domain.values import read_metadata, read_pairs
+from polyshare.core.domain.metadata import Scalar
+from polyshare.core.domain.row_values import Reveal
+from polyshare.core.domain.values import read_metadata, read_pairs
 from polyshare.errors import Invalid
 
 

@@ -19,9 +19,9 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from polyshare.advice import shell
-from polyshare.domain.assets import Reference, reference_of
-from polyshare.domain.scores import show_score
+from polyshare.core.advice import shell
+from polyshare.core.domain.assets import Reference, reference_of
+from polyshare.core.domain.scores import show_score
 from polyshare.errors import NotFound, printable
 
 if TYPE_CHECKING:

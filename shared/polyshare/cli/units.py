@@ -8,9 +8,9 @@ from datetime import datetime
 
 import click
 
-from polyshare.domain.limits import MIN_BYTES
-from polyshare.domain.limits import read_seconds as read_seconds
-from polyshare.domain.sizes import read_bytes
+from polyshare.core.domain.limits import MIN_BYTES
+from polyshare.core.domain.limits import read_seconds as read_seconds
+from polyshare.core.domain.sizes import read_bytes
 
 
 def duration(limit: str | None) -> int | None:

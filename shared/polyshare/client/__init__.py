@@ -9,6 +9,6 @@ for status in client.follow(model.id): print(status.state)
 client.fetch(model.id, "model")
 """
 
-from polyshare.client.client import Client as Client
 from polyshare.client.profile import Profile as Profile
-from polyshare.disk.progress import Progress as Progress
+from polyshare.client.sdk.client import Client as Client
+from polyshare.core.disk.progress import Progress as Progress

@@ -11,12 +11,12 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from polyshare.client.plain_values import parameter_texts
+from polyshare.client.calls.plain_values import parameter_texts
 from polyshare.errors import Invalid
+from polyshare.runner.translation import certificate
 from polyshare.toolkit.inference import Predictor, Refused, session
 from polyshare.toolkit.reports import respelled
 from polyshare.toolkit.rules import Rules
-from polyshare.translation import certificate
 
 
 class OnnxModel:

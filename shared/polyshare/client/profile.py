@@ -14,13 +14,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import urlsplit
 
-from polyshare.advice import shell
-from polyshare.disk.private_files import is_shared, write_private
+from polyshare.core.advice import shell
+from polyshare.core.disk.private_files import is_shared, write_private
+from polyshare.core.transport.tls import LOCAL
 from polyshare.errors import Misconfigured
-from polyshare.transport.tls import LOCAL
 
 if TYPE_CHECKING:
-    from polyshare.domain.trust_root import TrustRoot
+    from polyshare.core.domain.trust_root import TrustRoot
 
 
 ALLOW_HTTP = "POLYSHARE_ALLOW_HTTP"
@@ -102,8 +102,8 @@ class Profile:
     def trust_root(self) -> TrustRoot | None:
         """The pinned ledger, and who vouches for its blocks, or None. Raises Misconfigured if they are malformed."""
         # Late, because most commands start faster without the ledger's code.
-        from polyshare.ledger.record import pinned_trust_root
-        from polyshare.verify.accepted_logs import with_accepted_log
+        from polyshare.verify.checks.accepted_logs import with_accepted_log
+        from polyshare.verify.ledger.record import pinned_trust_root
 
         pinned = pinned_trust_root(self.ledger)
         return with_accepted_log(pinned) if pinned else None

@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterable
 from typing import Any
 
-from polyshare.domain.assets import Reference
+from polyshare.core.domain.assets import Reference
 
 _HEADLINES = ("accuracy", "f1", "r2", "rmse", "auc", "roc_auc", "mae", "balanced_accuracy", "loss")
 

@@ -8,20 +8,18 @@ from functools import partial
 from starlette.requests import Request
 from starlette.responses import Response
 
+from polyshare.core.http.problems import retry_headers
+from polyshare.core.http.request import json_or_form_body
+from polyshare.core.http.threads import in_thread
 from polyshare.errors import PolyshareError
 from polyshare.page import rendering
 from polyshare.page.answers import Page, Redirect, ShownFile
 from polyshare.page.sign_in import sessions
 from polyshare.page.visitors import COOKIE, cookie
-from polyshare.web.function import ApiFunction
-from polyshare.web.function.core import ports_of
-from polyshare.web.problems import retry_headers
-from polyshare.web.query import Query, read_query
-from polyshare.web.request import (
-    json_or_form_body,
-)
-from polyshare.web.route import Answer, Route
-from polyshare.web.threads import in_thread
+from polyshare.registry.web.function import ApiFunction
+from polyshare.registry.web.function.core import ports_of
+from polyshare.registry.web.query import Query, read_query
+from polyshare.registry.web.route import Answer, Route
 
 
 class PageFunction(ApiFunction):

@@ -10,17 +10,17 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from starlette.requests import Request
 from starlette.responses import Response
 
-from polyshare.domain.assets import ANONYMOUS, reference_of, shown_state
-from polyshare.domain.limits import show_seconds
-from polyshare.domain.scores import show_ranks, show_score
-from polyshare.domain.sizes import show_bytes
+from polyshare.core.domain.assets import ANONYMOUS, reference_of, shown_state
+from polyshare.core.domain.limits import show_seconds
+from polyshare.core.domain.scores import show_ranks, show_score
+from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import PolyshareError, Unauthenticated
 from polyshare.page import formats
 from polyshare.page.answers import Page, Redirect, ShownFile
 from polyshare.page.views.recalls import recall_of
 from polyshare.page.visitors import COOKIE, SIGN_IN_COOKIE, publishes, wants_json
+from polyshare.registry.web.function.core import ports_of
 from polyshare.toolkit.reports import Line
-from polyshare.web.function.core import ports_of
 
 _SIGN_IN_SECONDS = 600
 

@@ -11,8 +11,8 @@ import threading
 from functools import cache
 from pathlib import Path
 
+from polyshare.core.transport.npm import Package
 from polyshare.errors import Unavailable
-from polyshare.transport.npm import Package
 
 PACKAGE = Package(
     "onnxruntime-web",

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from starlette.requests import cookie_parser
 
-from polyshare.domain.assets import Caller, Role
+from polyshare.core.domain.assets import Caller, Role
 from polyshare.errors import Forbidden
 
 COOKIE = "polyshare"  # has the key of a session

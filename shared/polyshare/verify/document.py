@@ -11,19 +11,19 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from polyshare.api import AssetDocument, ContentDocument, FileDocument, FileProof, Relative
-from polyshare.domain.assets import reference_of
-from polyshare.domain.delivery import ORIGIN_TRUST
-from polyshare.domain.hashing import Digest
-from polyshare.domain.job_request import TRAINING_SCHEMA, JobRequest, read_request
-from polyshare.domain.like import limit_fields, portable_parameters
-from polyshare.domain.listing import Contents, FileList, ListedFile
-from polyshare.domain.manifest import LIST, Entry, Manifest
-from polyshare.domain.metadata import DATA_REPORT, Metadata
-from polyshare.domain.migrated import FORMER_ADDRESS
-from polyshare.domain.saved import RESUMED
-from polyshare.domain.scores import CLASS
-from polyshare.domain.signature import (
+from polyshare.core.api import AssetDocument, ContentDocument, FileDocument, FileProof, Relative
+from polyshare.core.domain.assets import reference_of
+from polyshare.core.domain.delivery import ORIGIN_TRUST
+from polyshare.core.domain.hashing import Digest
+from polyshare.core.domain.job_request import TRAINING_SCHEMA, JobRequest, read_request
+from polyshare.core.domain.like import limit_fields, portable_parameters
+from polyshare.core.domain.listing import Contents, FileList, ListedFile
+from polyshare.core.domain.manifest import LIST, Entry, Manifest
+from polyshare.core.domain.metadata import DATA_REPORT, Metadata
+from polyshare.core.domain.migrated import FORMER_ADDRESS
+from polyshare.core.domain.saved import RESUMED
+from polyshare.core.domain.scores import CLASS
+from polyshare.core.domain.signature import (
     ARGUMENTS_FIELD,
     FIELD,
     SEED_FIELD,
@@ -32,7 +32,7 @@ from polyshare.domain.signature import (
     statement,
     training_root,
 )
-from polyshare.domain.tree import Tree, check
+from polyshare.core.domain.tree import Tree, check
 from polyshare.errors import Invalid, Mismatch
 from polyshare.toolkit.reports import StoredReport
 

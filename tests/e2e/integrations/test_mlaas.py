@@ -15,7 +15,7 @@ import requests
 
 from harness.machines.machine import Machine
 from harness.machines.packages import python
-from polyshare.domain.hashing import SMALLEST_PART
+from polyshare.core.domain.hashing import SMALLEST_PART
 
 pytestmark = pytest.mark.slow
 SECONDS = 60

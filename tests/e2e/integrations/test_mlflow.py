@@ -15,8 +15,8 @@ from harness.machines.machine import Machine
 from harness.paths import HARNESS
 from harness.translation.workshop import run as run_program
 from polyshare import Client
-from polyshare.domain.assets import Visibility
-from polyshare.domain.recall import FETCH_ANYWAY
+from polyshare.core.domain.assets import Visibility
+from polyshare.core.domain.recall import FETCH_ANYWAY
 from polyshare.errors import Mismatch
 
 pytestmark = pytest.mark.slow
@@ -137,7 +137,7 @@ def test_trained_models_are_loaded_as_their_translation(stack: Machine, tmp_path
 
     import mlflow  # noqa: F401 - it loads the plugin
 
-    from polyshare.integrations.mlflow.plugins.artifacts import _Loadable
+    from polyshare.client.integrations.mlflow.plugins.artifacts import _Loadable
 
     other = stack.json("status", "local/words")["translation"]
     with lying_registry(stack.client().profile) as liar, Client(liar.profile) as client:

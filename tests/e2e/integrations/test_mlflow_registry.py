@@ -14,9 +14,9 @@ import pytest
 from harness.machines.machine import Machine
 from polyshare import Client
 from polyshare.client import Profile
-from polyshare.disk.progress import Silent
-from polyshare.domain.assets import Visibility
-from polyshare.domain.recall import FETCH_ANYWAY
+from polyshare.core.disk.progress import Silent
+from polyshare.core.domain.assets import Visibility
+from polyshare.core.domain.recall import FETCH_ANYWAY
 from polyshare.errors import Conflict, Invalid
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore")]
@@ -50,7 +50,7 @@ class Tools(Silent):
             registry.create_model_version(name, self.files(text), **more)
 
     def imported(self, source: str = "", name: str | None = None) -> list[str]:
-        from polyshare.integrations.mlflow.importing import import_versions
+        from polyshare.client.integrations.mlflow.importing import import_versions
 
         self.notes.clear()
         found = import_versions(self.client, f"mlflow://{source}", name, progress=self)
@@ -241,7 +241,7 @@ def test_searches_filter_order_and_page(tools: Tools) -> None:
 
 
 def test_a_prefix_is_an_organisation_only_if_there_is_one(tools: Tools, stack: Machine, tmp_path: Path) -> None:
-    from polyshare.integrations.mlflow.plugins.names import locate
+    from polyshare.client.integrations.mlflow.plugins.names import locate
 
     partner = Machine(tmp_path)
     partner.polyshare("join", typed=stack.json("invite", "dotty", "--organisation", "dotted")["link"])

@@ -26,7 +26,7 @@ from harness.samples.echo_model import weighted_model
 from harness.samples.measurements import csv, meter, notes
 from harness.samples.parcels import from_german_excel, parcels, text
 from harness.seed import SEED
-from polyshare.disk.hashing import hash_file
+from polyshare.core.disk.hashing import hash_file
 
 OWN = re.compile(r"(blob:)?http://(127\.0\.0\.1|[0-9a-f]+\.localhost):")
 expect.set_options(timeout=30_000)  # on a busy machine, a page takes a while

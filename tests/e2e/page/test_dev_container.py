@@ -14,8 +14,8 @@ from playwright.sync_api import Browser, Page
 
 from harness.machines.machine import Machine
 from harness.paths import ROOT
-from polyshare.stack.layout import Layout
-from polyshare.stack.listening import functions_port, unused_port
+from polyshare.stack.folder.layout import Layout
+from polyshare.stack.supervision.listening import functions_port, unused_port
 
 LARGE_BYTES = 17 * 1024 * 1024  # the browser sends this to the store, in two parts
 

@@ -11,11 +11,11 @@ from harness.cluster.cells import for_cells
 from harness.cluster.environments import push
 from harness.cluster.world import get, kubectl, wait
 from harness.paths import ROOT
-from polyshare.domain.assets import Action
-from polyshare.domain.job import Job
-from polyshare.jobs.argo.kubernetes import KubernetesApi
-from polyshare.jobs.argo.runner import ArgoRunner
-from polyshare.sandbox.definitions import translator_of
+from polyshare.core.domain.assets import Action
+from polyshare.core.domain.job import Job
+from polyshare.core.transport.kubernetes import KubernetesApi
+from polyshare.runner.jobs.argo.runner import ArgoRunner
+from polyshare.runner.sandbox.definitions import translator_of
 
 pytestmark = pytest.mark.timeout(1200)
 

@@ -15,7 +15,7 @@ import pytest
 
 from harness.cluster.world import get, kubectl, wait
 from harness.machines.machine import Machine, polyshare_command
-from polyshare.jobs.argo.kubernetes import KubernetesApi
+from polyshare.core.transport.kubernetes import KubernetesApi
 from polyshare.stack.doctor import api_server
 from polyshare.stack.doctor.preflight import network
 from polyshare.stack.doctor.preflight.probes import Probes

@@ -170,7 +170,7 @@ def test_a_job_leaves_no_token_behind(cluster: Cluster, cluster_stack: ClusterSt
 
 def test_files_in_the_inbox_become_a_dataset(cluster_stack: ClusterStack) -> None:
     from harness.machines.machine import s3
-    from polyshare.api import InboxCredentials
+    from polyshare.core.api import InboxCredentials
 
     key = InboxCredentials(**cluster_stack.json("inbox", "credentials"))
     client = s3(key)

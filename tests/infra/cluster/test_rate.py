@@ -14,9 +14,9 @@ import yaml
 
 from harness.cluster.submissions import submit
 from harness.cluster.world import Cluster, get, kubectl
-from polyshare.domain.job import RunState
-from polyshare.jobs.argo.kubernetes import KubernetesApi
-from polyshare.jobs.argo.runner import ArgoRunner
+from polyshare.core.domain.job import RunState
+from polyshare.core.transport.kubernetes import KubernetesApi
+from polyshare.runner.jobs.argo.runner import ArgoRunner
 
 COUNT = 300
 WAITING = {

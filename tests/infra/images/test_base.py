@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 from harness.paths import ROOT
-from polyshare.sandbox.isolation import container
+from polyshare.runner.sandbox.isolation import container
 
 IMAGE = "localhost/polyshare-base:built"
 IMPORT_ALL = """

@@ -13,11 +13,11 @@ import pytest
 
 from harness import contract
 from harness.paths import ROOT
-from polyshare.jobs import steps
-from polyshare.jobs.argo.images import EnvironmentImage
-from polyshare.sandbox import definitions, environment
-from polyshare.sandbox.isolation import container
-from polyshare.sandbox.run import Prepared
+from polyshare.runner.jobs import steps
+from polyshare.runner.jobs.argo.images import EnvironmentImage
+from polyshare.runner.sandbox import definitions, environment
+from polyshare.runner.sandbox.isolation import container
+from polyshare.runner.sandbox.run import Prepared
 
 TRAINERS = [name for name in environment.names() if not name.startswith(("gate", "translator"))]
 GATES = [name for name in environment.names() if name.startswith("gate")]

@@ -5,10 +5,10 @@ import time
 from contextlib import ExitStack
 
 from harness.cluster.world import get, kubectl, wait
-from polyshare.domain.assets import Action
-from polyshare.domain.job import Job, RunState
-from polyshare.jobs.argo.kubernetes import KubernetesApi
-from polyshare.jobs.argo.runner import ArgoRunner
+from polyshare.core.domain.assets import Action
+from polyshare.core.domain.job import Job, RunState
+from polyshare.core.transport.kubernetes import KubernetesApi
+from polyshare.runner.jobs.argo.runner import ArgoRunner
 from polyshare.stack.doctor.cluster_queues import check_argo
 from tests.infra.platform.deployment import JOBS
 

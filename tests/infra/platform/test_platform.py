@@ -22,7 +22,7 @@ import pytest
 from harness.cluster.world import get, gpus, kubectl, wait
 from harness.machines.machine import s3
 from harness.paths import ROOT
-from polyshare.api import InboxCredentials
+from polyshare.core.api import InboxCredentials
 from polyshare.errors import Unavailable
 from tests.infra.platform.deployment import HOST, JOBS, NAMESPACE, NODES, RECEIVER, Deployment, kill, pods
 from tests.infra.platform.figures import Figures

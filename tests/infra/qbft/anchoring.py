@@ -6,16 +6,16 @@ import time
 from dataclasses import dataclass
 
 from harness.worlds.ledger_world import Assets, ports_for, states
-from polyshare.catalogue.database import Catalogue
-from polyshare.domain.assets import Kind
-from polyshare.domain.trust_root import TrustRoot
+from polyshare.core.domain.assets import Kind
+from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Unavailable
-from polyshare.ledger.chain.keys import Key
-from polyshare.ledger.chain.read import asset_state, read_registry
-from polyshare.ledger.chain.writer import ChainLedger
-from polyshare.ledger.rpc import Nodes, Rpc
-from polyshare.operations.registration.anchor import anchor
-from polyshare.ports import Register, SystemClock
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.ledger.keys import Key
+from polyshare.registry.ledger.writer import ChainLedger
+from polyshare.registry.operations.registration.anchor import anchor
+from polyshare.registry.ports import Register, SystemClock
+from polyshare.verify.ledger.read import asset_state, read_registry
+from polyshare.verify.ledger.rpc import Nodes, Rpc
 from tests.infra.qbft.network import Network
 
 

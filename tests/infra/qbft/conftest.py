@@ -7,10 +7,10 @@ from pathlib import Path
 import pytest
 
 from harness.worlds.ledger_world import Assets
-from polyshare.catalogue.database import Catalogue
-from polyshare.ledger.chain.deploy import deploy
-from polyshare.ledger.chain.keys import make_key
-from polyshare.ledger.rpc import Nodes
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.ledger.deploy import deploy
+from polyshare.registry.ledger.keys import make_key
+from polyshare.verify.ledger.rpc import Nodes
 from tests.infra.qbft.anchoring import Anchoring
 from tests.infra.qbft.network import PROGRAM, Network, network
 

@@ -22,8 +22,8 @@ from pathlib import Path
 
 from harness.paths import ROOT
 from polyshare.errors import PolyshareError
-from polyshare.ledger.chain.keys import Key
-from polyshare.ledger.rpc import Rpc
+from polyshare.registry.ledger.keys import Key
+from polyshare.verify.ledger.rpc import Rpc
 
 PROGRAM = ROOT / ".make" / "geth-quorum"
 NODES = "POLYSHARE_TEST_QBFT"  # URLs, comma separated

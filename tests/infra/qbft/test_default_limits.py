@@ -2,7 +2,7 @@
 
 import pytest
 
-from polyshare.operations.registration import anchor
+from polyshare.registry.operations.registration import anchor
 from tests.infra.qbft.network import network
 
 

@@ -9,13 +9,13 @@ from pathlib import Path
 import pytest
 import sqlalchemy as sa
 
-from polyshare.catalogue.tables import transactions
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.ledger.chain.contract import call_data, wait_for_receipt
-from polyshare.ledger.chain.keys import make_key
-from polyshare.ledger.chain.signing import sign_transaction
-from polyshare.ledger.chain.writer import ChainLedger
-from polyshare.ledger.rpc import NodeRefused, Rpc, hexadecimal
+from polyshare.registry.catalogue.tables import transactions
+from polyshare.registry.ledger.contract import call_data, wait_for_receipt
+from polyshare.registry.ledger.keys import make_key
+from polyshare.registry.ledger.signing import sign_transaction
+from polyshare.registry.ledger.writer import ChainLedger
+from polyshare.verify.ledger.rpc import NodeRefused, Rpc, hexadecimal
 from tests.infra.qbft.anchoring import Anchoring
 from tests.infra.qbft.network import Validator
 

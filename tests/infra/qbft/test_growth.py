@@ -6,8 +6,8 @@ import re
 from dataclasses import dataclass
 
 from harness.paths import ROOT
+from polyshare.core.waiting import polls, wait_until
 from polyshare.stack.doctor.cluster_volumes import LEDGER_BYTES_PER_DAY
-from polyshare.waiting import polls, wait_until
 from tests.infra.qbft.anchoring import Anchoring
 from tests.infra.qbft.network import Network, Validator
 

@@ -15,14 +15,14 @@ import pytest
 
 from harness.proofs.vectors import with_history, write_vector
 from harness.worlds.proven_world import ProvenWorld
-from polyshare.api import AssetDocument
-from polyshare.domain.trust_root import TrustRoot, Validators
+from polyshare.core.api import AssetDocument
+from polyshare.core.domain.trust_root import TrustRoot, Validators
 from polyshare.errors import Undecided
-from polyshare.ledger.chain.deploy import deploy
-from polyshare.ledger.chain.keys import make_key
-from polyshare.ledger.chain.writer import ChainLedger
-from polyshare.ledger.rpc import Rpc
-from polyshare.verify.proof import check_block
+from polyshare.registry.ledger.deploy import deploy
+from polyshare.registry.ledger.keys import make_key
+from polyshare.registry.ledger.writer import ChainLedger
+from polyshare.verify.checks.proof import check_block
+from polyshare.verify.ledger.rpc import Rpc
 from tests.infra.qbft.network import Network, Validator
 from tests.infra.qbft.votes import propose, wait_until
 

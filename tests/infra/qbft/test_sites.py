@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from harness.documentation.sites import follow_tutorial
 from harness.machines.machine import Machine, wait_until
-from polyshare.ledger.record import trust_root_document
+from polyshare.verify.ledger.record import trust_root_document
 
 
 def use_validators(lab, anchoring, writer_key):

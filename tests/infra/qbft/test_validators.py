@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shutil
 
-from polyshare.ledger.rpc import Rpc
+from polyshare.verify.ledger.rpc import Rpc
 from tests.infra.qbft.network import Network
 from tests.infra.qbft.votes import propose, validators, wait_until
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from polyshare.ledger.rpc import Rpc
+from polyshare.verify.ledger.rpc import Rpc
 from tests.infra.qbft.network import Network, Validator
 
 

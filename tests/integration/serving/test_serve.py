@@ -24,12 +24,12 @@ from harness.servers.http_server import QuietHandler, listening
 from harness.servers.postgres_server import MakeDatabase
 from harness.servers.served import TOKEN, FunctionHost, Served
 from harness.worlds.ledger_world import Assets, chain, states
-from polyshare.catalogue import migrate, tables
-from polyshare.catalogue.database import Catalogue
-from polyshare.domain.hashing import digest_bytes
-from polyshare.events import ASSET_REGISTERED
-from polyshare.ledger.record import trust_root_document
+from polyshare.core.domain.hashing import digest_bytes
+from polyshare.core.events import ASSET_REGISTERED
+from polyshare.registry.catalogue import migrate, tables
+from polyshare.registry.catalogue.database import Catalogue
 from polyshare.stack.seaweedfs import weed
+from polyshare.verify.ledger.record import trust_root_document
 
 BYTES = b"1,2\n3,4\n"
 
@@ -235,7 +235,7 @@ def test_server_waits_for_database_migration(host: FunctionHost, empty_database:
 def test_invalid_settings_are_reported(environ: dict[str, str], named: str) -> None:
     given = {**os.environ, "FUNCTION_TARGET": "catalogue", **environ}
     done = subprocess.run(
-        [sys.executable, "-m", "polyshare.web.serve"],
+        [sys.executable, "-m", "polyshare.registry.web.serve"],
         env=given,
         capture_output=True,
         text=True,

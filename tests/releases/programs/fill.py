@@ -4,8 +4,9 @@ import random
 import sys
 from pathlib import Path
 
-from polyshare import Client
 from polyshare.domain.assets import Visibility
+
+from polyshare import Client
 
 
 def folder(name: str, files: int = 1, size: int = 100) -> Path:

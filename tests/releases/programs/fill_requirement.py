@@ -4,11 +4,10 @@ import pickle
 import sys
 from pathlib import Path
 
-from tests.support.scored_models import add_model, add_rows, evaluate
-from tests.support.world import ADMIN, ALICE, World
-
 from polyshare.operations.reading.status import status
 from polyshare.ports import Bucket
+from tests.support.scored_models import add_model, add_rows, evaluate
+from tests.support.world import ADMIN, ALICE, World
 
 world = World(settings={"database": sys.argv[1]})
 model, dataset = add_model(world), add_rows(world)

@@ -5,9 +5,8 @@ import sys
 from pathlib import Path
 
 from polyshare.operations.status import status
-from tests.support.world import ALICE, World
-
 from polyshare.ports import Bucket
+from tests.support.world import ALICE, World
 
 world, ids = World(settings={"database": sys.argv[1]}), {}
 for case in ("same", "narrowed", "widened", "shared", "published", "revoked", "erased"):

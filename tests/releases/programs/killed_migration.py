@@ -11,8 +11,8 @@ from typing import Any
 import alembic.command  # noqa: F401 - once, not in each child
 import psycopg  # noqa: F401
 
-from polyshare.stack.layout import Layout
-from polyshare.stack.migration import migrate
+from polyshare.stack.folder.layout import Layout
+from polyshare.stack.folder.migration import migrate
 
 TRACED = ("migrate", "leave_earlier_format", "_save", "_copy_own_database", "write_private", "upgrade", "_upgrade")
 lines = itertools.count(1)

@@ -12,10 +12,10 @@ from pathlib import Path
 from harness.machines.machine import Machine
 from harness.worlds.ledger_world import read_contract_of
 from polyshare import Client
-from polyshare.api import Listed
+from polyshare.core.api import Listed
 from polyshare.errors import Unavailable
-from polyshare.ledger.chain.read import read_asset, read_registry
-from polyshare.ledger.record import revocation_digest
+from polyshare.verify.ledger.read import read_asset, read_registry
+from polyshare.verify.ledger.record import revocation_digest
 from tests.seeded.faults.load import Ledger
 
 _QUIET = 300.0  # seconds until all started work must be finished

@@ -6,16 +6,16 @@ from contextlib import contextmanager, suppress
 from unittest import mock
 
 from polyshare.client import Client
-from polyshare.client.connection import Connection
-from polyshare.client.copies import CopiedRegistry, Policy
+from polyshare.client.calls.connection import Connection
+from polyshare.client.fetching.copies import CopiedRegistry, Policy
 from polyshare.client.profile import Profile, save_profile
+from polyshare.client.serving.copy_store import CopyStore
+from polyshare.client.serving.driver import Listener
+from polyshare.client.serving.follower import Follower
+from polyshare.client.serving.link import Link
 from polyshare.client.trust.rewrite import accept_rewrite, find_rewrite
-from polyshare.disk.progress import Silent
+from polyshare.core.disk.progress import Silent
 from polyshare.errors import Unavailable
-from polyshare.serving.copy_store import CopyStore
-from polyshare.serving.driver import Listener
-from polyshare.serving.follower import Follower
-from polyshare.serving.link import Link
 from tests.seeded.guarantees.registry import REF
 
 MAX_AGE = 600  # seconds

@@ -15,9 +15,9 @@ import msgspec
 
 from harness.worlds.vouched_registry import vouched_registry
 from harness.worlds.world import ADMIN, ALICE, CAROL
+from polyshare.core.transport.connections import Connections
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, TooManyRequests
-from polyshare.sandbox import definitions
-from polyshare.transport.connections import Connections
+from polyshare.runner.sandbox import definitions
 from tests.seeded.guarantees.devices import MAX_AGE, Device
 from tests.seeded.guarantees.registry import (
     ALIAS,

@@ -10,10 +10,10 @@ from dataclasses import dataclass, field
 from harness.fakes.evaluator import evaluate
 from harness.worlds import scored_models
 from harness.worlds.world import ADMIN, CAROL
-from polyshare.catalogue.tables import jobs
 from polyshare.errors import NotFound
-from polyshare.operations.reading.status import status
-from polyshare.operations.recovery.outdated import check_database
+from polyshare.registry.catalogue.tables import jobs
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.operations.recovery.outdated import check_database
 
 NAME, ALIAS = "acme/late", "production"
 REF = f"{NAME}@{ALIAS}"

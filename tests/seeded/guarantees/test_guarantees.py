@@ -3,7 +3,7 @@
 import pytest
 
 from harness.seed import SEED
-from polyshare.serving.follower import Follower
+from polyshare.client.serving.follower import Follower
 from tests.seeded.guarantees.history import play
 
 HISTORIES = 5  # `make test-guarantees` plays 10,000

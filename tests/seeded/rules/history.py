@@ -12,10 +12,10 @@ from harness.fakes.crashing_catalogue import CrashingCatalogue
 from harness.samples.parcels import TOWNS
 from harness.worlds.retrained import NAME, PARAMETERS, promote, retrain
 from harness.worlds.world import ADMIN, ALICE, World, rebuilt, take_event
-from polyshare.catalogue import outbox
+from polyshare.core.events import SWEEP_DUE, Event
 from polyshare.errors import Conflict, Erased, NotFound, Unavailable
-from polyshare.events import SWEEP_DUE, Event
-from polyshare.sandbox import definitions
+from polyshare.registry.catalogue import outbox
+from polyshare.runner.sandbox import definitions
 from tests.seeded.rules import observations
 from tests.seeded.rules.models import HOLDOUT, LIMITS, RIGHT_LIMIT, Data, Model, table
 from tests.seeded.rules.oracle import METRICS, Oracle, Upload, Version

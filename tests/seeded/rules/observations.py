@@ -4,9 +4,9 @@ import sqlalchemy as sa
 
 from harness.worlds.retrained import NAME
 from harness.worlds.world import ADMIN
-from polyshare.catalogue.retraining import RULE
-from polyshare.catalogue.tables import aliases, assets, parents, retraining
 from polyshare.errors import Erased, NotFound
+from polyshare.registry.catalogue.retraining import RULE
+from polyshare.registry.catalogue.tables import aliases, assets, parents, retraining
 
 _data = assets.alias("data")
 _TRAININGS = (

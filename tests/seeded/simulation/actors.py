@@ -11,13 +11,13 @@ import sqlalchemy as sa
 
 from harness.access.rule import Facts
 from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, IMAGE, Files
-from polyshare.api import Registered, Uploading
-from polyshare.catalogue.tables import assets, files
-from polyshare.domain.assets import Caller
-from polyshare.domain.hashing import digest_bytes
+from polyshare.core.api import Registered, Uploading
+from polyshare.core.domain.assets import Caller
+from polyshare.core.domain.hashing import digest_bytes
+from polyshare.core.events import INBOX_CHANGED, Event
 from polyshare.errors import Conflict, PolyshareError, Unavailable
-from polyshare.events import INBOX_CHANGED, Event
-from polyshare.ports import Bucket, Signed
+from polyshare.registry.catalogue.tables import assets, files
+from polyshare.registry.ports import Bucket, Signed
 from tests.seeded.simulation.cluster import Cluster, NoAnswer
 
 CONTENTS = tuple(b"%d,%d\n" % (n, n * n) for n in range(6))  # few, so that assets share bytes

@@ -19,26 +19,26 @@ import sqlalchemy as sa
 
 import functions
 from harness.fakes.runner import FakeRunner
-from polyshare.api import CompleteJob
-from polyshare.catalogue import lease, outbox
-from polyshare.catalogue.assets import Asset, get_asset
-from polyshare.catalogue.position import advance
-from polyshare.catalogue.tables import assets, files, inbox_drops, transactions, writes
-from polyshare.context import Ports
-from polyshare.domain.job import Job
-from polyshare.domain.manifest import commitment
+from polyshare.core.api import CompleteJob
+from polyshare.core.domain.job import Job
+from polyshare.core.domain.manifest import commitment
+from polyshare.core.events import Event
 from polyshare.errors import Unavailable
-from polyshare.events import Event
-from polyshare.ledger.record import Record, asset_address, trust_root
-from polyshare.operations import journal
-from polyshare.operations.governance import erasure
-from polyshare.operations.inbox import ingest
-from polyshare.operations.jobs import completion
-from polyshare.operations.journal.changes import Change
-from polyshare.operations.recovery import outdated
-from polyshare.operations.registration import anchor, register
-from polyshare.operations.uploads import reuse
-from polyshare.ports import Bucket
+from polyshare.registry.catalogue import lease, outbox
+from polyshare.registry.catalogue.assets import Asset, get_asset
+from polyshare.registry.catalogue.position import advance
+from polyshare.registry.catalogue.tables import assets, files, inbox_drops, transactions, writes
+from polyshare.registry.context import Ports
+from polyshare.registry.operations import journal
+from polyshare.registry.operations.governance import erasure
+from polyshare.registry.operations.inbox import ingest
+from polyshare.registry.operations.jobs import completion
+from polyshare.registry.operations.journal.changes import Change
+from polyshare.registry.operations.recovery import outdated
+from polyshare.registry.operations.registration import anchor, register
+from polyshare.registry.operations.uploads import reuse
+from polyshare.registry.ports import Bucket
+from polyshare.verify.ledger.record import Record, asset_address, trust_root
 from tests.seeded.simulation.cluster import Cluster
 
 Bug = Callable[[Cluster], AbstractContextManager[None]]

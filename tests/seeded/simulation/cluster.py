@@ -15,18 +15,18 @@ from harness.fakes.runner import FakeRunner
 from harness.fakes.store import MemoryStore
 from harness.worlds.catalogue_copies import dump, restore
 from harness.worlds.world import ManualClock, SeededRandom, serve, settings_for, take_event
-from polyshare.auth.tokens import TokenAuthenticator
-from polyshare.catalogue import outbox, position
-from polyshare.catalogue.database import Catalogue
-from polyshare.context import Ports
-from polyshare.domain.assets import ANONYMOUS, Caller
-from polyshare.domain.job import Job
+from polyshare.core.domain.assets import ANONYMOUS, Caller
+from polyshare.core.domain.job import Job
+from polyshare.core.events import ROUTES, SWEEP_DUE, Event
 from polyshare.errors import PolyshareError, Unavailable
-from polyshare.events import ROUTES, SWEEP_DUE, Event
-from polyshare.operations.recovery import outdated
-from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.ports import Signed
-from polyshare.store.inbox import StoreInbox
+from polyshare.registry.auth.tokens import TokenAuthenticator
+from polyshare.registry.catalogue import outbox, position
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.recovery import outdated
+from polyshare.registry.operations.recovery.rebuild import rebuild
+from polyshare.registry.ports import Signed
+from polyshare.registry.store.inbox import StoreInbox
 from tests.seeded.simulation.faults import (
     Database,
     Faults,

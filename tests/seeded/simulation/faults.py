@@ -13,13 +13,13 @@ import sqlalchemy as sa
 
 from harness.fakes.ledger import FakeLedger
 from harness.fakes.store import MemoryStore
-from polyshare.catalogue.database import Catalogue
-from polyshare.domain.job import Job, Runner, RunnerState
-from polyshare.domain.manifest import LARGEST_DOCUMENT
-from polyshare.domain.trust_root import AssetState, TrustRoot
+from polyshare.core.domain.job import Job, Runner, RunnerState
+from polyshare.core.domain.manifest import LARGEST_DOCUMENT
+from polyshare.core.domain.trust_root import AssetState, TrustRoot
 from polyshare.errors import Unavailable
-from polyshare.ledger.record import ATTESTATIONS, attestation_slot, record_of
-from polyshare.ports import Bucket, Head, Intake, Receipt, Signed, SignedTransaction, StoredObject
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.ports import Bucket, Head, Intake, Receipt, Signed, SignedTransaction, StoredObject
+from polyshare.verify.ledger.record import ATTESTATIONS, attestation_slot, record_of
 from tests.seeded.simulation.scheduler import Crash, Life, Scheduler
 
 T = TypeVar("T")

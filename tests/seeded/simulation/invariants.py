@@ -11,8 +11,13 @@ import sqlalchemy as sa
 
 from harness.fakes.runner import perform
 from harness.worlds.world import EVERYBODY, file_json
-from polyshare.catalogue.attestations import attestations_of
-from polyshare.catalogue.tables import (
+from polyshare.core.domain.assets import Kind, State
+from polyshare.core.domain.hashing import digest_bytes
+from polyshare.core.domain.manifest import Manifest, commitment
+from polyshare.core.domain.metadata import Metadata
+from polyshare.errors import PolyshareError
+from polyshare.registry.catalogue.attestations import attestations_of
+from polyshare.registry.catalogue.tables import (
     aliases,
     assets,
     files,
@@ -25,16 +30,11 @@ from polyshare.catalogue.tables import (
     uploads,
     writes,
 )
-from polyshare.domain.assets import Kind, State
-from polyshare.domain.hashing import digest_bytes
-from polyshare.domain.manifest import Manifest, commitment
-from polyshare.domain.metadata import Metadata
-from polyshare.errors import PolyshareError
-from polyshare.ledger.record import COMPLETED, Record, result_digest, revocation_digest
-from polyshare.operations.access import find
-from polyshare.operations.governance.recall import LEFT_BEHIND
-from polyshare.ports import Bucket
-from polyshare.verify.attestations import digest
+from polyshare.registry.operations.access import find
+from polyshare.registry.operations.governance.recall import LEFT_BEHIND
+from polyshare.registry.ports import Bucket
+from polyshare.verify.checks.attestations import digest
+from polyshare.verify.ledger.record import COMPLETED, Record, result_digest, revocation_digest
 from tests.seeded.simulation.actors import ClientRecords
 from tests.seeded.simulation.cluster import Cluster
 

@@ -3,7 +3,7 @@
 from urllib.parse import quote
 
 from polyshare.errors import Conflict, Erased, Forbidden, NotFound
-from polyshare.ports import Signed
+from polyshare.registry.ports import Signed
 
 REFUSALS = (Conflict, Erased, Forbidden, NotFound)
 DOWNLOADS = {

@@ -15,8 +15,8 @@ from functools import partial
 from urllib.parse import quote
 
 from harness.worlds.world import ALICE, BOB, World, rebuilt
-from polyshare.integrations.huggingface.operations.commits import commit
-from polyshare.operations.recovery import withdrawals
+from polyshare.registry.huggingface.operations.commits import commit
+from polyshare.registry.operations.recovery import withdrawals
 from tests.seeded.withdrawals.doors import DOORS, REFUSALS, download
 from tests.seeded.withdrawals.oracle import MARKED_PATHS, Facts, Version
 

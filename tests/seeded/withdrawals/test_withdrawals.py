@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 
 from harness.seed import SEED
-from polyshare.operations.governance import recall
+from polyshare.registry.operations.governance import recall
 from tests.seeded.withdrawals.history import FIRST_ACTIONS, History, play
 
 HISTORIES = 3  # in each test

@@ -20,8 +20,8 @@ from harness.samples.parcels import HEADER, parcels, text
 from polyshare.cli import main, table
 from polyshare.cli.examples import examples_of
 from polyshare.client.profile import save_profile
-from polyshare.disk.private_files import write_private
-from polyshare.disk.scan import scan
+from polyshare.core.disk.private_files import write_private
+from polyshare.core.disk.scan import scan
 from polyshare.toolkit.inference.files import Given
 
 # The client's unit tests need these fixtures. tests.txt turns every conftest.py off, because some of them need Linux.

@@ -19,8 +19,8 @@ from harness.samples import wheels
 from harness.servers.http_server import free_port
 from harness.servers.receiver import receiving
 from polyshare.cli import table
-from polyshare.ledger.embedded.anvil import ensure_anvil
-from polyshare.sandbox.definitions import pin
+from polyshare.runner.sandbox.definitions import pin
+from polyshare.stack.ledger.anvil import ensure_anvil
 
 MODEL = "local/species@production"
 TRAIN = "model add --dataset local/penguins --image uv:sklearn --param target=species --no-translate"
@@ -180,7 +180,7 @@ def test_a_folder_is_updated_unless_a_program_has_its_file_open(alice):
 
 def test_a_signed_training_names_the_environment_of_linux(windows):
     assert pin("uv:sklearn") in windows.python(
-        "from polyshare.sandbox.definitions import pin; print(pin('uv:sklearn'))"
+        "from polyshare.runner.sandbox.definitions import pin; print(pin('uv:sklearn'))"
     )
 
 

@@ -13,7 +13,7 @@ import pytest
 from harness.machines import packages
 from harness.paths import ROOT
 from harness.translation import workshop
-from polyshare.sandbox.run import NO_TELEMETRY
+from polyshare.runner.sandbox.run import NO_TELEMETRY
 
 PYTEST_MODULES = (
     "pytest",

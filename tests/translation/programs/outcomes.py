@@ -4,8 +4,8 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
+from polyshare.runner.translation.runs import TranslationFailed
 from polyshare.toolkit.inference import Refused
-from polyshare.translation.runs import TranslationFailed
 
 
 @dataclass(frozen=True)

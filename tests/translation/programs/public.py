@@ -23,7 +23,7 @@ from pathlib import Path
 import numpy as np
 
 from harness.machines.machine import Machine
-from polyshare.api import Visibility
+from polyshare.core.api import Visibility
 from polyshare.errors import PolyshareError
 from polyshare.verify.document import inputs_of
 

@@ -12,10 +12,10 @@ import pandas as pd
 from PIL import Image
 
 from harness.seed import SEED
-from polyshare.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.model_folder import read_certificate
+from polyshare.runner.translation.options import ConversionOptions
+from polyshare.runner.translation.runs import REPEATABLE
 from polyshare.toolkit.inference import Predictor
-from polyshare.translation.options import ConversionOptions
-from polyshare.translation.runs import REPEATABLE
 
 PRELOADED = {
     "sklearn": ("pandas", "sklearn.ensemble", "sklearn.compose", "skops.io"),

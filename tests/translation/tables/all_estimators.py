@@ -9,7 +9,7 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 
-from polyshare.translation.pipeline import TranslationFailed
+from polyshare.runner.translation.pipeline import TranslationFailed
 from tests.translation.tables import comparison
 from tests.translation.tables.journey import Outcome
 from tests.translation.tables.residents import Residents

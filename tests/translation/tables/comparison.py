@@ -6,10 +6,10 @@ from pathlib import Path
 
 import numpy as np
 
+from polyshare.runner.translation import agreement, certificate
+from polyshare.runner.translation.pipeline import Translated
 from polyshare.toolkit.data.report import Refused, Unreadable
 from polyshare.toolkit.inference.predictor import Predictor
-from polyshare.translation import agreement, certificate
-from polyshare.translation.pipeline import Translated
 from tests.translation.tables import device
 
 _THREADS = 1  # for both files, because threads change the order of a forest's sum, and so the label of a tie

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Literal
 
-from polyshare.domain.reader_messages import explained
+from polyshare.core.domain.reader_messages import explained
+from polyshare.runner.translation.pipeline import TranslationFailed
 from polyshare.toolkit.data.report import MESSAGES
-from polyshare.translation.pipeline import TranslationFailed
 from tests.translation.tables import comparison
 from tests.translation.tables.cases import Case
 from tests.translation.tables.generator import TARGET

@@ -16,9 +16,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from harness.translation import workshop
-from polyshare.sandbox.run import PROGRAMS, Finished, Prepared, Run, never
-from polyshare.translation import model_search, pipeline
-from polyshare.translation.runs import REPEATABLE
+from polyshare.runner.sandbox.run import PROGRAMS, Finished, Prepared, Run, never
+from polyshare.runner.translation import model_search, pipeline
+from polyshare.runner.translation.runs import REPEATABLE
 
 _LOOP = Path(__file__).with_name("resident_loop.py")
 _TIME_LIMIT = 240  # seconds of one run

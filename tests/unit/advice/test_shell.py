@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from harness.seed import SEED
-from polyshare.advice import shell
+from polyshare.core.advice import shell
 from polyshare.toolkit.data.report import as_typed
 
 ORDINARY = ["plain", "two words", "f1>=0.9", "a,b", "a&b", "(x)", "it's", "@name", "*.csv", "#1"]

@@ -17,10 +17,10 @@ from joserfc.jwk import ECKey, RSAKey
 from harness.servers.local_issuer import NOW, LocalIssuer
 from harness.worlds.http_world import ISSUER, HttpWorld
 from harness.worlds.world import ALICE
-from polyshare.auth.tokens import AUDIENCE, AcceptedIssuer, TokenAuthenticator
-from polyshare.domain.assets import ANONYMOUS, Role
+from polyshare.core.domain.assets import ANONYMOUS, Role
 from polyshare.errors import Misconfigured, Unauthenticated, Unavailable
-from polyshare.web.access.callers import caller_of
+from polyshare.registry.auth.tokens import AUDIENCE, AcceptedIssuer, TokenAuthenticator
+from polyshare.registry.web.access.callers import caller_of
 
 
 @pytest.fixture

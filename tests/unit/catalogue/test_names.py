@@ -6,8 +6,8 @@ import pytest
 
 from harness.seed import SEED
 from harness.worlds.world import ALICE, CAROL, World
-from polyshare.operations.reading import listing as module
-from polyshare.operations.reading.listing import listing
+from polyshare.registry.operations.reading import listing as module
+from polyshare.registry.operations.reading.listing import listing
 
 ODD_TEXTS = ('"', 'a"b', "a%", "%", "a b", "a*", "a OR b", "a/_", "ä", "'", "\\", "name:a")
 

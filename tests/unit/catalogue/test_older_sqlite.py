@@ -9,9 +9,9 @@ import sqlalchemy as sa
 
 from harness.worlds import scored_models
 from harness.worlds.world import ADMIN, World
-from polyshare.operations.governance.impact import full_impact
-from polyshare.operations.reading.listing import listing
-from polyshare.operations.reading.overview import View
+from polyshare.registry.operations.governance.impact import full_impact
+from polyshare.registry.operations.reading.listing import listing
+from polyshare.registry.operations.reading.overview import View
 
 SYSTEM_PYTHON = Path("/usr/bin/python3")
 PARSE = """

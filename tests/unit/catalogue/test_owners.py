@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.catalogue import tables
+from polyshare.registry.catalogue import tables
 
 ROOT = Path(__file__).parents[3]
 OWNED = {"assets", "uploads", "writes"}
@@ -18,15 +18,15 @@ UNOWNED = set(tables.metadata.tables) - OWNED
 VERBS = ("insert", "update", "delete")
 RAW_SQL = re.compile(rf"\b(INSERT (OR \w+ )?INTO|UPDATE|DELETE FROM) ({'|'.join(OWNED)})\b")
 EXEMPT = {
-    "catalogue/asset_transitions.py": {"assets.insert()", "assets.update()", "assets.delete()"},
-    "catalogue/uploads.py": {"uploads.insert()", "uploads.update()", "uploads.delete()"},
-    "catalogue/writes.py": {"writes.insert()", "writes.update()"},
-    "upgrade/history.py": {"assets.insert()", "assets.update()", "uploads.insert()"},
+    "registry/catalogue/asset_transitions.py": {"assets.insert()", "assets.update()", "assets.delete()"},
+    "registry/catalogue/uploads.py": {"uploads.insert()", "uploads.update()", "uploads.delete()"},
+    "registry/catalogue/writes.py": {"writes.insert()", "writes.update()"},
+    "registry/format_1/history.py": {"assets.insert()", "assets.update()", "uploads.insert()"},
     # These two empty the whole catalogue.
-    "operations/recovery/rebuild.py": {"table.delete()"},
-    "upgrade/fill.py": {"table.delete()"},
+    "registry/operations/recovery/rebuild.py": {"table.delete()"},
+    "registry/format_1/fill.py": {"table.delete()"},
     # These are no tables of the catalogue.
-    "catalogue/tables.py": {"revisions.insert()"},
+    "registry/catalogue/tables.py": {"revisions.insert()"},
     "stack/doctor/cluster_damage.py": {"job.delete()"},
     "stack/doctor/cluster_servers.py": {"job.delete()"},
 }
@@ -89,7 +89,7 @@ def test_ruff_refuses_changes_and_allows_queries() -> None:
         "import sqlalchemy as sa",
         "from sqlalchemy.dialects import postgresql, sqlite",
         "from polyshare.catalogue import tables",
-        "from polyshare.catalogue.tables import assets, uploads, writes, writes as queue",
+        "from polyshare.registry.catalogue.tables import assets, uploads, writes, writes as queue",
         "sa.select(assets, uploads, writes)",
     ]
     refused = [
@@ -100,7 +100,11 @@ def test_ruff_refuses_changes_and_allows_queries() -> None:
         "from sqlalchemy.dialects.sqlite import insert as upsert",
     ]
     lines = [*allowed, *refused]
-    options = ["--select=TID251", "--output-format=concise", "--stdin-filename=shared/polyshare/operations/new.py"]
+    options = [
+        "--select=TID251",
+        "--output-format=concise",
+        "--stdin-filename=shared/polyshare/registry/operations/new.py",
+    ]
     command = [sys.executable, "-m", "ruff", "check", *options]
     report = subprocess.run(command, input="\n".join(lines), capture_output=True, text=True, cwd=ROOT, timeout=60)
     assert [lines[int(number) - 1] for number in re.findall(r"new\.py:(\d+):", report.stdout)] == refused

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from polyshare.catalogue import relay as module
-from polyshare.catalogue.relay import Pacer, Relay, pace
+from polyshare.registry.catalogue import relay as module
+from polyshare.registry.catalogue.relay import Pacer, Relay, pace
 
 PATIENCE = 20.0
 

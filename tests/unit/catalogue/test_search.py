@@ -8,10 +8,10 @@ from collections.abc import Iterator
 import pytest
 
 from harness.worlds.world import ALICE, CAROL, World
-from polyshare.catalogue import search
-from polyshare.domain.conditions import read_conditions
+from polyshare.core.domain.conditions import read_conditions
 from polyshare.errors import Invalid
-from polyshare.operations.reading.listing import listing
+from polyshare.registry.catalogue import search
+from polyshare.registry.operations.reading.listing import listing
 
 
 @pytest.fixture

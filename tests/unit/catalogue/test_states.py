@@ -7,11 +7,11 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import World
-from polyshare.catalogue import tables
-from polyshare.catalogue.asset_transitions import move_asset
-from polyshare.catalogue.assets import Asset, get_asset
-from polyshare.catalogue.jobs import JobRow, JobState, get_job, move_job
-from polyshare.domain.assets import State
+from polyshare.core.domain.assets import State
+from polyshare.registry.catalogue import tables
+from polyshare.registry.catalogue.asset_transitions import move_asset
+from polyshare.registry.catalogue.assets import Asset, get_asset
+from polyshare.registry.catalogue.jobs import JobRow, JobState, get_job, move_job
 
 
 @pytest.mark.parametrize(("table", "kind"), [(tables.assets, Asset), (tables.jobs, JobRow)])

@@ -21,37 +21,37 @@ from harness.paths import ROOT
 from harness.servers.http_server import running
 from harness.worlds.served_model import FILES, REF
 from polyshare.cli import main
+from polyshare.cli.serving.follow import Follow
 from polyshare.client import Client
-from polyshare.client.copies import Policy, verified
+from polyshare.client.fetching.copies import Policy, verified
 from polyshare.client.profile import save_profile
+from polyshare.client.serving.copy_store import CopyStore
+from polyshare.client.serving.follower import Follower
 from polyshare.errors import Invalid, Mismatch, Unavailable
-from polyshare.ledger.embedded.log import HeaderLog, Witness
-from polyshare.ledger.embedded.witness import WitnessSigner, serve
-from polyshare.ledger.proofs.headers import Header
-from polyshare.ledger.proofs.notes import VerifierKey
-from polyshare.ledger.record import trust_root_document
-from polyshare.operations.recovery.outdated import MARKS, check_database
-from polyshare.ports import Bucket
-from polyshare.serving.commands.follow import Follow
-from polyshare.serving.copy_store import CopyStore
-from polyshare.serving.follower import Follower
+from polyshare.registry.ledger.log import HeaderLog, Witness
+from polyshare.registry.operations.recovery.outdated import MARKS, check_database
+from polyshare.registry.ports import Bucket
+from polyshare.stack.ledger.witness import WitnessSigner, serve
+from polyshare.verify.ledger.headers import Header
+from polyshare.verify.ledger.notes import VerifierKey
+from polyshare.verify.ledger.record import trust_root_document
 
 pytestmark = pytest.mark.slow
 
 MODULES = (
     "serving/**/*.py",
-    "client/copies.py",
+    "client/fetching/copies.py",
     "client/proofs/*.py",
     "client/trust/audit.py",
     "client/trust/rewrite.py",
-    "client/untranslated.py",
+    "client/fetching/untranslated.py",
     "cli/use/audit_ledger.py",
     "cli/use/trust*.py",
-    "verify/proof.py",
+    "verify/checks/proof.py",
     "cli/operate/backup.py",
     "stack/backup/inspect.py",
     "stack/backup/restore*.py",
-    "stack/restore_draft.py",
+    "stack/folder/restore_draft.py",
 )
 NO_ADVICE = {"polyshare serve"}  # the title of the server's OpenAPI document
 

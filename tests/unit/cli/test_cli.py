@@ -14,14 +14,14 @@ import pytest
 
 from harness.paths import ROOT
 from harness.servers.http_server import QuietHandler, listening
-from polyshare.api import Status
 from polyshare.cli import _missing_extra, main, polyshare
 from polyshare.cli.find.follow import follow_asset
 from polyshare.cli.options import pairs
 from polyshare.cli.output import Output
 from polyshare.cli.start.invitations import _link_in
 from polyshare.client import Client, Profile
-from polyshare.transport.connections import Connections
+from polyshare.core.api import Status
+from polyshare.core.transport.connections import Connections
 
 
 def commands() -> Iterator[tuple[str, click.Command]]:

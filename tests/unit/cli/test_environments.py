@@ -13,7 +13,7 @@ import pytest
 
 from harness.machines.machine import polyshare_command
 from polyshare.cli import main
-from polyshare.sandbox.definitions import folder_digest
+from polyshare.runner.sandbox.definitions import folder_digest
 
 
 @pytest.fixture(autouse=True)
@@ -57,7 +57,7 @@ def test_environment_of_earlier_release_is_listed_and_removable(
     (source / "requirements.txt").write_text("")
     digest = folder_digest(source).hex()
     source.rename(source.with_name(f"gate-{digest[:32]}"))
-    install = "import pathlib; from polyshare.sandbox.environment import prepare; prepare({!r}, pathlib.Path())"
+    install = "import pathlib; from polyshare.runner.sandbox.environment import prepare; prepare({!r}, pathlib.Path())"
     command = [sys.executable, "-c", install.format(f"uv:gate@sha256:{digest}")]
     subprocess.run(command, check=True, cwd=tmp_path / "environments")
     assert main(["env", "list"]) == 0

@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from harness.worlds.scored_models import add_model, add_rows
 from harness.worlds.world_server import WorldServer, serving
-from polyshare.api import Status
 from polyshare.cli.find.trainings import _news
 from polyshare.client import Client
+from polyshare.core.api import Status
 
 
 @pytest.fixture

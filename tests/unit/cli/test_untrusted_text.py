@@ -14,14 +14,14 @@ from harness.worlds.served_model import REF
 from harness.worlds.world import RunnerTransport
 from polyshare.cli import main
 from polyshare.cli.output import echo, fields, style, table, warn
-from polyshare.client.connection import Connection
-from polyshare.client.copies import CopiedRegistry, Policy
-from polyshare.disk.progress import Silent
+from polyshare.client.calls.connection import Connection
+from polyshare.client.fetching.copies import CopiedRegistry, Policy
+from polyshare.client.serving.copy_store import CopyStore
+from polyshare.client.serving.follower import Follower
+from polyshare.core.disk.progress import Silent
+from polyshare.core.telemetry import logs
 from polyshare.errors import Conflict, PolyshareError, Unavailable
-from polyshare.jobs.record import RunRecord
-from polyshare.serving.copy_store import CopyStore
-from polyshare.serving.follower import Follower
-from polyshare.telemetry import logs
+from polyshare.runner.jobs.record import RunRecord
 
 BREAKS = ["\n", "\r", "\r\n", "\v", "\f", "\x1c", "\x1e", "\x85", "\u2028", "\u2029"]
 COMMANDS = ["\x1b[2K", "\x1b[1A", "\x1bE", "\x9b1A", "\x1b]0;title\x07", "\b\b", "\u202e"]

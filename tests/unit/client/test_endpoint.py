@@ -13,8 +13,9 @@ import pytest
 from harness.machines.systems import posix_only
 from harness.servers.http_server import reply
 from harness.servers.scripted_registry import problem
-from polyshare import api, errors
+from polyshare import errors
 from polyshare.client import Client, Profile
+from polyshare.core import api
 
 
 def answer(code: int, document: object, **headers: str) -> Any:

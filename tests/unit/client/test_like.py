@@ -5,7 +5,7 @@ from functools import partial
 import pytest
 
 from polyshare.client.registration.like import has_test_folder
-from polyshare.domain.like import training_fields
+from polyshare.core.domain.like import training_fields
 from polyshare.errors import Invalid
 
 

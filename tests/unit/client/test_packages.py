@@ -9,11 +9,11 @@ import pytest
 
 from harness.samples import wheels
 from harness.worlds.world_server import serving
-from polyshare.api import Environment
 from polyshare.client.packages.resolve import Resolver, Unresolvable
 from polyshare.client.registration.package_dataset import build_packages, register_packages
-from polyshare.disk.progress import Silent
-from polyshare.jobs import requirements
+from polyshare.core.api import Environment
+from polyshare.core.disk.progress import Silent
+from polyshare.core.domain import requirements
 
 HAS = {"base": "2.0", "top": "2.0", "torch": "1.0", "trees-cpu": "1.0"}
 
@@ -83,7 +83,7 @@ def test_refusals_run_no_code(tmp_path: Path, line: str, reason: str) -> None:
 
 def test_unchanged_requirements_are_resolved_once(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    monkeypatch.setattr("polyshare.disk.folder_cache._LEFT_FREE", 0)
+    monkeypatch.setattr("polyshare.core.disk.folder_cache._LEFT_FREE", 0)
     (tmp_path / "uv.toml").write_text("no-index = true\nfind-links = ['index']")
     environment = Environment("3.12.1", "aarch64-manylinux_2_28", {}, [])
     found = []

@@ -16,10 +16,10 @@ import pytest
 
 from harness.samples.parcels import write
 from harness.seed import SEED
-from polyshare.client.repetition import causes, files
-from polyshare.client.repetition.files import Difference
-from polyshare.client.repetition.stamps import Stamps
-from polyshare.sandbox.limits import Limits
+from polyshare.runner.local.repetition import causes, files
+from polyshare.runner.local.repetition.files import Difference
+from polyshare.runner.local.repetition.stamps import Stamps
+from polyshare.runner.sandbox.limits import Limits
 
 FIRST, NOW = 1_798_000_000, 1_900_000_000
 STAMPS = Stamps(NOW - 5, NOW + 5)

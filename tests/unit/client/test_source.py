@@ -11,10 +11,10 @@ import pytest
 
 from harness.worlds.world import IMAGE
 from harness.worlds.world_server import serving
-from polyshare.catalogue.assets import get_asset
-from polyshare.disk.packs import FEWEST
-from polyshare.disk.progress import Silent
+from polyshare.core.disk.packs import FEWEST
+from polyshare.core.disk.progress import Silent
 from polyshare.errors import Conflict, Invalid
+from polyshare.registry.catalogue.assets import get_asset
 
 ROWS = "name,dose\nann,4\n"
 PROJECT = {

@@ -7,10 +7,10 @@ import pytest
 
 from harness.samples.folders import write
 from harness.worlds.world import IMAGE
-from polyshare import api
 from polyshare.cli.register.model import add_model
 from polyshare.client import Client
-from polyshare.disk.packs import FEWEST
+from polyshare.core import api
+from polyshare.core.disk.packs import FEWEST
 
 FIELDS = set(api.TrainingOptions.__struct_fields__)
 

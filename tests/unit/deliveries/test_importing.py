@@ -14,7 +14,7 @@ from harness.worlds.scored_models import add_model, add_rows, evaluate, translat
 from harness.worlds.served_model import LABELS, ROWS
 from harness.worlds.sites import DOCUMENT, PRODUCTION, files_in, in_browser
 from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, Files
-from polyshare.domain.assets import Caller, Role
+from polyshare.core.domain.assets import Caller, Role
 from polyshare.errors import Conflict, Forbidden, Invalid, Mismatch, NotFound
 from polyshare.verify import verify
 

@@ -8,7 +8,7 @@ import polyshare as library
 from harness.worlds.scored_models import translation
 from harness.worlds.sites import DOCUMENT, PRODUCTION, files_in, in_browser
 from harness.worlds.world import ADMIN, ALICE, BOB
-from polyshare.domain.assets import Caller, Role
+from polyshare.core.domain.assets import Caller, Role
 from polyshare.errors import Conflict, Mismatch
 from polyshare.verify import verify
 

@@ -8,8 +8,8 @@ import pytest
 
 from harness.machines.memory import last_line_under_cap
 from harness.samples.archives import entry, tar_gz
-from polyshare.disk import archives
-from polyshare.domain.selection import Selection
+from polyshare.core.disk import archives
+from polyshare.core.domain.selection import Selection
 from polyshare.errors import Invalid, TooLarge
 
 LIMITS = archives.Limits(files=3, size=2**30)
@@ -101,7 +101,7 @@ HEAVY = {
 def test_unpacking_stays_under_a_cap_on_memory(kind, tmp_path):
     make, outcome = HEAVY[kind]
     (tmp_path / "a").write_bytes(make() + tar_gz({"weights": b"1"}))
-    imports = "from polyshare.disk.archives import *; from polyshare.domain.selection import Selection"
+    imports = "from polyshare.core.disk.archives import *; from polyshare.core.domain.selection import Selection"
     files = f"files_in('a', open('{tmp_path}/a', 'rb'), Limits(100_000, 2**40), Selection().takes)"
     assert outcome in last_line_under_cap(imports, f"print(sum(1 for _ in {files}), 'files')")
 

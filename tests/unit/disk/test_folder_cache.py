@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from polyshare.disk.folder_cache import FolderCache
+from polyshare.core.disk.folder_cache import FolderCache
 
 SIZE = 100_000
 

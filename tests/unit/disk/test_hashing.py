@@ -10,9 +10,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from polyshare.disk import hashing
-from polyshare.disk.hashing import hash_file, hash_files, sha256_files
-from polyshare.domain.hashing import (
+from polyshare.core.disk import hashing
+from polyshare.core.disk.hashing import hash_file, hash_files, sha256_files
+from polyshare.core.domain.hashing import (
     LARGEST_FILE,
     MOST_PARTS,
     SMALLEST_PART,
@@ -23,7 +23,7 @@ from polyshare.domain.hashing import (
     part_range,
     part_size,
 )
-from polyshare.domain.tree import root
+from polyshare.core.domain.tree import root
 from polyshare.errors import Invalid, Mismatch
 
 

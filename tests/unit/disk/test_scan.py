@@ -2,10 +2,10 @@
 
 import pytest
 
-from polyshare.client.notebook import default_progress
-from polyshare.disk.folder import hash_sources
-from polyshare.disk.scan import scan
-from polyshare.domain.selection import Selection
+from polyshare.client.files.notebook import default_progress
+from polyshare.core.disk.folder import hash_sources
+from polyshare.core.disk.scan import scan
+from polyshare.core.domain.selection import Selection
 from polyshare.errors import Invalid
 
 DATA = ["a.csv", "ck/.metadata", "logs/b.csv", "logs/c.txt", "t.zarr/.zgroup", "t.zarr/x/.zarray"]

@@ -1,4 +1,4 @@
-"""polyshare.domain.decoding: types used for the first time by several threads at once."""
+"""polyshare.core.domain.decoding: types used for the first time by several threads at once."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ import sys
 PROGRAM = """
 import sys, threading
 from msgspec import Struct, ValidationError
-import polyshare.api, polyshare.catalogue.assets, polyshare.catalogue.jobs
-from polyshare.domain.decoding import convert
+import polyshare.core.api, polyshare.registry.catalogue.assets, polyshare.registry.catalogue.jobs
+from polyshare.core.domain.decoding import convert
 
 def use(kind):
     barrier.wait()

@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 
 from harness.worlds.world import ALICE, World
-from polyshare import api
-from polyshare.domain.card import Card
-from polyshare.domain.metadata import Metadata
+from polyshare.core import api
+from polyshare.core.domain.card import Card
+from polyshare.core.domain.metadata import Metadata
 from polyshare.errors import Invalid
-from polyshare.operations.reading.listing import listing
-from polyshare.translation.model_search import framework_of
+from polyshare.registry.operations.reading.listing import listing
+from polyshare.runner.translation.model_search import framework_of
 
 CARD = "---\nlicense: mit\nlanguage: no\nversion: 1.10\ntags:\n- tabular\n- café\nconfigs:\n- name: a\n---\n# Parcels\n"
 MARKED = ["utf-8-sig", "utf-16"]

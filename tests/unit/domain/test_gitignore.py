@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from harness.seed import SEED
-from polyshare.domain.gitignore import GitIgnore
+from polyshare.core.domain.gitignore import GitIgnore
 
 NAMES = [*"abcA1^!-][\\*#é ", "ab", "ba", "a ", "a\t", "[a", "a.b", "abab"]
 PATHS = [*NAMES, *(f"{folder}/{name}" for folder in ("aa", "bb/aa") for name in NAMES)]

@@ -2,9 +2,9 @@ from __future__ import annotations
 
 import pytest
 
-from polyshare.domain.job import Job
+from polyshare.core.domain.job import Job
 from polyshare.errors import Invalid
-from polyshare.sandbox.limits import Limits
+from polyshare.runner.sandbox.limits import Limits
 
 
 def test_job_repr_hides_the_token() -> None:

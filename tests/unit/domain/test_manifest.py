@@ -3,8 +3,8 @@ import json
 
 import pytest
 
-from polyshare.domain.hashing import digest_bytes
-from polyshare.domain.manifest import Entry, Manifest, check_path, commitment
+from polyshare.core.domain.hashing import digest_bytes
+from polyshare.core.domain.manifest import Entry, Manifest, check_path, commitment
 from polyshare.errors import Invalid, Mismatch
 
 ONE = digest_bytes(b"1")

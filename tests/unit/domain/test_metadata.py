@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from harness.paths import VECTORS
-from polyshare.domain.metadata import Field, Metadata, check_fields, keccak256, verify_field
+from polyshare.core.domain.metadata import Field, Metadata, check_fields, keccak256, verify_field
 from polyshare.errors import Invalid
 
 FIELDS: dict[str, Any] = {
@@ -50,7 +50,7 @@ def test_both_keccak_libraries_match_ethereum(library: str, monkeypatch: pytest.
     pytest.importorskip(library)
     if library != "sha3":
         monkeypatch.setitem(sys.modules, "sha3", None)
-    spec = find_spec("polyshare.domain.metadata")
+    spec = find_spec("polyshare.core.domain.metadata")
     assert spec is not None
     assert spec.loader is not None
     anew = module_from_spec(spec)

@@ -7,8 +7,8 @@ import time
 import pytest
 from tqdm import tqdm
 
-from polyshare.domain.progress_bars import Screen, collapse
-from polyshare.domain.training_log import read_metrics
+from polyshare.core.domain.progress_bars import Screen, collapse
+from polyshare.core.domain.training_log import read_metrics
 
 STEPS = [{"epoch": epoch, "loss": 1 / (epoch + 1)} for epoch in range(3)]
 

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from polyshare.domain.assets import Reference, alias_reference, reference_of
+from polyshare.core.domain.assets import Reference, alias_reference, reference_of
 
 ID = "0199c3a0-5e1b-7c2d-8e3f-0123456789ab"
 

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from polyshare.domain.training_log import read_metrics
+from polyshare.core.domain.training_log import read_metrics
 
 KERAS_BAR = "\x1b[1m7/7\x1b[0m \x1b[32m━━━━\x1b[0m\x1b[37m\x1b[0m \x1b[1m0s\x1b[0m - loss: 0.30"
 

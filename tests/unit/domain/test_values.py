@@ -7,9 +7,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from polyshare.cli.units import read_seconds
-from polyshare.domain.metadata import Scalar
-from polyshare.domain.sizes import read_bytes
-from polyshare.domain.values import read_metadata, read_pairs, read_parameter, write_parameter
+from polyshare.core.domain.metadata import Scalar
+from polyshare.core.domain.sizes import read_bytes
+from polyshare.core.domain.values import read_metadata, read_pairs, read_parameter, write_parameter
 
 
 @pytest.mark.parametrize(

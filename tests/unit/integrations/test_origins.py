@@ -12,9 +12,9 @@ import pytest
 
 from harness.servers.http_server import listening
 from polyshare import errors
-from polyshare.disk.progress import Silent
-from polyshare.disk.scan import scan
-from polyshare.integrations.origins import local
+from polyshare.client.integrations.origins import local
+from polyshare.core.disk.progress import Silent
+from polyshare.core.disk.scan import scan
 
 
 def test_a_folder_is_downloaded_for_the_registration() -> None:

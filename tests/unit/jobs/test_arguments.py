@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.jobs.launcher.arguments import choose, misspelt
+from polyshare.runner.jobs.launcher.arguments import choose, misspelt
 
 PARAMETERS = {"epochs": 50, "batch_size": 8, "shift": -1e-05, "cuda": False, "layers": "[8, 4]", "seed": None}
 PARSER = "import argparse; p = argparse.ArgumentParser(); "

@@ -9,9 +9,9 @@ import pytest
 
 from harness.samples.parcels import write
 from polyshare.errors import Invalid
-from polyshare.jobs import contract
-from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Prepared
+from polyshare.runner.jobs import contract
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.sandbox.run import Prepared
 
 PARAMETERS = {"epochs": 3, "name": "x", "flag": True, "layers": [1, 2]}
 

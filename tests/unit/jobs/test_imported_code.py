@@ -3,8 +3,8 @@
 import pytest
 
 from harness.samples.folders import write
-from polyshare.jobs import imported_code
-from polyshare.translation.options import ConversionOptions
+from polyshare.runner.jobs import imported_code
+from polyshare.runner.translation.options import ConversionOptions
 
 BOOSTER = {"model.json": '{"learner": {}}'}
 WEIGHTS = b"\x02\0\0\0\0\0\0\0{}"

@@ -11,11 +11,11 @@ import pytest
 from harness.paths import CACHE
 from harness.samples import wheels
 from harness.samples.parcels import write
-from polyshare.domain.channels import PACKAGES
-from polyshare.jobs import contract, launcher
-from polyshare.sandbox import environment
-from polyshare.sandbox.choose import choose
-from polyshare.sandbox.run import HOME, Run
+from polyshare.core.domain.channels import PACKAGES
+from polyshare.runner.jobs import contract, launcher
+from polyshare.runner.sandbox import environment
+from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.run import HOME, Run
 
 SHOW = "; print(VALUE)"
 PKG = {"pkg/__init__.py": "", "pkg/model.py": "VALUE = 'found'"}

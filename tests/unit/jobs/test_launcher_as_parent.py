@@ -12,12 +12,12 @@ import sysconfig
 import pytest
 
 from harness.samples.parcels import write
-from polyshare.domain.job_request import CONTRACT_REVISION
-from polyshare.jobs import contract
-from polyshare.jobs.launcher.arguments import WARNING
-from polyshare.jobs.launcher.plan import TAKEN, UNRECOGNISED, WORK_LIST, Plan, Registered
-from polyshare.sandbox.supervision.processes import sigterm_handlers, terminate
-from polyshare.translation import model_search
+from polyshare.core.domain.job_request import CONTRACT_REVISION
+from polyshare.runner.jobs import contract
+from polyshare.runner.jobs.launcher.arguments import WARNING
+from polyshare.runner.jobs.launcher.plan import TAKEN, UNRECOGNISED, WORK_LIST, Plan, Registered
+from polyshare.runner.sandbox.supervision.processes import sigterm_handlers, terminate
+from polyshare.runner.translation import model_search
 
 SAVE = """import os, pathlib, shutil
 def save(path, data=b'1'):
@@ -214,7 +214,7 @@ for _ in range(2): child = multiprocessing.get_context('fork').Process(target=dr
 
 def test_closed_pipe_ends_a_shells_loop():
     loop = "while :; do echo y; done 2>&- | head -1"
-    code = f"from polyshare.jobs.launcher import child; child.run(['/bin/sh', '-c', {loop!r}])"
+    code = f"from polyshare.runner.jobs.launcher import child; child.run(['/bin/sh', '-c', {loop!r}])"
     assert subprocess.check_output(["timeout", "-s", "KILL", "30", sys.executable, "-c", code]) == b"y\n"
 
 

@@ -17,17 +17,17 @@ import pytest
 from harness.machines.machine import wait_until
 from harness.paths import CACHE
 from harness.servers.job_platform import Platform
-from polyshare.domain.assets import Action
-from polyshare.domain.job import Job
-from polyshare.jobs.local import LocalRunner
-from polyshare.sandbox import environment
+from polyshare.core.domain.assets import Action
+from polyshare.core.domain.job import Job
+from polyshare.runner.jobs.local import LocalRunner
+from polyshare.runner.sandbox import environment
 
 # A runner on a machine with one GPU, which is too old for CUDA 13. Any device file will do.
 PROGRAM = """
 import signal, sys
 from pathlib import Path
-from polyshare.jobs.local import Daemon
-from polyshare.sandbox.gpus import GraphicsCard
+from polyshare.runner.jobs.local import Daemon
+from polyshare.runner.sandbox.gpus import GraphicsCard
 card = GraphicsCard("Tesla V100", (7, 0), Path("/dev/full"))
 daemon = Daemon(Path(sys.argv[1]), Path(sys.argv[2]), int(sys.argv[3]), gpus=(card.device,), cards=[card])
 signal.signal(signal.SIGTERM, lambda *_: daemon.stop())

@@ -5,14 +5,14 @@ from dataclasses import replace
 import pytest
 
 from harness.samples import wheels
-from polyshare.disk.folder_cache import FolderCache
-from polyshare.domain.channels import PACKAGES
-from polyshare.domain.job_request import CONTRACT_REVISION
-from polyshare.domain.saved import RESUMED, RESUMED_WORK
-from polyshare.jobs import outputs
-from polyshare.jobs.steps import perform
-from polyshare.sandbox import environment
-from polyshare.sandbox.supervision import scratch
+from polyshare.core.disk.folder_cache import FolderCache
+from polyshare.core.domain.channels import PACKAGES
+from polyshare.core.domain.job_request import CONTRACT_REVISION
+from polyshare.core.domain.saved import RESUMED, RESUMED_WORK
+from polyshare.runner.jobs import outputs
+from polyshare.runner.jobs.steps import perform
+from polyshare.runner.sandbox import environment
+from polyshare.runner.sandbox.supervision import scratch
 
 pytestmark = pytest.mark.slow
 START = """import glob, os, pathlib, time

@@ -10,10 +10,10 @@ import zipfile
 import pytest
 
 from harness.seed import SEED
-from polyshare.domain.job_request import CONTRACT_REVISION
-from polyshare.jobs import outputs
-from polyshare.jobs.steps import perform
-from polyshare.sandbox import environment
+from polyshare.core.domain.job_request import CONTRACT_REVISION
+from polyshare.runner.jobs import outputs
+from polyshare.runner.jobs.steps import perform
+from polyshare.runner.sandbox import environment
 
 pytestmark = pytest.mark.slow
 FOLDERS = ["", "", "out/", "data/", ".cache/", "__pycache__/", "wandb/run/", "checkpoint-3/", "mlruns/0/", "é ü/"]

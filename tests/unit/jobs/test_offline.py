@@ -6,7 +6,7 @@ import socket
 import threading
 import time
 
-from polyshare.jobs.argo.offline import wait_until_closed
+from polyshare.runner.jobs.argo.offline import wait_until_closed
 
 
 def test_wait_ends_when_connections_fail() -> None:

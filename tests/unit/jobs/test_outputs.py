@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.disk.hashing import hash_file
+from polyshare.core.disk.hashing import hash_file
 from polyshare.errors import Invalid
-from polyshare.jobs import outputs
+from polyshare.runner.jobs import outputs
 
 MOST = 1024**2
 

@@ -1,10 +1,10 @@
 """The error of a built-in trainer's reader reaches the readers of the log once, and never the stored reason."""
 
-from polyshare.domain.log_tail import with_cause
-from polyshare.domain.reader_messages import ADVICE, explained
-from polyshare.jobs import results
-from polyshare.jobs.folders import JobFolders
-from polyshare.sandbox.run import Finished
+from polyshare.core.domain.log_tail import with_cause
+from polyshare.core.domain.reader_messages import ADVICE, explained
+from polyshare.runner.jobs import results
+from polyshare.runner.jobs.folders import JobFolders
+from polyshare.runner.sandbox.run import Finished
 from polyshare.toolkit.reports import MESSAGES
 
 REFUSAL = "the data can't be used with these parameters"

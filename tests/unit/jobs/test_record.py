@@ -4,11 +4,11 @@ from dataclasses import replace
 
 import pytest
 
-from polyshare.domain.hashing import digest_bytes
-from polyshare.domain.manifest import Entry
-from polyshare.domain.wheel import Wheel
-from polyshare.jobs.record import RunRecord, class_of, comparable
-from polyshare.sandbox.limits import Limits
+from polyshare.core.domain.hashing import digest_bytes
+from polyshare.core.domain.manifest import Entry
+from polyshare.core.domain.wheel import Wheel
+from polyshare.runner.jobs.record import RunRecord, class_of, comparable
+from polyshare.runner.sandbox.limits import Limits
 
 
 def record(job: str, started: float, threads: str = "1") -> RunRecord:

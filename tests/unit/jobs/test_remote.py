@@ -8,9 +8,9 @@ from collections.abc import Callable
 import httpx
 import pytest
 
-from polyshare.api import CompleteJob
-from polyshare.domain.job import Job
-from polyshare.jobs import files, outputs, remote
+from polyshare.core.api import CompleteJob
+from polyshare.core.domain.job import Job
+from polyshare.runner.jobs import files, outputs, remote
 
 DOCUMENT = {"job": "j", "attempt": 1, "action": "train", "asset": "a", "organisation": "o", "deadline": 0}
 

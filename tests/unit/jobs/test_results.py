@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from polyshare.domain.metadata import check_fields
-from polyshare.jobs import results
-from polyshare.jobs.contract import JobFolders
+from polyshare.core.domain.metadata import check_fields
+from polyshare.runner.jobs import results
+from polyshare.runner.jobs.contract import JobFolders
 
 
 def fields(work: Path, text: str) -> dict[str, Any]:

@@ -10,9 +10,9 @@ import numpy as np
 import pytest
 
 from harness.samples.staff import staff
-from polyshare.domain.metadata import check_fields
-from polyshare.domain.row_values import FIELD, Finding, Reveal, as_field, from_field, shown_by_paths
-from polyshare.jobs.row_search import find_row_values
+from polyshare.core.domain.metadata import check_fields
+from polyshare.core.domain.row_values import FIELD, Finding, Reveal, as_field, from_field, shown_by_paths
+from polyshare.runner.jobs.row_search import find_row_values
 
 TABLE = staff().to_csv(index=False).encode()
 NAMES = json.dumps(staff().name.tolist()).encode()

@@ -8,10 +8,10 @@ import pytest
 
 from harness.machines.machine import wait_until
 from harness.servers.local_runner import daemon
-from polyshare.jobs.local import LocalRunner
-from polyshare.jobs.steps import perform
-from polyshare.sandbox import environment
-from polyshare.sandbox.choose import choose
+from polyshare.runner.jobs.local import LocalRunner
+from polyshare.runner.jobs.steps import perform
+from polyshare.runner.sandbox import environment
+from polyshare.runner.sandbox.choose import choose
 
 pytestmark = pytest.mark.slow
 ON_SIGTERM = b"""

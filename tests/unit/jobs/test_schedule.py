@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.domain.assets import Action
-from polyshare.domain.job import Job
-from polyshare.jobs.local.schedule import Allocation, Schedule
-from polyshare.jobs.local.spool import SpooledJob
+from polyshare.core.domain.assets import Action
+from polyshare.core.domain.job import Job
+from polyshare.runner.jobs.local.schedule import Allocation, Schedule
+from polyshare.runner.jobs.local.spool import SpooledJob
 
 
 def entry(number: int, action: Action = Action.TRAIN, **requires: int) -> SpooledJob:

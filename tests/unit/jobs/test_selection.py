@@ -9,9 +9,9 @@ from harness.access import planted
 from harness.access.planted import Planted
 from harness.access.planted_reports import REPORTS
 from harness.translation import workshop
-from polyshare.jobs.launcher.observation import Uses
-from polyshare.jobs.launcher.plan import UNRECOGNISED
-from polyshare.jobs.launcher.working_folder import WorkingFolder
+from polyshare.runner.jobs.launcher.observation import Uses
+from polyshare.runner.jobs.launcher.plan import UNRECOGNISED
+from polyshare.runner.jobs.launcher.working_folder import WorkingFolder
 
 pytestmark = pytest.mark.slow
 

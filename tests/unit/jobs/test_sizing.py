@@ -10,15 +10,15 @@ import pytest
 
 from harness.servers.job_platform import Platform
 from harness.worlds.world import World
-from polyshare.api import JobDocument
-from polyshare.catalogue.tables import assets, files
-from polyshare.domain.assets import Action
+from polyshare.core.api import JobDocument
+from polyshare.core.domain.assets import Action
 from polyshare.errors import Invalid
-from polyshare.jobs.sizing import Capacity, advice, fit, limits_of
-from polyshare.jobs.steps import Place, perform
-from polyshare.operations.jobs.requests import begin
-from polyshare.sandbox import environment, machine
-from polyshare.sandbox.limits import Limits
+from polyshare.registry.catalogue.tables import assets, files
+from polyshare.registry.operations.jobs.requests import begin
+from polyshare.runner.jobs.sizing import Capacity, advice, fit, limits_of
+from polyshare.runner.jobs.steps import Place, perform
+from polyshare.runner.sandbox import environment, machine
+from polyshare.runner.sandbox.limits import Limits
 
 MIB, GIB = 1024**2, 1024**3
 SERVER = Capacity(memory=64 * GIB, disk=1000 * GIB)

@@ -2,7 +2,7 @@ from pathlib import PurePath
 
 import pytest
 
-from polyshare.jobs.launcher.selection.checkpoints import spare
+from polyshare.runner.jobs.launcher.selection.checkpoints import spare
 
 
 # The chosen file comes first, and a minus marks a spare file. A number after a colon is the file's observed network.

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from polyshare.jobs.steps import perform
-from polyshare.sandbox import environment
-from polyshare.sandbox.choose import choose
-from polyshare.translation.runs import is_public
+from polyshare.runner.jobs.steps import perform
+from polyshare.runner.sandbox import environment
+from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.translation.runs import is_public
 
 
 def test_program_that_prints_waiting_does_not_set_the_stage(platform, client, place):

@@ -12,15 +12,15 @@ import httpx
 import pytest
 
 from harness.servers.job_platform import Platform
-from polyshare.disk import packs
-from polyshare.domain.job import Job
-from polyshare.domain.listing import Contents, FileList
-from polyshare.domain.manifest import LIST, Manifest, is_pack
+from polyshare.core.disk import packs
+from polyshare.core.domain.job import Job
+from polyshare.core.domain.listing import Contents, FileList
+from polyshare.core.domain.manifest import LIST, Manifest, is_pack
 from polyshare.errors import Unavailable
-from polyshare.jobs.record import comparable
-from polyshare.jobs.steps import Place, perform
-from polyshare.sandbox import environment
-from polyshare.sandbox.run import Sandbox
+from polyshare.runner.jobs.record import comparable
+from polyshare.runner.jobs.steps import Place, perform
+from polyshare.runner.sandbox import environment
+from polyshare.runner.sandbox.run import Sandbox
 
 CSV = b"a,b,kind\n" + b"".join(b"%d,%d,%d\n" % (i, i * i % 7, i % 2) for i in range(60))
 

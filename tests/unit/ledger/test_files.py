@@ -8,8 +8,8 @@ import threading
 import pytest
 
 from polyshare.errors import Misconfigured
-from polyshare.ledger.chain.keys import load_key, make_key
-from polyshare.ledger.embedded.journal import Journal
+from polyshare.registry.ledger.journal import Journal
+from polyshare.registry.ledger.keys import load_key, make_key
 
 
 def test_key_is_created_once_and_readable_only_by_its_owner(tmp_path):
@@ -107,7 +107,9 @@ def test_concurrent_journal_writers_do_not_mix_lines(tmp_path):
 def test_ledger_readers_do_not_import_ethereum_libraries():
     light = ["record", "rpc", "artifacts", "reasons", "embedded.node", "embedded.journal"]
     light += [f"chain.{name}" for name in ("gas", "read", "keys", "writer", "gateway", "kms", "signing")]
-    modules = [f"polyshare.ledger.{name}" for name in light] + ["polyshare.operations.registration.anchor"]
+    modules = [f"polyshare.verify.ledger.{name}" for name in light] + [
+        "polyshare.registry.operations.registration.anchor"
+    ]
     modules += ["polyshare.verify", "polyshare.client", "polyshare.cli.operate.ledger", "polyshare.stack.embedded.up"]
     script = f"import sys, {', '.join(modules)}; print([m for m in sys.modules if m.startswith(('web3', 'eth_'))])"
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=60, check=True)
@@ -115,5 +117,5 @@ def test_ledger_readers_do_not_import_ethereum_libraries():
 
 
 def test_web3_leaves_the_recursion_limit_alone():
-    script = "import sys, polyshare.ledger.chain.contract; assert sys.getrecursionlimit() == 1000"
+    script = "import sys, polyshare.registry.ledger.contract; assert sys.getrecursionlimit() == 1000"
     subprocess.run([sys.executable, "-c", script], timeout=60, check=True)

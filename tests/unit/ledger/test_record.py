@@ -9,11 +9,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from harness.paths import VECTORS
-from polyshare.domain.assets import Kind
-from polyshare.domain.metadata import keccak256
-from polyshare.domain.trust_root import TrustRoot
+from polyshare.core.domain.assets import Kind
+from polyshare.core.domain.metadata import keccak256
+from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Invalid, Misconfigured
-from polyshare.ledger.record import (
+from polyshare.verify.ledger.record import (
     LONGEST,
     Record,
     asset_address,

@@ -14,7 +14,7 @@ import pytest
 
 from harness.servers.http_server import QuietHandler
 from polyshare.errors import Misconfigured, Mismatch, Unavailable
-from polyshare.ledger.rpc import NodeRefused, Nodes, Rpc
+from polyshare.verify.ledger.rpc import NodeRefused, Nodes, Rpc
 
 
 class Node(ThreadingHTTPServer):

@@ -5,10 +5,10 @@ from __future__ import annotations
 import sqlalchemy as sa
 
 from harness.worlds.world import World
-from polyshare.catalogue.tables import assets, outbox, writes
-from polyshare.domain.manifest import commitment
-from polyshare.domain.metadata import Metadata
-from polyshare.ledger.record import Record, result_digest
+from polyshare.core.domain.manifest import commitment
+from polyshare.core.domain.metadata import Metadata
+from polyshare.registry.catalogue.tables import assets, outbox, writes
+from polyshare.verify.ledger.record import Record, result_digest
 
 
 def test_dataset_model_and_translation_are_anchored_on_the_ledger(world: World) -> None:

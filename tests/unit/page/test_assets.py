@@ -10,7 +10,7 @@ from harness.worlds.http_world import HttpWorld
 from harness.worlds.packed import SMALL, Packed
 from harness.worlds.scored_models import ROWS, add_bad_model, add_model, add_rows, evaluate
 from harness.worlds.world import ALICE, ANONYMOUS, BOB, CAROL, READER
-from polyshare.domain.scores import show_score
+from polyshare.core.domain.scores import show_score
 from polyshare.page.views import charts
 
 

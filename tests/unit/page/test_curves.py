@@ -1,6 +1,6 @@
 import random
 
-from polyshare.api import LogPiece
+from polyshare.core.api import LogPiece
 from polyshare.page.views.curves import Curves
 
 

@@ -15,11 +15,11 @@ from harness.fakes.runner import entry_of
 from harness.predictions.models import certify
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.world import ADMIN, ALICE, ANONYMOUS, CAROL, READER, Files
-from polyshare.catalogue.tables import audit
 from polyshare.client.auth.signing import sign
-from polyshare.domain.assets import Caller, Role
-from polyshare.domain.manifest import content_root
-from polyshare.domain.signature import statement
+from polyshare.core.domain.assets import Caller, Role
+from polyshare.core.domain.manifest import content_root
+from polyshare.core.domain.signature import statement
+from polyshare.registry.catalogue.tables import audit
 
 PNG = b"\x89PNG\r\n\x1a\n" + bytes(20)
 

@@ -8,7 +8,7 @@ import pytest
 from harness.clients.page_requests import get, send
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.world import ALICE, CAROL
-from polyshare.catalogue.tables import assets
+from polyshare.registry.catalogue.tables import assets
 
 CODE = {"run.py": b"import lib", "lib/__init__.py": b"x = 1"}
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.supervision.cgroup import Cgroup
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.sandbox.supervision.cgroup import Cgroup
 
 
 def delegated(root: Path, controllers: str) -> Path:

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from polyshare.sandbox.isolation.container import Container
-from polyshare.sandbox.run import Prepared, Run
+from polyshare.runner.sandbox.isolation.container import Container
+from polyshare.runner.sandbox.run import Prepared, Run
 
 
 def test_a_run_gets_variables_with_several_lines_and_a_name_that_resolves(tmp_path: Path) -> None:

@@ -12,7 +12,7 @@ from packaging.version import Version
 
 from harness.paths import ROOT
 from harness.samples.folders import write
-from polyshare.sandbox import definitions, environment, sources
+from polyshare.runner.sandbox import definitions, environment, sources
 
 TRAINERS = ("sklearn", "boosting", "torch", "tensorflow", "jax")
 

@@ -12,8 +12,8 @@ from harness.machines.machine import wait_until
 from harness.servers.job_platform import Platform
 from harness.servers.local_runner import daemon
 from polyshare.errors import TooLarge
-from polyshare.jobs.local import LocalRunner
-from polyshare.sandbox.isolation import container
+from polyshare.runner.jobs.local import LocalRunner
+from polyshare.runner.sandbox.isolation import container
 
 # A container is a file with its arguments. Like a real one, it outlives the process that started it.
 ENGINE = """#!/bin/sh

@@ -21,9 +21,9 @@ from packaging.utils import canonicalize_name
 from harness.paths import CACHE, ROOT
 from harness.samples import wheels
 from polyshare.errors import Invalid, NotFound, Unavailable
-from polyshare.jobs.argo.images import EnvironmentImage
-from polyshare.sandbox import definitions, environment, installer, sources
-from polyshare.sandbox.run import ignore_log
+from polyshare.runner.jobs.argo.images import EnvironmentImage
+from polyshare.runner.sandbox import definitions, environment, installer, sources
+from polyshare.runner.sandbox.run import ignore_log
 
 ENVIRONMENTS = ROOT / "shared" / "environments"
 

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from polyshare.errors import Misconfigured
-from polyshare.jobs import contract
-from polyshare.sandbox import cuda, environment, gpus
-from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.run import Prepared, Run
+from polyshare.runner.jobs import contract
+from polyshare.runner.sandbox import cuda, environment, gpus
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.sandbox.run import Prepared, Run
 
 RUN = Run(Prepared("uv:torch"), ("python",))
 MODPROBE = """cd "$(dirname "$0")/../dev"

@@ -11,7 +11,7 @@ import pytest
 
 from harness.servers.http_server import QuietHandler, listening
 from polyshare.errors import Misconfigured, NotFound, Unavailable
-from polyshare.sandbox import environment, image_tags
+from polyshare.runner.sandbox import environment, image_tags
 
 DIGEST = "sha256:" + "ab" * 32
 BASIC = "Basic bWU6czNjcmV0"  # me:s3cret

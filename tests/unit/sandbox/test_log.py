@@ -4,7 +4,7 @@ import os
 import threading
 from pathlib import Path
 
-from polyshare.sandbox.supervision.log import JobLog
+from polyshare.runner.sandbox.supervision.log import JobLog
 
 
 def write_log(path: Path, data: bytes, limit: int) -> tuple[bytes, str]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from polyshare.sandbox.supervision.pace import Pace
+from polyshare.runner.sandbox.supervision.pace import Pace
 
 
 def test_cheap_measurement_is_repeated_at_once() -> None:

@@ -9,13 +9,13 @@ import httpx
 import pytest
 
 from harness.servers.job_platform import Platform
-from polyshare.domain.assets import Action
+from polyshare.core.domain.assets import Action
 from polyshare.errors import Unavailable
-from polyshare.jobs.steps import Place, perform
-from polyshare.sandbox import environment
-from polyshare.sandbox.isolation import bubblewrap
-from polyshare.sandbox.isolation.trial import try_out
-from polyshare.sandbox.run import Sandbox
+from polyshare.runner.jobs.steps import Place, perform
+from polyshare.runner.sandbox import environment
+from polyshare.runner.sandbox.isolation import bubblewrap
+from polyshare.runner.sandbox.isolation.trial import try_out
+from polyshare.runner.sandbox.run import Sandbox
 
 
 @pytest.fixture

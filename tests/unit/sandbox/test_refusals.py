@@ -12,8 +12,8 @@ import pytest
 
 from harness.paths import HARNESS
 from harness.samples.folders import write
-from polyshare.sandbox.isolation import bubblewrap
-from polyshare.sandbox.isolation.remedy import remedy
+from polyshare.runner.sandbox.isolation import bubblewrap
+from polyshare.runner.sandbox.isolation.remedy import remedy
 
 ENGINE = """#!/bin/sh
 case "$*" in
@@ -26,8 +26,8 @@ esac
 """
 RUN = """
 from pathlib import Path
-from polyshare.sandbox.choose import choose
-from polyshare.sandbox.run import Prepared, Run
+from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.run import Prepared, Run
 sandbox = choose("uv:")
 sandbox.run(Run(Prepared("uv:any"), ("python", "train.py"), cores=frozenset({0}), log=Path("log").absolute()))
 print(sandbox.name, sandbox.gaps)
@@ -68,7 +68,9 @@ def test_engine_replaces_bubblewrap_with_the_limits_that_it_has(tmp_path: Path, 
 
 
 def test_own_jobs_run_as_processes_if_python_fails_in_the_engine(tmp_path: Path) -> None:
-    program = "from polyshare.sandbox.choose import choose; print(choose('uv:', trusted=True).name); choose('uv:')"
+    program = (
+        "from polyshare.runner.sandbox.choose import choose; print(choose('uv:', trusted=True).name); choose('uv:')"
+    )
     done = refused(tmp_path, "*writable*) exit 1", sys.executable, "-c", program)
     assert (done.returncode, done.stdout) == (1, "a process without namespaces\n")
     assert re.search(r"max_user_namespaces=15000|apparmor_parser", done.stderr)

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from polyshare.errors import Unavailable
-from polyshare.sandbox.limits import Limits
-from polyshare.sandbox.supervision import scratch
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.sandbox.supervision import scratch
 
 
 def test_any_folder_is_removed_without_programs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

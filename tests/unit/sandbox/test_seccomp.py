@@ -6,7 +6,7 @@ import struct
 
 import pytest
 
-from polyshare.sandbox.isolation import seccomp
+from polyshare.runner.sandbox.isolation import seccomp
 
 ALLOW = 0x7FFF0000
 AUDIT = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}

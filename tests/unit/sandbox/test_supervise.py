@@ -3,8 +3,8 @@
 import os
 import subprocess
 
-from polyshare.sandbox.run import Prepared, Run
-from polyshare.sandbox.supervision.supervise import Watched, supervise
+from polyshare.runner.sandbox.run import Prepared, Run
+from polyshare.runner.sandbox.supervision.supervise import Watched, supervise
 
 
 def test_last_lines_of_a_short_job_are_reported(tmp_path):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from polyshare.sandbox.isolation.uids import nobodys_uid
+from polyshare.runner.sandbox.isolation.uids import nobodys_uid
 
 
 def test_each_job_has_its_own_uid_in_a_container(tmp_path: Path) -> None:

@@ -10,8 +10,8 @@ from hypothesis import strategies as st
 import polyshare
 from harness.worlds.served_model import REF, ROWS, call
 from polyshare.client import Client
-from polyshare.client.plain_values import parameter_texts
-from polyshare.serving.model import _as_keyword
+from polyshare.client.calls.plain_values import parameter_texts
+from polyshare.client.serving.model import _as_keyword
 from polyshare.toolkit.data.report import as_typed, respelled
 
 UNSURE = ROWS[0] | {"shipped": "03/04/2024"}

@@ -11,12 +11,12 @@ import pytest
 from harness.attackers.lying_registry import lying_registry
 from harness.worlds.followers import follower_of, poll, polled
 from harness.worlds.served_model import REF
-from polyshare.client.copies import Policy
+from polyshare.client.fetching.copies import Policy
+from polyshare.client.serving.copy_store import CopyStore
+from polyshare.client.serving.hook import Hook
+from polyshare.client.serving.link import Link
+from polyshare.core.waiting import polls
 from polyshare.errors import Conflict, Invalid, NotFound, Unavailable
-from polyshare.serving.copy_store import CopyStore
-from polyshare.serving.hook import Hook
-from polyshare.serving.link import Link
-from polyshare.waiting import polls
 
 pytestmark = pytest.mark.slow
 

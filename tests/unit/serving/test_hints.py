@@ -8,12 +8,12 @@ import pytest
 
 from harness.worlds.followers import follower_of, polled
 from harness.worlds.served_model import REF, served
-from polyshare.api import Hint, RevokedDocument
-from polyshare.client import queries
-from polyshare.client.connection import Connection
-from polyshare.client.copies import Policy
-from polyshare.serving.schedule import Schedule
-from polyshare.waiting import wait_until
+from polyshare.client.calls import queries
+from polyshare.client.calls.connection import Connection
+from polyshare.client.fetching.copies import Policy
+from polyshare.client.serving.schedule import Schedule
+from polyshare.core.api import Hint, RevokedDocument
+from polyshare.core.waiting import wait_until
 
 
 def hint_for(late, follower):

@@ -5,10 +5,10 @@ import yaml
 
 from harness.worlds.served_model import REF, call, served
 from polyshare.cli import main
+from polyshare.cli.serving.serve import serve
+from polyshare.client.serving import knative
+from polyshare.client.serving.server.call import MOST_REQUESTS
 from polyshare.errors import Unavailable
-from polyshare.serving import knative
-from polyshare.serving.commands.serve import serve
-from polyshare.serving.server.call import MOST_REQUESTS
 
 
 def downloading():

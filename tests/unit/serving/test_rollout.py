@@ -11,8 +11,8 @@ from harness.servers.http_server import QuietHandler, listening, reply
 from harness.worlds.served_model import REF
 from polyshare.cli import main
 from polyshare.client.profile import save_profile
+from polyshare.client.serving import knative
 from polyshare.errors import Unavailable
-from polyshare.serving import knative
 
 PLACEMENT = ["--node-selector", "pool=ml", "--toleration", "pool=ml:NoSchedule"]
 PRINT = ["serve", REF, "--max-age", "1h", *PLACEMENT, "--knative", "example.org/serve:1"]
@@ -176,7 +176,7 @@ def test_a_passing_failure_is_none(late, cluster):
 
 
 def test_the_wait_ends_with_the_last_state(late, cluster):
-    from polyshare.serving import rollout
+    from polyshare.client.serving import rollout
 
     cluster.statuses = [status("True", "Unknown", message="Waiting for load balancer to be ready")]
     config_map, service = knative.objects(REF, "example.org/serve:1", late.profile, [])
@@ -193,8 +193,8 @@ def test_a_cluster_without_knative_gets_nothing(late, cluster, capsys):
 
 def test_only_apply_needs_the_extra(late, cluster, capsys, monkeypatch):
     monkeypatch.setitem(sys.modules, "cloudcoil.models.knative_serving.serving.v1", None)
-    monkeypatch.delitem(sys.modules, "polyshare.serving.rollout", raising=False)
-    monkeypatch.delattr("polyshare.serving.rollout", raising=False)
+    monkeypatch.delitem(sys.modules, "polyshare.client.serving.rollout", raising=False)
+    monkeypatch.delattr("polyshare.client.serving.rollout", raising=False)
     assert main(PRINT) == 0
     assert main(APPLY) == 2
     assert "[knative]" in capsys.readouterr().err

@@ -21,12 +21,12 @@ from harness.samples.echo_model import echo_model
 from harness.samples.parcels import from_german_excel, text
 from harness.worlds.served_model import LABELS, PARCELS, PROBABILITIES, REF, ROWS, as_model, call, late_registry
 from polyshare.client import Client
+from polyshare.client.serving.server import predictions
+from polyshare.client.serving.server.app import Application
+from polyshare.client.serving.server.call import LARGEST_BODY, MOST_REQUESTS, MOST_ROWS
+from polyshare.core.telemetry import logs
+from polyshare.core.telemetry.opentelemetry import Telemetry
 from polyshare.errors import Unavailable
-from polyshare.serving.server import predictions
-from polyshare.serving.server.app import Application
-from polyshare.serving.server.call import LARGEST_BODY, MOST_REQUESTS, MOST_ROWS
-from polyshare.telemetry import logs
-from polyshare.telemetry.opentelemetry import Telemetry
 from polyshare.toolkit.inference import Predictor
 from polyshare.toolkit.inference.pretrained import media
 

@@ -9,12 +9,12 @@ from starlette.testclient import TestClient
 
 from harness.samples.echo_model import echo_model, naming_model
 from harness.worlds.served_model import FILES, LABELS, ROWS, STORED, as_model
+from polyshare.client.serving.server.app import Application
+from polyshare.client.serving.server.metrics import MOST_LABELS, ServerMetrics
+from polyshare.core.telemetry.opentelemetry import Telemetry
 from polyshare.errors import Unavailable
-from polyshare.serving.server.app import Application
-from polyshare.serving.server.metrics import MOST_LABELS, ServerMetrics
-from polyshare.telemetry.opentelemetry import Telemetry
+from polyshare.runner.translation import certificate
 from polyshare.toolkit.inference import Answers, Predictor
-from polyshare.translation import certificate
 
 
 @pytest.fixture

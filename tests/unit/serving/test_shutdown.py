@@ -9,11 +9,11 @@ import uvicorn
 
 from harness.machines.machine import wait_until
 from harness.worlds.served_model import FILES, ROWS, STORED, as_model
-from polyshare.serving.server.app import Application
-from polyshare.telemetry.opentelemetry import Telemetry
+from polyshare.client.serving.server.app import Application
+from polyshare.core.http.connection import LimitedProtocol
+from polyshare.core.telemetry.opentelemetry import Telemetry
+from polyshare.runner.translation import certificate
 from polyshare.toolkit.inference import Predictor
-from polyshare.translation import certificate
-from polyshare.web.connection import LimitedProtocol
 
 ROW = json.dumps(ROWS[0]).encode()
 REQUEST = b"POST /predict HTTP/1.1\r\ncontent-length: %d\r\n\r\n%s" % (len(ROW), ROW)

@@ -10,7 +10,7 @@ import pytest
 
 from harness.cluster import cluster_api
 from polyshare.cli import main
-from polyshare.jobs.argo.kubernetes import KubernetesApi
+from polyshare.core.transport.kubernetes import KubernetesApi
 from polyshare.stack.doctor.api_server import SocketAddress, allows
 from polyshare.stack.doctor.cluster_gpus import describe_gpus, gpu_types
 from polyshare.stack.doctor.diagnosis import check_version

@@ -3,7 +3,7 @@ from types import SimpleNamespace
 import pytest
 
 from polyshare.stack.doctor import machine
-from polyshare.stack.layout import Layout
+from polyshare.stack.folder.layout import Layout
 
 GIB = 1024**3
 

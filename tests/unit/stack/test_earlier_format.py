@@ -6,11 +6,11 @@ import pytest
 
 from harness.samples.folders import write
 from polyshare.errors import Conflict
-from polyshare.operations.monitoring import BACKUP_MARKER
-from polyshare.settings import BACKED_UP
-from polyshare.stack.earlier_format import leave_earlier_format
-from polyshare.stack.formats import FORMAT, format_of, write_format
-from polyshare.stack.layout import Layout
+from polyshare.registry.operations.monitoring import BACKUP_MARKER
+from polyshare.registry.settings import BACKED_UP
+from polyshare.stack.folder.earlier_format import leave_earlier_format
+from polyshare.stack.folder.formats import FORMAT, format_of, write_format
+from polyshare.stack.folder.layout import Layout
 
 
 @pytest.fixture

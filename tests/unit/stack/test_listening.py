@@ -9,11 +9,12 @@ from pathlib import Path
 import pytest
 
 from polyshare.errors import Misconfigured
-from polyshare.stack.layout import Layout
-from polyshare.stack.listening import choose_port, inner_ports, is_free, reserve_store_port, unused_port
+from polyshare.stack.folder.layout import Layout
+from polyshare.stack.supervision.listening import choose_port, inner_ports, is_free, reserve_store_port, unused_port
 
 _CHOOSE = (
-    "from polyshare.stack.listening import choose_port; print(choose_port({}, exactly=False), flush=True); input()"
+    "from polyshare.stack.supervision.listening import choose_port\n"
+    "print(choose_port({}, exactly=False), flush=True); input()"
 )
 
 
@@ -45,8 +46,8 @@ def test_store_does_not_get_the_port_of_the_functions(tmp_path: Path) -> None:
 
 _CHOOSE_INNER = """
 import json, pathlib, random, sys
-from polyshare.stack.layout import Layout
-from polyshare.stack.listening import inner_ports
+from polyshare.stack.folder.layout import Layout
+from polyshare.stack.supervision.listening import inner_ports
 random.seed(0)
 print(json.dumps(inner_ports(Layout(pathlib.Path(sys.argv[1])), "abc")), flush=True)
 sys.stdin.read()

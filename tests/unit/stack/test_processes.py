@@ -16,7 +16,7 @@ import psutil
 import pytest
 
 from polyshare.errors import Unavailable
-from polyshare.stack.processes import Service, Supervisor
+from polyshare.stack.supervision.processes import Service, Supervisor
 
 
 @pytest.fixture
@@ -125,7 +125,7 @@ def test_service_that_ignores_sigterm_is_killed_with_its_children(supervisor: Su
 def test_services_die_with_a_killed_supervisor(tmp_path: Path) -> None:
     program = (
         "import sys, time; from pathlib import Path\n"
-        "from polyshare.stack.processes import Service, Supervisor\n"
+        "from polyshare.stack.supervision.processes import Service, Supervisor\n"
         "supervisor = Supervisor(Path(sys.argv[1]))\n"
         "start = lambda spawn: spawn(['sleep', '100'], {'PATH': '/usr/bin:/bin'})\n"
         "supervisor.start(Service('part', start, lambda: True))\n"

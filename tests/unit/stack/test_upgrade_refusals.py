@@ -6,9 +6,9 @@ from contextlib import closing
 import pytest
 
 from polyshare.errors import Conflict, Invalid, Misconfigured, Unavailable
-from polyshare.stack.layout import Layout
-from polyshare.upgrade.embedded import KEPT, upgrade_folder
-from polyshare.upgrade.former import Former
+from polyshare.registry.format_1.former import Former
+from polyshare.stack.folder.layout import Layout
+from polyshare.stack.upgrade import KEPT, upgrade_folder
 
 
 @pytest.fixture

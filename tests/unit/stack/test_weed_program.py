@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from polyshare.errors import Misconfigured
-from polyshare.stack.layout import Layout
+from polyshare.stack.folder.layout import Layout
 from polyshare.stack.seaweedfs.program import find_weed, remember_build
 
 

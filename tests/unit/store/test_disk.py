@@ -12,11 +12,11 @@ import pytest
 from harness.fakes.ledger import FakeLedger
 from harness.machines.small_disk import mounted
 from harness.worlds.world import settings_for
-from polyshare.bootstrap import open_store
 from polyshare.errors import Unavailable
-from polyshare.ports import Bucket
-from polyshare.store.disk import Disk, free_bytes, remote_free_bytes
-from polyshare.store.sync import server
+from polyshare.registry.bootstrap import open_store
+from polyshare.registry.ports import Bucket
+from polyshare.registry.store.disk import Disk, free_bytes, remote_free_bytes
+from polyshare.registry.store.sync import server
 
 
 def test_only_what_changed_in_the_bucket_is_flushed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

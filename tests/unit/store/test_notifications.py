@@ -14,8 +14,8 @@ from hypothesis import strategies as st
 from harness.paths import VECTORS
 from harness.worlds.http_world import EVENT_TOKEN, HttpWorld
 from harness.worlds.world import ALICE
-from polyshare.operations.inbox.sources import completed_by
-from polyshare.store.notifications import handshake, keys
+from polyshare.registry.operations.inbox.sources import completed_by
+from polyshare.registry.store.notifications import handshake, keys
 
 NOTIFICATIONS = sorted((VECTORS / "notifications").glob("*.json"))
 NAMES = st.sampled_from(

@@ -7,12 +7,12 @@ import pytest
 
 from harness.machines.small_disk import fill, mounted
 from harness.worlds.world import ManualClock
-from polyshare.store.disk import free_bytes
-from polyshare.store.guard import Guard
-from polyshare.store.inbox_gate import InboxGate
-from polyshare.store.keys import StaticCredentials
-from polyshare.store.reserve import Reserve, Space
-from polyshare.store.sign import UrlSigner
+from polyshare.registry.store.disk import free_bytes
+from polyshare.registry.store.guard import Guard
+from polyshare.registry.store.inbox_gate import InboxGate
+from polyshare.registry.store.keys import StaticCredentials
+from polyshare.registry.store.reserve import Reserve, Space
+from polyshare.registry.store.sign import UrlSigner
 
 MIB = 2**20
 

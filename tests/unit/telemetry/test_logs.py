@@ -13,8 +13,8 @@ from typing import Any
 import pytest
 
 from harness.worlds.http_world import EVENT_TOKEN, HttpWorld
+from polyshare.core.telemetry import logs
 from polyshare.errors import Unavailable
-from polyshare.telemetry import logs
 
 TRACE = "0af7651916cd43dd8448eb211c80319c"
 
@@ -75,7 +75,7 @@ def test_refusals_are_logged_with_the_problem_and_probes_are_not(http: HttpWorld
 
 
 def test_event_is_logged_on_one_line_with_its_own_trace(http: HttpWorld, lines: LogCapture) -> None:
-    from polyshare.events import ASSET_REGISTERED, Event
+    from polyshare.core.events import ASSET_REGISTERED, Event
 
     event = Event(ASSET_REGISTERED, "e1", subject="some-asset", traceparent=f"00-{TRACE}-b7ad6b7169203331-01")
     http.event("anchor", event, traceparent="00-" + "1" * 32 + "-b7ad6b7169203331-01")
@@ -168,6 +168,6 @@ def test_sweep_warnings_carry_the_trace_of_the_event(http: HttpWorld, lines: Log
 
 
 def _event(kind: str = "polyshare.asset.registered") -> Any:
-    from polyshare.events import Event
+    from polyshare.core.events import Event
 
     return Event(kind, "1", subject="s")

@@ -11,13 +11,13 @@ import sqlalchemy as sa
 
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.world import IMAGE
-from polyshare.catalogue import outbox
-from polyshare.catalogue.tables import jobs, parents, writes
-from polyshare.catalogue.tables import outbox as rows
-from polyshare.domain.job import Job
-from polyshare.events import ASSET_ANCHORED, Event, parse
-from polyshare.jobs.remote import Remote
-from polyshare.telemetry import tracing
+from polyshare.core.domain.job import Job
+from polyshare.core.events import ASSET_ANCHORED, Event, parse
+from polyshare.core.telemetry import tracing
+from polyshare.registry.catalogue import outbox
+from polyshare.registry.catalogue.tables import jobs, parents, writes
+from polyshare.registry.catalogue.tables import outbox as rows
+from polyshare.runner.jobs.remote import Remote
 
 TRACE, SPAN = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
 SENT = {"traceparent": f"00-{TRACE}-{SPAN}-01"}

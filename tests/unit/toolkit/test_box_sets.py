@@ -4,9 +4,9 @@ import msgspec
 import numpy as np
 import pytest
 
+from polyshare.runner.translation import agreement
 from polyshare.toolkit.programs import box_sets
 from polyshare.toolkit.programs.gate.measures import no_differences
-from polyshare.translation import agreement
 
 CAT, DOG = ([10, 10, 50, 50], 1, 0.9), ([60, 10, 90, 50], 2, 0.7)
 

@@ -6,7 +6,7 @@ import pytest
 
 from harness.samples.onnx_wire import field, model_with, node, varint
 from harness.worlds.scored_models import translation
-from polyshare.toolkit.onnx_operators import Refused, check_translation
+from polyshare.toolkit.model_files.onnx_operators import Refused, check_translation
 
 
 def check(data):

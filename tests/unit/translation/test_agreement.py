@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from polyshare.errors import Invalid
-from polyshare.translation import agreement, certificate, certify
-from polyshare.translation.agreement import Answered, Measured, Measures, Output
-from polyshare.translation.options import ConversionOptions
+from polyshare.runner.translation import agreement, certificate, certify
+from polyshare.runner.translation.agreement import Answered, Measured, Measures, Output
+from polyshare.runner.translation.options import ConversionOptions
 
 
 def measures(rows: int = 1000, outside: int = 0, **more: int) -> Measures:

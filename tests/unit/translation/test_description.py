@@ -8,9 +8,9 @@ import numpy as np
 import pytest
 
 from harness.paths import ROOT
-from polyshare.domain.channels import channel_files
+from polyshare.core.domain.channels import channel_files
+from polyshare.runner.translation import description
 from polyshare.toolkit.pickles import left_out
-from polyshare.translation import description
 
 
 @pytest.mark.parametrize(

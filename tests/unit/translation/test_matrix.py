@@ -8,7 +8,7 @@ import pytest
 
 from harness.translation import declared
 from harness.translation.measurement import measuring
-from polyshare.sandbox import environment
+from polyshare.runner.sandbox import environment
 from tools import translation_matrix
 
 AGREES = {"verdict": "agrees", "max_difference": 0.0, "deterministic": True, "dynamic_batch": True}

@@ -2,11 +2,11 @@
 
 import pytest
 
-from polyshare.api import JobDocument
+from polyshare.core.api import JobDocument
 from polyshare.errors import Invalid
-from polyshare.jobs.sizing import Capacity, check_translation
-from polyshare.sandbox.limits import Limits
-from polyshare.translation import model_search
+from polyshare.runner.jobs.sizing import Capacity, check_translation
+from polyshare.runner.sandbox.limits import Limits
+from polyshare.runner.translation import model_search
 
 GIB = 1024**3
 WEIGHTS, ONNX = (2).to_bytes(8, "little") + b"{}", b"\x08\x08\x3a\x00"

@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from harness.paths import VECTORS
+from polyshare.runner.translation import certificate
 from polyshare.toolkit.data.rules import ProcessingRules, ReadingRules, Rules, SeriesRules
-from polyshare.translation import certificate
 
 STORED = (VECTORS / "translation-format-2" / "certificate.json").read_bytes()
 

@@ -19,8 +19,8 @@ import msgspec
 import pytest
 
 from polyshare.errors import Invalid
-from polyshare.translation import model_search, untrusted_files
-from polyshare.translation.description import StatedInput
+from polyshare.runner.translation import model_search, untrusted_files
+from polyshare.runner.translation.description import StatedInput
 
 SKLEARN = pickle.dumps({"module": "sklearn.linear_model._logistic"})
 

@@ -2,7 +2,7 @@
 
 import httpcore
 
-from polyshare.transport.connections import Connections
+from polyshare.core.transport.connections import Connections
 
 
 def test_read_size_of_httpcore_is_not_changed() -> None:

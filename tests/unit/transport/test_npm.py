@@ -16,9 +16,9 @@ import pytest
 from harness.servers.http_server import listening
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.world import ALICE
+from polyshare.core.transport.npm import Package
 from polyshare.errors import Unavailable
-from polyshare.ledger.embedded import anvil
-from polyshare.transport.npm import Package
+from polyshare.stack.ledger import anvil
 
 TOOL = Package("tool", "@maker/tool", "1.0.0", "sha512-other", {"tool": "bin/tool"}, mode=0o755)
 FILE = "/@maker/tool/-/tool-1.0.0.tgz"

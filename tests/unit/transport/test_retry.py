@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from polyshare.core.transport.pool import batches
+from polyshare.core.transport.retry import Backoff, Expired, Temporary, renewing, retry
 from polyshare.errors import Unavailable
-from polyshare.transport.pool import batches
-from polyshare.transport.retry import Backoff, Expired, Temporary, renewing, retry
 
 
 def test_pauses_grow_until_the_caller_gives_up() -> None:

@@ -5,7 +5,7 @@ import ssl
 import certifi
 import pytest
 
-from polyshare.transport.tls import trusting
+from polyshare.core.transport.tls import trusting
 
 AUTHORITY = ssl.DER_cert_to_PEM_cert(ssl.create_default_context(cafile=certifi.where()).get_ca_certs(True)[0])
 

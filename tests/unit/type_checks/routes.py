@@ -1,8 +1,8 @@
 """Mistakes in routes that mypy must reject. `make lint` fails if one of these `type: ignore` comments is not needed."""
 
-from polyshare import api
-from polyshare.web.query import CursorQuery, OrganisationQuery
-from polyshare.web.route import Answer, Call, Route
+from polyshare.core import api
+from polyshare.registry.web.query import CursorQuery, OrganisationQuery
+from polyshare.registry.web.route import Answer, Call, Route
 
 
 def takes_nothing(call: Call) -> Answer:

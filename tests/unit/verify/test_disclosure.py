@@ -10,12 +10,12 @@ from typing import Any
 import msgspec
 import pytest
 
-from polyshare.api import Disclosure
 from polyshare.cli import main
-from polyshare.domain.assets import Kind
+from polyshare.core.api import Disclosure
+from polyshare.core.domain.assets import Kind
 from polyshare.errors import Conflict, Invalid
-from polyshare.ledger.record import trust_root_document
-from polyshare.verify.disclosure import disclose, verify_disclosure
+from polyshare.verify.checks.disclosure import disclose, verify_disclosure
+from polyshare.verify.ledger.record import trust_root_document
 
 
 def judge(world: Any, disclosure: Disclosure) -> tuple[int, dict[str, str]]:

@@ -12,17 +12,17 @@ import msgspec
 import pytest
 
 from harness.worlds.proven_world import FILES, ProvenWorld
-from polyshare.api import FileDocument
-from polyshare.disk import folder as folder_module
-from polyshare.disk.progress import Silent
-from polyshare.domain.assets import Kind
-from polyshare.domain.listing import FileList
-from polyshare.domain.manifest import LIST, content_root
-from polyshare.domain.metadata import Metadata
+from polyshare.core.api import FileDocument
+from polyshare.core.disk import folder as folder_module
+from polyshare.core.disk.progress import Silent
+from polyshare.core.domain.assets import Kind
+from polyshare.core.domain.listing import FileList
+from polyshare.core.domain.manifest import LIST, content_root
+from polyshare.core.domain.metadata import Metadata
 from polyshare.errors import Invalid, Unavailable
 from polyshare.verify import verify
+from polyshare.verify.checks.local_files import identify
 from polyshare.verify.document import DOCUMENT, PARTIAL, facts, files_of, manifest_of, only, side_by_side
-from polyshare.verify.local_files import identify
 
 
 class StubClient:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from polyshare.domain.trust_root import TrustRoot
+from polyshare.core.domain.trust_root import TrustRoot
 
 
 def test_kind_without_a_pinned_definition_is_undecided(world: Any) -> None:

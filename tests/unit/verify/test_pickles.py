@@ -5,7 +5,7 @@ import pickle
 import zipfile
 import zlib
 
-from polyshare.domain.assets import Kind
+from polyshare.core.domain.assets import Kind
 
 PICKLE = pickle.dumps({"weights": [1, 2]})
 

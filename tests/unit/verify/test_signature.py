@@ -19,10 +19,10 @@ from harness.fakes.ledger import FakeLedger
 from harness.proofs.verdicts import in_javascript, judge
 from harness.worlds.proven_world import ProvenWorld
 from polyshare.client.auth.signing import sign
-from polyshare.domain.signature import NAMESPACE, parse_key, signing_key, statement, training_root
+from polyshare.core.domain.signature import NAMESPACE, parse_key, signing_key, statement, training_root
 from polyshare.errors import Invalid, Misconfigured
-from polyshare.ledger.record import trust_root_document
-from polyshare.verify.attestations import statement as attestation_statement
+from polyshare.verify.checks.attestations import statement as attestation_statement
+from polyshare.verify.ledger.record import trust_root_document
 
 pytestmark = pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="there is no ssh-keygen")
 

@@ -16,12 +16,12 @@ import pytest
 from harness.attackers.attacks import Case
 from harness.proofs.verdicts import in_javascript, judge
 from harness.worlds.proven_world import attestation
-from polyshare.api import AssetDocument, Attestation, Repeated, SkippedVersion
 from polyshare.client.auth.signing import sign
-from polyshare.domain.assets import Kind
-from polyshare.domain.job import PLAIN_PROCESS
-from polyshare.ledger.record import trust_root_document
-from polyshare.verify.attestations import statement
+from polyshare.core.api import AssetDocument, Attestation, Repeated, SkippedVersion
+from polyshare.core.domain.assets import Kind
+from polyshare.core.domain.job import PLAIN_PROCESS
+from polyshare.verify.checks.attestations import statement
+from polyshare.verify.ledger.record import trust_root_document
 
 
 def claims(

@@ -17,16 +17,16 @@ from harness.attackers.attacks import Case, case
 from harness.proofs.vectors import FOLDER, Vector
 from harness.proofs.verdicts import in_javascript, judge
 from harness.worlds.proven_world import ProvenWorld
-from polyshare.api import AssetDocument, LogProof, Relative, RelativeResult
-from polyshare.domain.assets import Kind
-from polyshare.domain.listing import FileList
-from polyshare.domain.trust_root import Log
-from polyshare.ledger.embedded.log import HeaderLog
-from polyshare.ledger.record import COMPLETED, FAILED, trust_root, trust_root_document
-from polyshare.ports import Result
+from polyshare.core.api import AssetDocument, LogProof, Relative, RelativeResult
+from polyshare.core.domain.assets import Kind
+from polyshare.core.domain.listing import FileList
+from polyshare.core.domain.trust_root import Log
+from polyshare.registry.ledger.log import HeaderLog
+from polyshare.registry.ports import Result
 from polyshare.verify import verify
+from polyshare.verify.checks.versions import outcome_nodes
 from polyshare.verify.document import files_of, manifest_of, only
-from polyshare.verify.versions import outcome_nodes
+from polyshare.verify.ledger.record import COMPLETED, FAILED, trust_root, trust_root_document
 
 REFUTED = "1 NOT VERIFIED: a claim is refuted"
 PARTIAL = "0 VERIFIED: only some of the asset's files"

@@ -14,17 +14,17 @@ import pytest
 
 from harness.fakes.ledger import FakeLedger
 from harness.worlds.proven_world import ProvenWorld
-from polyshare.api import AssetDocument
-from polyshare.domain.assets import Kind
-from polyshare.domain.hashing import digest_bytes
-from polyshare.domain.listing import FileList
-from polyshare.domain.metadata import Metadata
-from polyshare.domain.trust_root import TrustRoot
+from polyshare.core.api import AssetDocument
+from polyshare.core.domain.assets import Kind
+from polyshare.core.domain.hashing import digest_bytes
+from polyshare.core.domain.listing import FileList
+from polyshare.core.domain.metadata import Metadata
+from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Invalid, Unavailable
-from polyshare.ledger.proofs.headers import Header
 from polyshare.verify import Check, Outcome, Report
+from polyshare.verify.checks.steps import Steps
 from polyshare.verify.document import files_of, manifest_of, only
-from polyshare.verify.steps import Steps
+from polyshare.verify.ledger.headers import Header
 
 
 def outcomes(report: Report) -> dict[str, str]:
@@ -244,8 +244,8 @@ def test_forged_file_list_is_a_mismatch(world: Any) -> None:
     folder = world.fetch(world.model)
     (folder / "model.skops").write_bytes(b"evil")
     document = json.loads((folder / "polyshare.json").read_bytes())
-    from polyshare.domain.hashing import digest_bytes
-    from polyshare.domain.manifest import Entry, Manifest
+    from polyshare.core.domain.hashing import digest_bytes
+    from polyshare.core.domain.manifest import Entry, Manifest
 
     entry = Entry("model.skops", digest_bytes(b"evil"))
     document["result"]["content"]["files"] = [{"path": entry.path, "size": entry.size, "digest": str(entry.digest)}]

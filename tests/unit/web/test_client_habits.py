@@ -7,9 +7,9 @@ from hashlib import sha256
 import pytest
 
 from harness.worlds.http_world import HttpWorld
-from polyshare import api
+from polyshare.core import api
 from polyshare.errors import Invalid
-from polyshare.integrations.huggingface.bodies import Operation
+from polyshare.registry.huggingface.bodies import Operation
 from tools import openapi
 
 FILE = {"path": "a.csv", "size": 1, "digest": "sha256:" + sha256(b"a").hexdigest()}

@@ -12,8 +12,8 @@ import sqlalchemy as sa
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.packed import SMALL, Packed
 from harness.worlds.world import READER
-from polyshare.catalogue.tables import audit
-from polyshare.ports import Bucket
+from polyshare.registry.catalogue.tables import audit
+from polyshare.registry.ports import Bucket
 
 
 @pytest.fixture

@@ -8,13 +8,13 @@ import sqlalchemy as sa
 from harness.samples.archives import tar_gz
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.world import ALICE, CAROL, IMAGE, READER
-from polyshare.catalogue.tables import assets, multiparts
-from polyshare.domain.assets import Caller, Kind, Role
-from polyshare.domain.hashing import SMALLEST_PART
-from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.operations.registration.staging import Staging
-from polyshare.ports import Bucket
-from polyshare.web.files.form import form_parts
+from polyshare.core.domain.assets import Caller, Kind, Role
+from polyshare.core.domain.hashing import SMALLEST_PART
+from polyshare.registry.catalogue.tables import assets, multiparts
+from polyshare.registry.operations.recovery.rebuild import rebuild
+from polyshare.registry.operations.registration.staging import Staging
+from polyshare.registry.ports import Bucket
+from polyshare.registry.web.files.form import form_parts
 
 FORM = {"content-type": "multipart/form-data; boundary=edge"}
 END = b"--edge--\r\n"

@@ -12,11 +12,11 @@ import pytest
 
 from harness.worlds.http_world import HttpWorld, Reply
 from harness.worlds.world import IMAGE, READER
-from polyshare.domain.assets import Caller, Role
-from polyshare.domain.hashing import part_size
-from polyshare.events import INBOX_CHANGED, Event
-from polyshare.operations.tallies import Tally
-from polyshare.web.request import LARGEST_BODY
+from polyshare.core.domain.assets import Caller, Role
+from polyshare.core.domain.hashing import part_size
+from polyshare.core.events import INBOX_CHANGED, Event
+from polyshare.core.http.request import LARGEST_BODY
+from polyshare.registry.operations.tallies import Tally
 
 DIGEST = "sha256:" + sha256(b"a").hexdigest()
 FILE = {"path": "a.csv", "size": 1, "digest": DIGEST}

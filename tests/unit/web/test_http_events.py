@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 
 from harness.worlds.http_world import EVENT_TOKEN, Broker, HttpWorld
-from polyshare import events
+from polyshare.core import events
+from polyshare.core.events import Event
 from polyshare.errors import Conflict, Misconfigured, NotFound, Unavailable
-from polyshare.events import Event
-from polyshare.ports import Bucket
+from polyshare.registry.ports import Bucket
 
 SUBSCRIBERS = sorted({name for takers in events.ROUTES.values() for name in takers})
 ID = "0199f3a1-5c3e-7b02-9c55-0d8f6f2f1a11"

@@ -17,11 +17,11 @@ from jsonschema import Draft202012Validator
 from harness.worlds.http_world import EVENT_TOKEN, Broker, HttpWorld, path_of
 from harness.worlds.scored_models import add_model, add_rows, evaluate
 from harness.worlds.world import ADMIN, ALICE, ANONYMOUS, READER
-from polyshare import events
-from polyshare.catalogue.outbox import deliver
-from polyshare.catalogue.tables import jobs, outbox
-from polyshare.domain.assets import Caller, Role
-from polyshare.ports import Signed
+from polyshare.core import events
+from polyshare.core.domain.assets import Caller, Role
+from polyshare.registry.catalogue.outbox import deliver
+from polyshare.registry.catalogue.tables import jobs, outbox
+from polyshare.registry.ports import Signed
 from tools import openapi
 
 DOCUMENT = openapi.document()

@@ -13,9 +13,9 @@ import sqlalchemy as sa
 
 from harness.worlds.http_world import HttpWorld, Reply
 from harness.worlds.world import ANONYMOUS, IMAGE
-from polyshare.domain.assets import Caller, Role
-from polyshare.domain.hashing import digest_bytes
-from polyshare.web.function import database_guard
+from polyshare.core.domain.assets import Caller, Role
+from polyshare.core.domain.hashing import digest_bytes
+from polyshare.registry.web.function import database_guard
 
 STRANGER = Caller("mallory", {"other": Role.ADMIN})
 COLLEAGUE = Caller("bob", {"acme": Role.PUBLISHER})

@@ -12,9 +12,9 @@ from harness.servers.receiver import receiving
 from harness.worlds.catalogue_copies import note_as_compared
 from harness.worlds.http_world import EVENT_TOKEN, HttpWorld
 from harness.worlds.world import ADMIN, READER, unavailable
-from polyshare.catalogue.database import Catalogue
 from polyshare.errors import TooLarge
-from polyshare.operations.monitoring import read_state
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.operations.monitoring import read_state
 
 TOKEN = "for-prometheus"
 

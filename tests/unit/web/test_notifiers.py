@@ -15,7 +15,7 @@ from joserfc.jwk import RSAKey
 
 from harness.servers.local_issuer import LocalIssuer
 from harness.worlds.http_world import EVENT_TOKEN, HttpWorld
-from polyshare.catalogue.tables import assets
+from polyshare.registry.catalogue.tables import assets
 
 FILE = "acme/My Data (1).csv"
 ACCOUNT = "push@acme.iam.gserviceaccount.com"

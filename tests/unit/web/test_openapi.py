@@ -10,8 +10,8 @@ from jsonschema import Draft202012Validator
 from openapi_spec_validator import validate
 
 from harness.paths import ROOT
+from polyshare.core.http.problems import PROBLEM
 from polyshare.errors import PolyshareError
-from polyshare.web.problems import PROBLEM
 from tools import openapi
 
 DOCUMENT = openapi.document()

@@ -11,10 +11,10 @@ import pytest
 from msgspec import Meta, field
 from msgspec.structs import fields
 
-from polyshare.domain.assets import Visibility
+from polyshare.core.domain.assets import Visibility
 from polyshare.errors import Invalid
-from polyshare.web import FUNCTIONS
-from polyshare.web.query import Query, Wait, documented, read_query
+from polyshare.registry.web import FUNCTIONS
+from polyshare.registry.web.query import Query, Wait, documented, read_query
 
 
 class Example(Query, frozen=True):

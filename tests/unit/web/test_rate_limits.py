@@ -6,8 +6,8 @@ import pytest
 
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.world import ALICE, BOB
-from polyshare.auth.request_counter import RequestCounter
-from polyshare.events import SWEEP_DUE, Event
+from polyshare.core.events import SWEEP_DUE, Event
+from polyshare.registry.auth.request_counter import RequestCounter
 
 
 @pytest.fixture

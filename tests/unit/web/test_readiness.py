@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from harness.worlds.http_world import HttpWorld, Reply, application
-from polyshare.context import Ports
-from polyshare.web import FUNCTIONS
-from polyshare.web.function import readiness
+from polyshare.registry.context import Ports
+from polyshare.registry.web import FUNCTIONS
+from polyshare.registry.web.function import readiness
 
 
 @pytest.fixture

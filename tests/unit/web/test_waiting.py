@@ -10,11 +10,11 @@ import sqlalchemy as sa
 
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.world import ADMIN, ALICE, CAROL
-from polyshare.api import CreateToken
-from polyshare.auth.request_counter import RequestCounter
-from polyshare.operations.governance import tokens
-from polyshare.web import waiting
-from polyshare.web.threads import together
+from polyshare.core.api import CreateToken
+from polyshare.core.http.threads import together
+from polyshare.registry.auth.request_counter import RequestCounter
+from polyshare.registry.operations.governance import tokens
+from polyshare.registry.web import waiting
 
 REF = "acme/late@production"
 

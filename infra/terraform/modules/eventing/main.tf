@@ -1,7 +1,7 @@
 locals {
   labels = { "app.kubernetes.io/part-of" = "polyshare" }
 
-  # Derived from the routing table in shared/polyshare/events.py by `make generate`: event → subscribed functions.
+  # Derived from the routing table in shared/polyshare/core/events.py by `make generate`: event → subscribed functions.
   routes = jsondecode(file("${path.module}/routes.json"))
 
   pairs = merge([

@@ -8,7 +8,7 @@ locals {
   endpoint = local.is_own ? "http://store.${var.namespace}.svc:8333" : var.endpoint
 
   making = [
-    "polyshare.store", "buckets", "--endpoint", local.endpoint, "--region", var.region,
+    "polyshare.registry.store", "buckets", "--endpoint", local.endpoint, "--region", var.region,
     "--access-key-file", "/secrets/access_key", "--secret-key-file", "/secrets/secret_key",
     var.buckets.blobs, var.buckets.journal, var.buckets.inbox,
   ]
@@ -110,7 +110,7 @@ locals {
               # It also keeps a reserve on the disk, closes the inbox while the disk is full, and vacuums the volumes.
               name            = "sync"
               image           = var.images.buckets
-              args            = ["polyshare.store.sync", "/data", tostring(local.sync_port), var.buckets.inbox, "/secrets"]
+              args            = ["polyshare.registry.store.sync", "/data", tostring(local.sync_port), var.buckets.inbox, "/secrets"]
               ports           = [{ containerPort = local.sync_port }]
               readinessProbe  = { tcpSocket = { port = local.sync_port }, periodSeconds = 3 }
               resources       = { requests = { cpu = "10m", memory = "64Mi" }, limits = { memory = "512Mi" } }

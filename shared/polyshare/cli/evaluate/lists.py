@@ -6,14 +6,14 @@ from contextlib import suppress
 
 import click
 
-from polyshare.api import Evaluation, EvaluationGrant, Evaluations, Leaderboard, Ranked, Ranking, Scorer
 from polyshare.cli.evaluate.metric import METRIC
 from polyshare.cli.evaluate.scorer import describe
 from polyshare.cli.evaluate.scores import interval, model_of, print_evaluation, value_of
 from polyshare.cli.output import Output, cut, echo, fields, following, heading, table, when, with_json
-from polyshare.domain.assets import Reference
-from polyshare.domain.program_scores import name_of
-from polyshare.domain.scores import METRIC_NAMES, OF_CLASS, show_ranks, show_score
+from polyshare.core.api import Evaluation, EvaluationGrant, Evaluations, Leaderboard, Ranked, Ranking, Scorer
+from polyshare.core.domain.assets import Reference
+from polyshare.core.domain.program_scores import name_of
+from polyshare.core.domain.scores import METRIC_NAMES, OF_CLASS, show_ranks, show_score
 from polyshare.errors import Invalid, NotFound
 
 

@@ -6,8 +6,8 @@ from typing import Any
 
 import click
 
-from polyshare.domain.program_scores import SCORE_NAME, name_of
-from polyshare.domain.scores import METRICS, check_metric
+from polyshare.core.domain.program_scores import SCORE_NAME, name_of
+from polyshare.core.domain.scores import METRICS, check_metric
 from polyshare.errors import Invalid
 
 

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from polyshare.api import DEFAULT_SCORER, DEFAULT_SCORER_IMAGE, Scorer
 from polyshare.cli.options import pairs
 from polyshare.cli.output import Output
-from polyshare.domain.values import read_parameter
+from polyshare.core.api import DEFAULT_SCORER, DEFAULT_SCORER_IMAGE, Scorer
+from polyshare.core.domain.values import read_parameter
 
 if TYPE_CHECKING:
     from polyshare.client import Client

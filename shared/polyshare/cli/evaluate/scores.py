@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from polyshare.api import Against, Evaluation, Group, Score, Scoring
 from polyshare.cli.evaluate.scorer import describe
 from polyshare.cli.output import echo, fields, following, heading, style, table, warn
-from polyshare.domain.scores import METRICS, show_score
+from polyshare.core.api import Against, Evaluation, Group, Score, Scoring
+from polyshare.core.domain.scores import METRICS, show_score
 
 HIDDEN_MODEL = "(a model that you can't read)"
 _REVOKED = {"evaluation": "REVOKED", "source": "its model was made from a REVOKED asset"}

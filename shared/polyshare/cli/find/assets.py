@@ -9,7 +9,6 @@ from typing import Any
 import click
 import msgspec
 
-from polyshare.api import Listed
 from polyshare.cli.document import describe, print_lineage, withdrawal_of
 from polyshare.cli.find.overview import print_overview
 from polyshare.cli.output import (
@@ -26,7 +25,8 @@ from polyshare.cli.output import (
     with_json,
 )
 from polyshare.cli.share.aliases import current_aliases
-from polyshare.domain.assets import COMPLETE
+from polyshare.core.api import Listed
+from polyshare.core.domain.assets import COMPLETE
 from polyshare.errors import printable
 
 

@@ -10,19 +10,19 @@ from typing import TYPE_CHECKING, Protocol
 
 import click
 
-from polyshare.api import AssetDocument, LogPiece, Status
-from polyshare.api.logs import LogReader
 from polyshare.cli import INTERRUPTED
 from polyshare.cli.document import failure_of, print_data_report, print_title, whole_report, withdrawal_of
 from polyshare.cli.find.stages import describe_stage, print_inbox_failure
 from polyshare.cli.find.trainings import print_lines, print_newer_version
 from polyshare.cli.find.translation_outcome import print_translation_of
 from polyshare.cli.output import Output, echo, fields, following, label, style, warn, when, with_json
-from polyshare.domain.assets import COMPLETE, reference_of, shown_state
-from polyshare.domain.job_request import trained_by
+from polyshare.core.api import AssetDocument, LogPiece, Status
+from polyshare.core.api.logs import LogReader
+from polyshare.core.domain.assets import COMPLETE, reference_of, shown_state
+from polyshare.core.domain.job_request import trained_by
+from polyshare.core.waiting import polls
 from polyshare.errors import Forbidden, PolyshareError, printable
 from polyshare.verify.document import facts, job_request_of
-from polyshare.waiting import polls
 
 if TYPE_CHECKING:
     from polyshare.client import Client

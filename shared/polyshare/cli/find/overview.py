@@ -6,18 +6,18 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from polyshare.api import AssetDocument, Relative
 from polyshare.cli.attestations import print_attestations
 from polyshare.cli.document import print_data_report, print_summary, result_of, verdict, whole_report
 from polyshare.cli.evaluate.lists import outcome
 from polyshare.cli.find.stages import print_inbox_failure
 from polyshare.cli.output import echo, fields, following, heading, label, show_value, style, table, warn
-from polyshare.domain import migrated
-from polyshare.domain.assets import COMPLETE, INBOX_OWNER
-from polyshare.domain.manifest import LIST
-from polyshare.domain.metadata import DATA_REPORT, Metadata, Scalar
-from polyshare.domain.scores import CLASS, METRICS, show_score
-from polyshare.domain.sizes import show_bytes
+from polyshare.core.api import AssetDocument, Relative
+from polyshare.core.domain import migrated
+from polyshare.core.domain.assets import COMPLETE, INBOX_OWNER
+from polyshare.core.domain.manifest import LIST
+from polyshare.core.domain.metadata import DATA_REPORT, Metadata, Scalar
+from polyshare.core.domain.scores import CLASS, METRICS, show_score
+from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import NotFound, PolyshareError
 from polyshare.toolkit.reports import StoredReport, Topic
 from polyshare.verify.document import arguments_of, data_report, files_of, inputs_of
@@ -85,7 +85,7 @@ def _optional(section: str) -> Iterator[None]:
 def _print_origin(document: AssetDocument) -> None:
     if not document.delivered:
         return
-    from polyshare.verify.delivery import origin_facts  # late: few assets need the whole verifier here
+    from polyshare.verify.checks.delivery import origin_facts  # late: few assets need the whole verifier here
 
     heading("origin: its claims, not those of this registry")
     fields(origin_facts(document))

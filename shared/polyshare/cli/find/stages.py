@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from polyshare.api import Stage, Status
 from polyshare.cli.output import warn
-from polyshare.domain.assets import State, shown_state
+from polyshare.core.api import Stage, Status
+from polyshare.core.domain.assets import State, shown_state
 
 _Words = Mapping[str, str | None]  # None leaves a stage out; a stage without an entry keeps its stored name
 

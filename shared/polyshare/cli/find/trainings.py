@@ -9,19 +9,19 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from polyshare.api.comparison import EVALUATED_KINDS, curve_facts, evaluation_facts
-from polyshare.api.logs import LogReader, resumed_trainings
 from polyshare.cli.output import Output, cut, echo, label, show_value, table, with_json
-from polyshare.domain.assets import State, reference_of
-from polyshare.domain.log_tail import LogFollower
-from polyshare.domain.training_log import lacks_lines, read_metrics
+from polyshare.core.api.comparison import EVALUATED_KINDS, curve_facts, evaluation_facts
+from polyshare.core.api.logs import LogReader, resumed_trainings
+from polyshare.core.domain.assets import State, reference_of
+from polyshare.core.domain.log_tail import LogFollower
+from polyshare.core.domain.training_log import lacks_lines, read_metrics
+from polyshare.core.waiting import FOREVER, polls
 from polyshare.errors import Forbidden
 from polyshare.verify.document import facts, side_by_side
-from polyshare.waiting import FOREVER, polls
 
 if TYPE_CHECKING:
-    from polyshare.api import AssetDocument
     from polyshare.client import Client
+    from polyshare.core.api import AssetDocument
 
 _LONG_TAIL = 8 * 1024  # bytes; a tail is cut to 16 KiB, and then to whole lines
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from polyshare.api import Status
 from polyshare.cli.document import result_of, verdict_of
 from polyshare.cli.output import echo, style, warn
+from polyshare.core.api import Status
 from polyshare.errors import Erased, NotFound
 
 if TYPE_CHECKING:

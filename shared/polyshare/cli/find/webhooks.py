@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import click
 
-from polyshare.api import WEBHOOK_EVENTS, Webhook
 from polyshare.cli.output import Output, echo, fields, when, with_json
+from polyshare.core.api import WEBHOOK_EVENTS, Webhook
 
 
 @click.group()

@@ -10,9 +10,9 @@ import click
 
 from polyshare.cli.output import Output, echo, following, style, when, with_json
 from polyshare.cli.stack_options import data_option
-from polyshare.domain.sizes import show_bytes
+from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import Invalid
-from polyshare.stack.layout import Layout
+from polyshare.stack.folder.layout import Layout
 
 if TYPE_CHECKING:
     from polyshare.stack.backup.restore import Restored
@@ -130,7 +130,7 @@ def _print_losses(done: Restored) -> None:
 
 
 def _print_witnesses(done: Restored, option: str) -> None:
-    from polyshare.ledger.embedded.log import Standing
+    from polyshare.registry.ledger.log import Standing
 
     for url, standing in done.witnesses.items():
         echo(f"The witness {url} {standing}.")

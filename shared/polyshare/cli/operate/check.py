@@ -12,18 +12,18 @@ import click
 
 from polyshare.cli.output import Output, echo, style, with_json
 from polyshare.cli.stack_options import data_option
-from polyshare.domain.selection import few
-from polyshare.domain.sizes import show_bytes
+from polyshare.core.domain.selection import few
+from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import Conflict, Invalid
-from polyshare.settings import Settings
-from polyshare.stack.layout import Layout
+from polyshare.registry.settings import Settings
+from polyshare.stack.folder.layout import Layout
 
 if TYPE_CHECKING:
-    from polyshare.context import Ports
-    from polyshare.operations.governance.doubtful_imports import DoubtfulImport
-    from polyshare.operations.governance.exposure import Exposure, LeftReport
-    from polyshare.operations.governance.suspect_answers import Suspect
-    from polyshare.operations.recovery.check import CheckTally, Damage
+    from polyshare.registry.context import Ports
+    from polyshare.registry.operations.governance.doubtful_imports import DoubtfulImport
+    from polyshare.registry.operations.governance.exposure import Exposure, LeftReport
+    from polyshare.registry.operations.governance.suspect_answers import Suspect
+    from polyshare.registry.operations.recovery.check import CheckTally, Damage
 
 
 @click.command()
@@ -126,7 +126,7 @@ def _print_left(reports: list[LeftReport]) -> None:
 def _check_backup(out: Output, folder: Path, restart: bool) -> tuple[CheckTally, list[Damage]]:
     from polyshare.stack.backup.folder import locked
     from polyshare.stack.backup.inspect import inspect, open_backup
-    from polyshare.stack.resumable import resumable
+    from polyshare.stack.backup.resumable import resumable
 
     with locked(folder, writing=False):
         backup = open_backup(folder)
@@ -135,8 +135,8 @@ def _check_backup(out: Output, folder: Path, restart: bool) -> tuple[CheckTally,
 
 
 def _check_registry(out: Output, ports: Ports, restart: bool) -> tuple[CheckTally, list[Damage]]:
-    from polyshare.operations.recovery.check import check as run
-    from polyshare.stack.resumable import resumable
+    from polyshare.registry.operations.recovery.check import check as run
+    from polyshare.stack.backup.resumable import resumable
 
     registry = f"{ports.settings.trust_root['registry']} {ports.settings.data}"
     with resumable(registry, restart, out.progress.note) as (checked, save):
@@ -144,7 +144,7 @@ def _check_registry(out: Output, ports: Ports, restart: bool) -> tuple[CheckTall
 
 
 def _check_cluster(out: Output, namespace: str, restart: bool) -> tuple[CheckTally, list[Damage]]:
-    from polyshare.jobs.argo.kubernetes import KubernetesApi
+    from polyshare.core.transport.kubernetes import KubernetesApi
     from polyshare.stack.doctor.check_job import NoPod
     from polyshare.stack.doctor.cluster_access import EarlierResults, ForwardedServers, deployed_functions
     from polyshare.stack.doctor.cluster_damage import check_in_a_pod
@@ -162,8 +162,8 @@ def _check_cluster(out: Output, namespace: str, restart: bool) -> tuple[CheckTal
 def _registry(out: Output, data: str | None) -> Iterator[Ports]:
     has_store = "POLYSHARE_S3_ENDPOINT" in os.environ or "POLYSHARE_STORE_URL" in os.environ
     if data is None and has_store and "POLYSHARE_LEDGER_RPC" in os.environ:
-        from polyshare.bootstrap import build
-        from polyshare.catalogue.network_policy import wait_for_network_policy
+        from polyshare.registry.bootstrap import build
+        from polyshare.registry.catalogue.network_policy import wait_for_network_policy
 
         settings = Settings.read(os.environ)  # inside a cluster, with the functions' settings
         wait_for_network_policy(settings.database)
@@ -171,7 +171,7 @@ def _registry(out: Output, data: str | None) -> Iterator[Ports]:
             yield ports
     else:
         from polyshare.stack.embedded.opened import opened
-        from polyshare.stack.formats import FORMAT, format_of
+        from polyshare.stack.folder.formats import FORMAT, format_of
 
         layout = Layout.find(data)
         if 1 < (format_of(layout) or FORMAT) < FORMAT:

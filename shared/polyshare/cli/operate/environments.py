@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 import click
 
 from polyshare.cli.output import Output, echo, following, style, table, with_json
-from polyshare.domain.sizes import show_bytes
+from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import Invalid, NotFound
-from polyshare.stack.layout import Layout
+from polyshare.stack.folder.layout import Layout
 
 if TYPE_CHECKING:
-    from polyshare.sandbox.installed import LocalEnvironment
+    from polyshare.runner.sandbox.installed import LocalEnvironment
 
 
 @click.group()
@@ -24,7 +24,7 @@ def env() -> None:
 @with_json
 def list_(out: Output) -> None:
     """List this release's environments and installed ones of earlier releases, with their disk space."""
-    from polyshare.sandbox.installed import environments
+    from polyshare.runner.sandbox.installed import environments
 
     found = environments(Layout.find().environments)
 
@@ -46,8 +46,8 @@ def list_(out: Output) -> None:
 @with_json
 def install(out: Output, names: tuple[str, ...]) -> None:
     """Install environments now, so that the first job does not wait for them."""
-    from polyshare.sandbox.environment import prepare, resolve
-    from polyshare.sandbox.installed import environments
+    from polyshare.runner.sandbox.environment import prepare, resolve
+    from polyshare.runner.sandbox.installed import environments
 
     cache = Layout.find().environments
     pinned = [
@@ -75,7 +75,7 @@ def remove(out: Output, names: tuple[str, ...]) -> None:
 
     DIGEST is the start of a digest, as shown by `env list`. It is required if several versions are installed.
     """
-    from polyshare.sandbox import installed
+    from polyshare.runner.sandbox import installed
 
     cache = Layout.find().environments
     there = [e for e in installed.environments(cache) if e.size is not None]
@@ -92,7 +92,7 @@ def remove(out: Output, names: tuple[str, ...]) -> None:
 
 def _warn_of_old_gpus(references: list[str]) -> None:
     """Only a warning, because uv:torch also trains on the CPU."""
-    from polyshare.sandbox import cuda, gpus
+    from polyshare.runner.sandbox import cuda, gpus
 
     names = [reference.partition("@")[0] for reference in references if cuda.needs_turing(reference)]
     cards = gpus.cards() if names else []

@@ -14,17 +14,17 @@ import click
 
 from polyshare.cli.output import Output, echo, echo_json, fields, following, with_json
 from polyshare.client.profile import Profile
-from polyshare.domain.trust_root import TrustRoot
+from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Misconfigured
-from polyshare.ledger.chain.keys import Signer, make_key
-from polyshare.ledger.chain.read import check_contracts, registry_state
-from polyshare.ledger.chain.signing import find_signer
-from polyshare.ledger.proofs.prover import validators
-from polyshare.ledger.record import trust_root, trust_root_document
-from polyshare.ledger.rpc import Nodes, Rpc
+from polyshare.registry.ledger.keys import Signer, make_key
+from polyshare.registry.ledger.signing import find_signer
+from polyshare.verify.ledger.prover import validators
+from polyshare.verify.ledger.read import check_contracts, registry_state
+from polyshare.verify.ledger.record import trust_root, trust_root_document
+from polyshare.verify.ledger.rpc import Nodes, Rpc
 
 if TYPE_CHECKING:
-    from polyshare.ledger.chain.deploy import DeploymentStep
+    from polyshare.registry.ledger.deploy import DeploymentStep
 
 
 def _address(text: str) -> bytes:
@@ -112,8 +112,8 @@ def deploy(
     yes: bool,
 ) -> None:
     """Deploy the contracts that are missing on a chain. The key's account owns them."""
-    from polyshare.ledger.chain.deploy import deploy as put
-    from polyshare.ledger.chain.deploy import plan
+    from polyshare.registry.ledger.deploy import deploy as put
+    from polyshare.registry.ledger.deploy import plan
 
     if to is not None and not to.absolute().parent.is_dir():
         raise click.BadParameter(f"the folder {to.parent} does not exist", param_hint="--out")
@@ -146,7 +146,7 @@ def deploy(
 @with_json
 def show(out: Output, rpc: str | None, trust_root: Path | None) -> None:
     """Check the contracts' code, then show chain, registry, owner and writers."""
-    from polyshare.ledger.chain.rights import read_rights
+    from polyshare.registry.ledger.rights import read_rights
 
     with _registry(rpc, trust_root) as (node, root):
         rights, state = read_rights(node, root.registry), registry_state(node, root.registry)
@@ -179,7 +179,7 @@ def _allowing(name: str, allowed: bool, text: str) -> None:
     @_yes
     @with_json
     def command(out: Output, writers: tuple[bytes, ...], **chosen: Any) -> None:
-        from polyshare.ledger.chain.rights import allowing
+        from polyshare.registry.ledger.rights import allowing
 
         _change(out, lambda node, registry, by: allowing(node, registry, by, writers, allowed), **chosen)
 
@@ -197,7 +197,7 @@ _allowing("forbid", False, "Stop accounts from writing to the ledger. Only the o
 @with_json
 def transfer(out: Output, to: bytes, **chosen: Any) -> None:
     """Offer the registry to a new owner. You remain the owner until they accept."""
-    from polyshare.ledger.chain.rights import transferring
+    from polyshare.registry.ledger.rights import transferring
 
     _change(out, lambda node, registry, by: transferring(node, registry, by, to), **chosen)
 
@@ -210,7 +210,7 @@ def transfer(out: Output, to: bytes, **chosen: Any) -> None:
 @with_json
 def accept(out: Output, **chosen: Any) -> None:
     """Accept ownership of a registry that was offered to your key's account."""
-    from polyshare.ledger.chain.rights import accepting
+    from polyshare.registry.ledger.rights import accepting
 
     _change(out, accepting, **chosen)
 
@@ -226,7 +226,7 @@ def _change(
     yes: bool,
 ) -> None:
     """List the steps that `find` returns. With `yes`, run them."""
-    from polyshare.ledger.chain.deploy import send
+    from polyshare.registry.ledger.deploy import send
 
     signer = _signer(key_file, kms_key)
     with _registry(rpc, trust_root) as (node, root):

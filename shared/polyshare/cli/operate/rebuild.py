@@ -6,7 +6,7 @@ import click
 
 from polyshare.cli.output import echo, echo_json
 from polyshare.cli.stack_options import data_option, json_option, reporter
-from polyshare.stack.layout import Layout
+from polyshare.stack.folder.layout import Layout
 
 
 @click.command()

@@ -10,8 +10,8 @@ import click
 from polyshare.cli.output import Output, echo, fields, with_json
 from polyshare.cli.stack_options import data_option
 from polyshare.cli.use.trust_root import read_trust
-from polyshare.settings import Settings
-from polyshare.stack.layout import Layout
+from polyshare.registry.settings import Settings
+from polyshare.stack.folder.layout import Layout
 
 
 @click.command()
@@ -41,14 +41,14 @@ def upgrade(out: Output, data: str | None, from_database: str | None, from_trust
 
 
 def _cluster(out: Output, database: str, root: Path) -> None:
-    from polyshare.upgrade.fill import upgrade_registry
+    from polyshare.registry.format_1.fill import upgrade_registry
 
     counts = upgrade_registry(database, read_trust(root), Settings.read(os.environ), out.note)
     out.answer({"upgraded": True, **counts}, lambda: _print(counts, "start the functions with the same settings"))
 
 
 def _embedded(out: Output, data: str | None) -> None:
-    from polyshare.upgrade.embedded import KEPT, upgrade_folder
+    from polyshare.stack.upgrade import KEPT, upgrade_folder
 
     layout = Layout.find(data)
     counts, kept = upgrade_folder(layout, out.note), layout.data / KEPT

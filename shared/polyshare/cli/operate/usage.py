@@ -6,13 +6,13 @@ from contextlib import closing
 
 import click
 
-from polyshare.advice import systems
-from polyshare.api import OrganisationUsage, Usage
 from polyshare.cli.output import Output, echo, style, table, with_json
-from polyshare.domain.sizes import show_bytes
+from polyshare.core.advice import systems
+from polyshare.core.api import OrganisationUsage, Usage
+from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import Misconfigured
-from polyshare.settings import Settings
-from polyshare.stack.layout import Layout
+from polyshare.registry.settings import Settings
+from polyshare.stack.folder.layout import Layout
 
 
 @click.command()
@@ -45,8 +45,8 @@ def usage(out: Output, organisation: str | None, everything: bool, data: str | N
 def _from_data_folder(data: str | None, organisation: str | None) -> Usage:
     """Read the database itself, so that it needs neither a role nor a running stack."""
     systems.refuse_windows("`polyshare usage` with --all or --data", systems.ASK_THE_OPERATOR)
-    from polyshare.bootstrap import build
-    from polyshare.operations.storage.usage import operator_usage
+    from polyshare.registry.bootstrap import build
+    from polyshare.registry.operations.storage.usage import operator_usage
 
     layout = Layout.find(data)
     if not layout.settings.exists():

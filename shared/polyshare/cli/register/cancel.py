@@ -7,7 +7,7 @@ from contextlib import suppress
 import click
 
 from polyshare.cli.output import Output, echo, following, style, with_json
-from polyshare.domain.assets import reference_of
+from polyshare.core.domain.assets import reference_of
 from polyshare.errors import NotFound
 
 

@@ -24,7 +24,7 @@ from polyshare.cli.register.options import (
     selecting,
 )
 from polyshare.cli.register.registered import print_registered
-from polyshare.domain.assets import Visibility, reference_of
+from polyshare.core.domain.assets import Visibility, reference_of
 
 
 @click.group()

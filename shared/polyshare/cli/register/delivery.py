@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from polyshare.api import Imported
 from polyshare.cli.output import echo, fields, following, style, warn, when
-from polyshare.domain.assets import reference_of
+from polyshare.core.api import Imported
+from polyshare.core.domain.assets import reference_of
 
 
 def print_imported(imported: Imported) -> None:

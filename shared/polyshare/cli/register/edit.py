@@ -10,7 +10,7 @@ from polyshare.cli.options import pairs
 from polyshare.cli.output import Output, with_json
 from polyshare.cli.register.options import META, SIGN, UNSET
 from polyshare.cli.register.registered import print_registered
-from polyshare.domain.assets import reference_of
+from polyshare.core.domain.assets import reference_of
 
 
 @click.command()

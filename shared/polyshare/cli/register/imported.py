@@ -27,7 +27,7 @@ from polyshare.cli.register.options import (
     selecting,
 )
 from polyshare.cli.register.registered import print_registered
-from polyshare.domain.assets import reference_of
+from polyshare.core.domain.assets import reference_of
 
 _OF_DELIVERIES = "name", "organisation", "visibility", "sign", "allow_revoked"  # the options that apply to them
 

@@ -7,7 +7,6 @@ from typing import Any
 
 import click
 
-from polyshare.api import InboxCredentials
 from polyshare.cli.output import (
     Output,
     echo,
@@ -20,6 +19,7 @@ from polyshare.cli.output import (
 from polyshare.cli.register.options import (
     ORGANISATION,
 )
+from polyshare.core.api import InboxCredentials
 
 
 @click.group()

@@ -8,7 +8,6 @@ from typing import Any
 
 import click
 
-from polyshare.api import AssetDocument, Registration, TrainingOptions
 from polyshare.cli.find.follow import follow_asset
 from polyshare.cli.options import REVEAL, pairs
 from polyshare.cli.output import (
@@ -30,10 +29,11 @@ from polyshare.cli.register.plain_options import plain_options
 from polyshare.cli.register.registered import print_registered
 from polyshare.cli.register.trial import answer_trial
 from polyshare.cli.units import duration, size
-from polyshare.domain.assets import reference_of
-from polyshare.domain.limits import show_seconds
-from polyshare.domain.metadata import Scalar
-from polyshare.domain.values import read_parameter
+from polyshare.core.api import AssetDocument, Registration, TrainingOptions
+from polyshare.core.domain.assets import reference_of
+from polyshare.core.domain.limits import show_seconds
+from polyshare.core.domain.metadata import Scalar
+from polyshare.core.domain.values import read_parameter
 
 
 @click.group(commands=[import_model])

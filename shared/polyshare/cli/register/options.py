@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from polyshare.domain.assets import Visibility
+from polyshare.core.domain.assets import Visibility
 
 
 class _Files(click.Path):

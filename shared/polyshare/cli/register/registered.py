@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from polyshare.api import Registered
 from polyshare.cli.output import (
     echo,
     fields,
@@ -10,6 +9,7 @@ from polyshare.cli.output import (
     label,
     style,
 )
+from polyshare.core.api import Registered
 
 
 def print_registered(registered: Registered, then: str | None = None) -> None:

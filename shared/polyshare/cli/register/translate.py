@@ -6,13 +6,13 @@ from typing import Literal
 
 import click
 
-from polyshare.api import Status
 from polyshare.cli.document import failure_of
 from polyshare.cli.find.follow import follow_asset
 from polyshare.cli.options import ALLOW_REVOKED
 from polyshare.cli.output import Output, fields, following, with_json
 from polyshare.cli.units import duration, size
-from polyshare.domain.assets import reference_of
+from polyshare.core.api import Status
+from polyshare.core.domain.assets import reference_of
 from polyshare.errors import Invalid
 
 

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 from polyshare.cli.document import print_data_report
 from polyshare.cli.find.translation_outcome import print_translated
 from polyshare.cli.output import Output, echo, fields, show_value, style
-from polyshare.domain.metadata import DATA_REPORT
+from polyshare.core.domain.metadata import DATA_REPORT
 from polyshare.toolkit.reports import StoredReport
 
 if TYPE_CHECKING:
-    from polyshare.client.local.trial import Trial
+    from polyshare.runner.local.trial import Trial
 
 
 def answer_trial(out: Output, trial: Trial) -> int:

@@ -8,15 +8,15 @@ from typing import TYPE_CHECKING
 
 import click
 
-from polyshare.api import Aliases, AliasMove, Holding, RetrainingRound, RetrainingRule
 from polyshare.cli.evaluate.metric import METRIC
 from polyshare.cli.evaluate.scorer import ScorerOptions, describe, with_scorer
 from polyshare.cli.options import reading_parameters
 from polyshare.cli.output import Output, cut, echo, fields, heading, table, warn, when, with_json
 from polyshare.cli.units import moment, read_age
-from polyshare.domain.assets import Reference
-from polyshare.domain.limits import show_seconds
-from polyshare.domain.scores import METRIC_NAMES, show_score
+from polyshare.core.api import Aliases, AliasMove, Holding, RetrainingRound, RetrainingRule
+from polyshare.core.domain.assets import Reference
+from polyshare.core.domain.limits import show_seconds
+from polyshare.core.domain.scores import METRIC_NAMES, show_score
 
 if TYPE_CHECKING:
     from polyshare.client import Client

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 
 import click
 
-from polyshare.api import LEAST_ROWS, Audited, EvaluationGrant, Grant, Grants, SameFiles
 from polyshare.cli.evaluate.scorer import ScorerOptions, describe, with_scorer
 from polyshare.cli.options import REVEAL, SAME_FILES, reading_parameters
 from polyshare.cli.output import (
@@ -25,9 +24,10 @@ from polyshare.cli.output import (
     with_json,
 )
 from polyshare.cli.units import moment
-from polyshare.domain.assets import Visibility
-from polyshare.domain.row_values import Reveal
-from polyshare.domain.selection import few
+from polyshare.core.api import LEAST_ROWS, Audited, EvaluationGrant, Grant, Grants, SameFiles
+from polyshare.core.domain.assets import Visibility
+from polyshare.core.domain.row_values import Reveal
+from polyshare.core.domain.selection import few
 from polyshare.errors import Conflict
 
 if TYPE_CHECKING:

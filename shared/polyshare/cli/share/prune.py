@@ -6,10 +6,10 @@ import re
 
 import click
 
-from polyshare.api import Pruned
 from polyshare.cli.output import Output, echo, style, table, when, with_json
 from polyshare.cli.units import read_seconds
-from polyshare.domain.sizes import show_bytes
+from polyshare.core.api import Pruned
+from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import Conflict, printable
 
 

@@ -8,8 +8,6 @@ from typing import TYPE_CHECKING
 
 import click
 
-from polyshare.advice import shell
-from polyshare.api import Descendant, Governed, InboxCopy, SameFiles, WorkLoss
 from polyshare.cli.options import SAME_FILES
 from polyshare.cli.output import (
     Output,
@@ -24,9 +22,11 @@ from polyshare.cli.output import (
     when,
     with_json,
 )
-from polyshare.domain.assets import reference_of
-from polyshare.domain.recall import choice_needed
-from polyshare.domain.selection import few
+from polyshare.core.advice import shell
+from polyshare.core.api import Descendant, Governed, InboxCopy, SameFiles, WorkLoss
+from polyshare.core.domain.assets import reference_of
+from polyshare.core.domain.recall import choice_needed
+from polyshare.core.domain.selection import few
 from polyshare.errors import Conflict, PolyshareError, printable
 
 _SHOWN_KEYS = 20

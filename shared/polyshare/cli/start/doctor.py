@@ -11,15 +11,15 @@ from typing import TYPE_CHECKING
 
 import click
 
-from polyshare.advice import systems
 from polyshare.cli.output import echo, echo_json, style
 from polyshare.cli.stack_options import data_option
+from polyshare.core.advice import systems
 from polyshare.errors import Invalid
 from polyshare.stack.doctor.preflight.variables import Variables, to_hcl
-from polyshare.stack.layout import Layout
+from polyshare.stack.folder.layout import Layout
 
 if TYPE_CHECKING:
-    from polyshare.advice.finding import Finding
+    from polyshare.core.advice.finding import Finding
     from polyshare.stack.doctor.diagnosis import Diagnosis
 
 _PROBE_IMAGE = "docker.io/library/busybox:1.37"
@@ -71,7 +71,7 @@ def doctor(
         diagnosis = _examine_cluster(namespace or "polyshare", probe_image or _PROBE_IMAGE, end_to_end, say)
         findings, variables = diagnosis.findings, diagnosis.variables
     elif gpu:
-        from polyshare.stack.doctor.gpu import examine_gpus
+        from polyshare.runner.local.gpu_check import examine_gpus
 
         os.umask(0o022)  # sandboxes read mounted files with another uid
         findings = examine_gpus(Layout.find(data).environments, say)
@@ -84,7 +84,7 @@ def doctor(
 
 
 def _examine_cluster(namespace: str, probe_image: str, end_to_end: bool, say: Callable[[str], None]) -> Diagnosis:
-    from polyshare.jobs.argo.kubernetes import KubernetesApi
+    from polyshare.core.transport.kubernetes import KubernetesApi
     from polyshare.stack.doctor.diagnosis import examine_cluster
 
     before = signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the probes are deleted then too

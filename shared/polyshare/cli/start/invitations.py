@@ -8,16 +8,16 @@ import sys
 
 import click
 
-from polyshare.advice import shell
 from polyshare.cli.output import echo, echo_json
 from polyshare.cli.stack_options import data_option, json_option
 from polyshare.cli.start.login import print_login
 from polyshare.client import Client
-from polyshare.client.join import accept
 from polyshare.client.profile import keep_profile, profile_path, save_profile
-from polyshare.domain.assets import MEMBER_ROLES
+from polyshare.client.trust.join import accept
+from polyshare.core.advice import shell
+from polyshare.core.domain.assets import MEMBER_ROLES
 from polyshare.stack.embedded.profile import inviter_token, keep_signers, make_profile
-from polyshare.stack.layout import Layout, read_json
+from polyshare.stack.folder.layout import Layout, read_json
 
 
 @click.command()

@@ -10,7 +10,6 @@ from typing import Any
 
 import click
 
-from polyshare.advice import shell, systems
 from polyshare.cli.output import echo, echo_json, style
 from polyshare.cli.stack_options import data_option, json_option
 from polyshare.cli.use.trust import KEPT
@@ -18,11 +17,12 @@ from polyshare.client import Client, Profile
 from polyshare.client.auth import device_flow
 from polyshare.client.auth.browser import open_link
 from polyshare.client.profile import profile_path, save_profile
-from polyshare.domain.assets import MEMBER_ROLES
+from polyshare.core.advice import shell, systems
+from polyshare.core.domain.assets import MEMBER_ROLES
 from polyshare.errors import Invalid, printable
-from polyshare.ledger import record
 from polyshare.stack.embedded.profile import ORGANISATION, ROLE, USER, keep_signers, make_profile
-from polyshare.stack.layout import Layout, read_json
+from polyshare.stack.folder.layout import Layout, read_json
+from polyshare.verify.ledger import record
 
 
 @click.command()

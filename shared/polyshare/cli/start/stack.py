@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING
 
 import click
 
-from polyshare.advice import shell
 from polyshare.cli.output import Bars, echo, echo_json, style
 from polyshare.cli.stack_options import data_option, json_option, reporter, served
-from polyshare.domain.job import PLAIN_PROCESS
+from polyshare.core.advice import shell
+from polyshare.core.domain.job import PLAIN_PROCESS
 from polyshare.errors import PolyshareError, Unavailable
-from polyshare.ledger.embedded.anvil import ensure_anvil
-from polyshare.stack.layout import Layout
+from polyshare.stack.folder.layout import Layout
+from polyshare.stack.ledger.anvil import ensure_anvil
 
 if TYPE_CHECKING:
     from polyshare.stack.embedded.caddy import SiteAddress
@@ -99,9 +99,9 @@ def _announce(running: Running, data: Path, as_json: bool, *, detached: bool) ->
 
 def _outage_of_store(layout: Layout) -> str:
     """Why the operator's own store can't be used, or "". The registry starts anyway, and resumes with the store."""
-    from polyshare.bootstrap import open_store
-    from polyshare.ports import Bucket
-    from polyshare.settings import Settings
+    from polyshare.registry.bootstrap import open_store
+    from polyshare.registry.ports import Bucket
+    from polyshare.registry.settings import Settings
     from polyshare.stack.embedded.choices import has_own_store
 
     if not has_own_store(layout):
@@ -115,8 +115,8 @@ def _outage_of_store(layout: Layout) -> str:
 
 def _sandbox(layout: Layout) -> tuple[str | None, list[str]]:
     """The name of the jobs' sandbox, if one works, and the lines of a warning, unless it is bubblewrap."""
-    from polyshare.sandbox.choose import choose, trusts_all
-    from polyshare.sandbox.isolation.container import Container
+    from polyshare.runner.sandbox.choose import choose, trusts_all
+    from polyshare.runner.sandbox.isolation.container import Container
 
     try:
         sandbox = choose("uv:", trusted=layout.is_personal)

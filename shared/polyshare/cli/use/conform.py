@@ -9,21 +9,21 @@ from typing import TYPE_CHECKING
 
 import click
 
-from polyshare.api import AssetDocument
 from polyshare.cli.attestations import COLOURS, AttestOptions, print_attestation, with_attest
 from polyshare.cli.options import ALLOW_REVOKED
 from polyshare.cli.output import Output, echo, fields, style, table, with_json
 from polyshare.cli.use.hardware_options import MOST_NAMED_NODES, on_hardware
-from polyshare.domain.recall import USE_ANYWAY
-from polyshare.domain.selection import few
+from polyshare.core.api import AssetDocument
+from polyshare.core.domain.recall import USE_ANYWAY
+from polyshare.core.domain.selection import few
 from polyshare.errors import Invalid
-from polyshare.stack.layout import Layout
+from polyshare.stack.folder.layout import Layout
 from polyshare.verify.document import inputs_of
 
 if TYPE_CHECKING:
-    from polyshare.hardware.conform import Conformance
-    from polyshare.hardware.providers import Target
-    from polyshare.sandbox.limits import Limits
+    from polyshare.runner.hardware.conform import Conformance
+    from polyshare.runner.hardware.providers import Target
+    from polyshare.runner.sandbox.limits import Limits
 
 
 @click.command()
@@ -45,9 +45,9 @@ def conform(
     MODEL is a translation, or a model with a translation. The certificate's inputs run on the CPU and on the provider;
     the outputs must agree within the certificate's tolerance. Exit code 0: MATCH; 1: MISMATCH.
     """
-    from polyshare.client.untranslated import why_untranslated
-    from polyshare.hardware.conform import conform as run_test
-    from polyshare.hardware.statement import statement_of
+    from polyshare.client.fetching.untranslated import why_untranslated
+    from polyshare.runner.hardware.conform import conform as run_test
+    from polyshare.runner.hardware.statement import statement_of
 
     target.check_devices()
     with tempfile.TemporaryDirectory(prefix="polyshare-fetch-") as folder, out.client() as client:

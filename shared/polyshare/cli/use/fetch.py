@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING
 
 import click
 
-from polyshare.advice import shell
 from polyshare.cli.document import print_summary
 from polyshare.cli.output import Output, echo, following, style, with_json
 from polyshare.cli.units import max_age_option
+from polyshare.core.advice import shell
 from polyshare.errors import Conflict, Forbidden, NotFound
 
 if TYPE_CHECKING:
-    from polyshare.api import AssetDocument
     from polyshare.client import Client
+    from polyshare.core.api import AssetDocument
 
 
 @click.command()
@@ -113,7 +113,7 @@ def fetch(
 
 
 def _translation(client: Client, ref: str, max_age: int | None) -> AssetDocument:
-    from polyshare.client.untranslated import why_untranslated
+    from polyshare.client.fetching.untranslated import why_untranslated
 
     document = client.checked_document(ref, max_age=max_age)
     translation = document if document.kind == "translation" else client.translation(document)

@@ -14,11 +14,11 @@ from polyshare.cli.output import Output, echo, fields, following, style, table, 
 from polyshare.cli.use.trust_root import pinned, profile_with, read_trust
 from polyshare.client.profile import profile_path, read_profile, template
 from polyshare.client.proofs.memory import CheckpointMemory
-from polyshare.domain.signature import fingerprint, parse_key
-from polyshare.domain.trust_root import Log, TrustRoot
+from polyshare.core.domain.signature import fingerprint, parse_key
+from polyshare.core.domain.trust_root import Log, TrustRoot
 from polyshare.errors import Conflict, Misconfigured
-from polyshare.ledger.record import trust_root, trust_root_document
-from polyshare.stack.layout import write_json
+from polyshare.stack.folder.layout import write_json
+from polyshare.verify.ledger.record import trust_root, trust_root_document
 
 KEPT = ("rpc", "signers")  # fields of the profile's ledger that a registry doesn't know
 

@@ -8,10 +8,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from polyshare.domain.trust_root import TrustRoot
+from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Misconfigured
-from polyshare.ledger.record import pinned_trust_root, trust_root, trust_root_document
-from polyshare.verify.accepted_logs import with_accepted_log
+from polyshare.verify.checks.accepted_logs import with_accepted_log
+from polyshare.verify.ledger.record import pinned_trust_root, trust_root, trust_root_document
 
 if TYPE_CHECKING:
     from polyshare.client.profile import Profile

@@ -10,23 +10,23 @@ from typing import TYPE_CHECKING
 import click
 import msgspec
 
-from polyshare.advice import shell
-from polyshare.api import Disclosure
 from polyshare.cli.output import Output, echo, following, mark, style, with_json
 from polyshare.cli.units import max_age_option
 from polyshare.cli.use.trust_root import chosen, is_first_use
-from polyshare.domain import decoding
-from polyshare.domain.listing import FileList, write
-from polyshare.domain.manifest import LIST
-from polyshare.domain.trust_root import TrustRoot
+from polyshare.core.advice import shell
+from polyshare.core.api import Disclosure
+from polyshare.core.domain import decoding
+from polyshare.core.domain.listing import FileList, write
+from polyshare.core.domain.manifest import LIST
+from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Conflict, Invalid, Misconfigured
 from polyshare.verify import ProofSource, Report, node_source
 from polyshare.verify import verify as check
-from polyshare.verify.disclosure import disclose as make
-from polyshare.verify.disclosure import verify_disclosure
+from polyshare.verify.checks.disclosure import disclose as make
+from polyshare.verify.checks.disclosure import verify_disclosure
+from polyshare.verify.checks.freshness import with_freshness
+from polyshare.verify.checks.local_files import is_asset_file
 from polyshare.verify.document import DOCUMENT, files_of, manifest_of, only, refuse_duplicate_keys
-from polyshare.verify.freshness import with_freshness
-from polyshare.verify.local_files import is_asset_file
 
 if TYPE_CHECKING:
     from polyshare.client import Client

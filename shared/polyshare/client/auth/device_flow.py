@@ -8,8 +8,8 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from polyshare.client.profile import Profile, read_profile, save_profile, template
+from polyshare.core.transport import oidc
 from polyshare.errors import Unauthenticated, Unavailable
-from polyshare.transport import oidc
 
 _EARLY = 60.0  # seconds before its end, a token is renewed
 _DEVICE = "urn:ietf:params:oauth:grant-type:device_code"

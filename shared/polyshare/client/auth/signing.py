@@ -5,7 +5,7 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from polyshare.domain.signature import NAMESPACE, parse_key
+from polyshare.core.domain.signature import NAMESPACE, parse_key
 from polyshare.errors import Misconfigured
 
 _SECONDS = 120  # to enter a passphrase, or to touch a token

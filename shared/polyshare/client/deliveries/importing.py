@@ -6,20 +6,20 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from polyshare import api
-from polyshare.client.connection import Connection
+from polyshare.client.calls.connection import Connection
 from polyshare.client.files import upload
 from polyshare.client.registration import next_metadata
 from polyshare.client.registration.request import Details, declared_files, signed, split_name
-from polyshare.disk.folder import LocalSource, hash_found, pack
-from polyshare.disk.progress import Progress
-from polyshare.domain.delivery import DELIVERY, MODEL_FOLDER, ONNX_FOLDER
-from polyshare.domain.listing import ListedFile
-from polyshare.domain.manifest import LIST
-from polyshare.domain.selection import few
+from polyshare.core import api
+from polyshare.core.disk.folder import LocalSource, hash_found, pack
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain.delivery import DELIVERY, MODEL_FOLDER, ONNX_FOLDER
+from polyshare.core.domain.listing import ListedFile
+from polyshare.core.domain.manifest import LIST
+from polyshare.core.domain.selection import few
 from polyshare.errors import Conflict, Invalid, Mismatch, PolyshareError
-from polyshare.toolkit.onnx_operators import Refused, check_translation
-from polyshare.verify.delivery_files import (
+from polyshare.toolkit.model_files.onnx_operators import Refused, check_translation
+from polyshare.verify.checks.delivery_files import (
     check_same_files,
     documents_of,
     inherited_metadata,
@@ -27,8 +27,8 @@ from polyshare.verify.delivery_files import (
     read_delivery,
     why_other_entries,
 )
+from polyshare.verify.checks.local_files import files_below
 from polyshare.verify.document import files_of, listed_files, manifest_of
-from polyshare.verify.local_files import files_below
 
 _PATH = "/delivery"
 

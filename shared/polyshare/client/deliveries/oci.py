@@ -17,14 +17,14 @@ from typing import Any
 
 import rfc8785
 
-from polyshare.api import AssetDocument, Delivered
 from polyshare.client.deliveries.recognition import IMAGE_MARK
-from polyshare.disk import tar
-from polyshare.domain.assets import reference_of
-from polyshare.domain.delivery import DELIVERY
-from polyshare.domain.manifest import LIST
+from polyshare.core.api import AssetDocument, Delivered
+from polyshare.core.disk import tar
+from polyshare.core.domain.assets import reference_of
+from polyshare.core.domain.delivery import DELIVERY
+from polyshare.core.domain.manifest import LIST
 from polyshare.errors import Conflict, Mismatch
-from polyshare.verify.delivery_files import documents_of
+from polyshare.verify.checks.delivery_files import documents_of
 from polyshare.verify.document import files_of, listed_files, manifest_of
 
 _ARCHITECTURES = "amd64", "arm64"

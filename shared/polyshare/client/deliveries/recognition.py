@@ -7,7 +7,7 @@ import zipfile
 from contextlib import suppress
 from pathlib import Path
 
-from polyshare.domain.delivery import DELIVERY, MODEL_FOLDER, ONNX_FOLDER, check_no_delivery
+from polyshare.core.domain.delivery import DELIVERY, MODEL_FOLDER, ONNX_FOLDER, check_no_delivery
 from polyshare.errors import Invalid
 
 IMAGE_MARK = "polyshare.delivery"  # an annotation in the index.json of an OCI layout

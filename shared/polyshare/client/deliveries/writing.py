@@ -8,25 +8,25 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from polyshare import api
-from polyshare.client.connection import Connection
+from polyshare.client.calls.connection import Connection
+from polyshare.client.calls.endpoint import segment
 from polyshare.client.deliveries import oci
-from polyshare.client.endpoint import segment
 from polyshare.client.files.download import Download, StoredPart, open_listing, staged
 from polyshare.client.files.lock import locked
 from polyshare.client.files.survey import survey
 from polyshare.client.files.update import Occupied, Update
 from polyshare.client.proofs.ledger import trusted
-from polyshare.disk.progress import Progress
-from polyshare.domain import listing
-from polyshare.domain.assets import reference_of
-from polyshare.domain.delivery import DELIVERY, MODEL_FOLDER, ONNX_FOLDER
-from polyshare.domain.manifest import LIST
-from polyshare.domain.row_values import Reveal
-from polyshare.domain.selection import few
+from polyshare.core import api
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain import listing
+from polyshare.core.domain.assets import reference_of
+from polyshare.core.domain.delivery import DELIVERY, MODEL_FOLDER, ONNX_FOLDER
+from polyshare.core.domain.manifest import LIST
+from polyshare.core.domain.row_values import Reveal
+from polyshare.core.domain.selection import few
 from polyshare.errors import Conflict, Mismatch
-from polyshare.verify.delivery import check_delivered, problem_of
-from polyshare.verify.delivery_files import documents_of, encode_delivery, read_delivery
+from polyshare.verify.checks.delivery import check_delivered, problem_of
+from polyshare.verify.checks.delivery_files import documents_of, encode_delivery, read_delivery
 from polyshare.verify.document import files_of, manifest_of
 
 _PATIENCE = 30.0  # seconds to wait for the ledger

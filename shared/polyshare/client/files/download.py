@@ -15,19 +15,19 @@ from itertools import groupby
 from pathlib import Path
 from typing import IO
 
-from polyshare.api import AskDownloadUrls, AssetDocument, DownloadUrl, DownloadUrls, WorkFiles
-from polyshare.client.endpoint import Endpoint, segment
-from polyshare.client.files.cache import Cache
-from polyshare.disk.hashing import OnBytes, read_small
-from polyshare.disk.packs import runs
-from polyshare.disk.progress import Progress
-from polyshare.domain.hashing import part_range
-from polyshare.domain.listing import Contents, FileList, ListedFile
-from polyshare.domain.manifest import LIST, pack_path
+from polyshare.client.calls.cache import Cache
+from polyshare.client.calls.endpoint import Endpoint, segment
+from polyshare.client.files.transfer import expected_parts, get_part
+from polyshare.core.api import AskDownloadUrls, AssetDocument, DownloadUrl, DownloadUrls, WorkFiles
+from polyshare.core.disk.hashing import OnBytes, read_small
+from polyshare.core.disk.packs import runs
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain.hashing import part_range
+from polyshare.core.domain.listing import Contents, FileList, ListedFile
+from polyshare.core.domain.manifest import LIST, pack_path
+from polyshare.core.transport.pool import STREAMS, Transfers, batches
+from polyshare.core.transport.retry import renewing
 from polyshare.errors import Conflict, Mismatch, Unavailable
-from polyshare.transport.pool import STREAMS, Transfers, batches
-from polyshare.transport.retry import renewing
-from polyshare.transport.transfer import expected_parts, get_part
 from polyshare.verify.document import check_listing, files_of, manifest_of
 
 _MAX_URLS = 500

@@ -12,20 +12,20 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from polyshare.api import AssetDocument
-from polyshare.client.endpoint import Endpoint
+from polyshare.client.calls.cache import Cache
+from polyshare.client.calls.endpoint import Endpoint
 from polyshare.client.files import working_copy
-from polyshare.client.files.cache import Cache
 from polyshare.client.files.download import Download, StoredPart, open_listing, staged
 from polyshare.client.files.lock import locked
 from polyshare.client.files.supply import Supply
 from polyshare.client.files.survey import FoundFile, has, survey
 from polyshare.client.files.update import Update
-from polyshare.disk.hashing import sha256_files
-from polyshare.disk.progress import Progress
-from polyshare.domain.listing import FileList, ListedFile
-from polyshare.domain.selection import few, is_chosen
-from polyshare.domain.trust_root import TrustRoot
+from polyshare.core.api import AssetDocument
+from polyshare.core.disk.hashing import sha256_files
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain.listing import FileList, ListedFile
+from polyshare.core.domain.selection import few, is_chosen
+from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Conflict, Erased, Invalid, Mismatch, Unavailable
 from polyshare.verify.document import DOCUMENT, PARTIAL, content_of, only
 

@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from polyshare.disk.progress import Progress
+from polyshare.core.disk.progress import Progress
 from polyshare.errors import Conflict
 from polyshare.verify.document import LOCK, PARTIAL
 

@@ -7,16 +7,16 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from polyshare.api import AssetDocument, Registered
-from polyshare.client.endpoint import Endpoint, segment
+from polyshare.client.calls.endpoint import Endpoint, segment
 from polyshare.client.files import working_copy
 from polyshare.client.files.download import open_listing
 from polyshare.client.files.lock import locked
-from polyshare.disk.folder import LocalSource
-from polyshare.disk.progress import Progress
-from polyshare.domain.listing import FileList, ListedFile
-from polyshare.domain.manifest import LIST
-from polyshare.domain.selection import Selection, is_left_out
+from polyshare.core.api import AssetDocument, Registered
+from polyshare.core.disk.folder import LocalSource
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain.listing import FileList, ListedFile
+from polyshare.core.domain.manifest import LIST
+from polyshare.core.domain.selection import Selection, is_left_out
 from polyshare.errors import Conflict, PolyshareError
 from polyshare.verify.document import DOCUMENT, content_of, has_incomplete_files
 

@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import cached_property
 
-from polyshare.api import PackPatch, PackRange
-from polyshare.disk import tar
-from polyshare.disk.folder import LocalSource
-from polyshare.domain.listing import ListedFile
+from polyshare.core.api import PackPatch, PackRange
+from polyshare.core.disk import tar
+from polyshare.core.disk.folder import LocalSource
+from polyshare.core.domain.listing import ListedFile
 from polyshare.errors import PolyshareError
 
 Previous = Callable[[], tuple[str, Iterator[ListedFile]]]  # an asset's id and its files; raises if there is none

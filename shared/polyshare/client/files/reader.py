@@ -7,15 +7,15 @@ import io
 import os
 import tempfile
 
-from polyshare.api import DownloadUrl
-from polyshare.client.endpoint import Endpoint
+from polyshare.client.calls.endpoint import Endpoint
 from polyshare.client.files.download import ask_urls, hash_part
-from polyshare.domain.hashing import part_range, part_size
-from polyshare.domain.listing import ListedFile
-from polyshare.domain.manifest import pack_path
+from polyshare.client.files.transfer import expected_parts, get_part
+from polyshare.core.api import DownloadUrl
+from polyshare.core.domain.hashing import part_range, part_size
+from polyshare.core.domain.listing import ListedFile
+from polyshare.core.domain.manifest import pack_path
+from polyshare.core.transport.retry import renewing
 from polyshare.errors import Mismatch
-from polyshare.transport.retry import renewing
-from polyshare.transport.transfer import expected_parts, get_part
 
 
 class File(io.BufferedReader):

@@ -13,16 +13,16 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 
-from polyshare.api import AssetDocument, DownloadUrl
-from polyshare.client.endpoint import Endpoint, segment
+from polyshare.client.calls.endpoint import Endpoint, segment
 from polyshare.client.files.download import Pack, StoredPart, pack_batches
 from polyshare.client.files.survey import FoundFile, has
-from polyshare.disk.progress import Progress
-from polyshare.domain.hashing import part_range
-from polyshare.domain.listing import ListedFile
+from polyshare.client.files.transfer import expected_parts
+from polyshare.core.api import AssetDocument, DownloadUrl
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain.hashing import part_range
+from polyshare.core.domain.listing import ListedFile
+from polyshare.core.transport.pool import STREAMS, Transfers
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Mismatch, NotFound, PolyshareError, Unavailable
-from polyshare.transport.pool import STREAMS, Transfers
-from polyshare.transport.transfer import expected_parts
 
 _NOT_SUPPLIED = Conflict, Erased, Forbidden, Invalid, Mismatch, NotFound, Unavailable
 

@@ -9,10 +9,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from polyshare.disk.hashing import sha256_files
-from polyshare.disk.links import is_link
-from polyshare.disk.progress import Progress, with_progress
-from polyshare.domain.listing import ListedFile
+from polyshare.core.disk.hashing import sha256_files
+from polyshare.core.disk.links import is_link
+from polyshare.core.disk.progress import Progress, with_progress
+from polyshare.core.domain.listing import ListedFile
 
 Stamp = tuple[int, int, int, int]  # changes when a file is written or replaced
 _ABSENT = errno.ENOENT, errno.ENOTDIR, errno.ELOOP

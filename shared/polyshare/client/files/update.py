@@ -11,9 +11,9 @@ from itertools import groupby
 from pathlib import Path
 
 from polyshare.client.files.survey import FoundFile, folders_above, has, stamp_of
-from polyshare.disk.links import is_link
-from polyshare.domain.listing import ListedFile
-from polyshare.domain.selection import few
+from polyshare.core.disk.links import is_link
+from polyshare.core.domain.listing import ListedFile
+from polyshare.core.domain.selection import few
 from polyshare.errors import Conflict
 
 

@@ -11,13 +11,17 @@ from pathlib import Path
 
 import msgspec
 
-from polyshare.api import AskUploadUrls, PackRange, Part, Registered, SignedUrl, Uploading, UploadUrls
-from polyshare.client.endpoint import Endpoint, read, segment
+from polyshare.client.calls.endpoint import Endpoint, read, segment
 from polyshare.client.files import pending
 from polyshare.client.files.patches import Patcher, Previous
-from polyshare.disk.folder import LocalSource, check_unchanged
-from polyshare.disk.progress import Progress
-from polyshare.domain.hashing import part_range
+from polyshare.client.files.transfer import put_part
+from polyshare.core.api import AskUploadUrls, PackRange, Part, Registered, SignedUrl, Uploading, UploadUrls
+from polyshare.core.disk.folder import LocalSource, check_unchanged
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain.hashing import part_range
+from polyshare.core.transport.connections import Aborted
+from polyshare.core.transport.pool import STREAMS, Transfers, batches
+from polyshare.core.transport.retry import renewing
 from polyshare.errors import (
     Conflict,
     Erased,
@@ -27,10 +31,6 @@ from polyshare.errors import (
     Unauthenticated,
     Unavailable,
 )
-from polyshare.transport.connections import Aborted
-from polyshare.transport.pool import STREAMS, Transfers, batches
-from polyshare.transport.retry import renewing
-from polyshare.transport.transfer import put_part
 
 _MAX_URLS = 500  # URLs in one request
 _MAX_BYTES = 256 * 1024 * 1024  # bytes for one request for URLs: most connections send this much before the URLs expire

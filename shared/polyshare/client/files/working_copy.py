@@ -11,19 +11,19 @@ from pathlib import Path
 
 import msgspec
 
-from polyshare.api import AssetDocument
 from polyshare.client.files.lock import locked
 from polyshare.client.files.update import Occupied
-from polyshare.disk.progress import Silent
-from polyshare.domain import decoding
-from polyshare.domain.listing import FileList, ListedFile, write
-from polyshare.domain.manifest import LIST
-from polyshare.domain.trust_root import TrustRoot
+from polyshare.core.api import AssetDocument
+from polyshare.core.disk.progress import Silent
+from polyshare.core.domain import decoding
+from polyshare.core.domain.listing import FileList, ListedFile, write
+from polyshare.core.domain.manifest import LIST
+from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Conflict, PolyshareError
-from polyshare.ledger.proofs.headers import Header
 from polyshare.verify import LocalFiles, verify_document
+from polyshare.verify.checks.proof import ProvenState
 from polyshare.verify.document import DOCUMENT, files_of, listed_files
-from polyshare.verify.proof import ProvenState
+from polyshare.verify.ledger.headers import Header
 
 _BEGUN = "begun-"  # in the folder of incomplete files: the list of a version whose files began to move into place
 

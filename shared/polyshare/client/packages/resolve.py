@@ -17,11 +17,11 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from polyshare.advice import installing
-from polyshare.api import Environment
 from polyshare.client.packages import sdists, wheels
+from polyshare.core.advice import installing
+from polyshare.core.api import Environment
+from polyshare.core.domain.requirements import without_passwords
 from polyshare.errors import Invalid
-from polyshare.jobs.requirements import without_passwords
 
 _SECONDS = 1800
 _LARGE = ("torch", "tensorflow", "jaxlib")  # an older version of their dependents is better than replacing these

@@ -8,7 +8,7 @@ import zipfile
 from importlib.metadata import PathDistribution
 from pathlib import Path
 
-from polyshare.domain.wheel import Wheel
+from polyshare.core.domain.wheel import Wheel
 
 _INTERPRETER = re.compile(rb"\A#!(/bin/sh\n'''exec' .*\n' '''|.*python.*)")  # a path of this machine
 

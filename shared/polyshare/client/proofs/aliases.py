@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from polyshare.api import AssetDocument, SealedMove
-from polyshare.client.connection import Connection
+from polyshare.client.calls.connection import Connection
 from polyshare.client.proofs.ledger import prove, proven_state
 from polyshare.client.proofs.memory import Remembered, Seen
-from polyshare.domain.trust_root import TrustRoot
+from polyshare.core.api import AssetDocument, SealedMove
+from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Mismatch, NotFound, Unavailable
-from polyshare.ledger.moves import move_address
+from polyshare.verify.ledger.moves import move_address
 
 
 class AliasMemory:

@@ -6,18 +6,18 @@ import time
 from contextlib import suppress
 from dataclasses import replace
 
-from polyshare.api import AssetDocument
-from polyshare.client import queries
-from polyshare.client.connection import Connection
+from polyshare.client.calls import queries
+from polyshare.client.calls.connection import Connection
 from polyshare.client.proofs.aliases import AliasMemory
 from polyshare.client.proofs.ledger import proof_source, prove_asset, trusted
-from polyshare.domain.assets import alias_in
+from polyshare.core.api import AssetDocument
+from polyshare.core.domain.assets import alias_in
+from polyshare.core.waiting import polls
 from polyshare.errors import Conflict, Mismatch, NotFound, Unavailable, Undecided
 from polyshare.verify import Check, LocalFiles, Outcome, Report, verify_document
+from polyshare.verify.checks.freshness import with_freshness
+from polyshare.verify.checks.report import CheckName
 from polyshare.verify.document import content_of
-from polyshare.verify.freshness import with_freshness
-from polyshare.verify.report import CheckName
-from polyshare.waiting import polls
 
 _ANCHOR_SECONDS = 15.0  # to wait for the ledger before files are fetched without a proof
 _NEW_SECONDS = 3600.0  # later, an asset that isn't on the ledger has a problem that does not pass soon

@@ -9,21 +9,21 @@ from functools import partial
 
 import msgspec
 
-from polyshare import api
-from polyshare.client import queries
-from polyshare.client.connection import Connection
+from polyshare.client.calls import queries
+from polyshare.client.calls.connection import Connection
 from polyshare.client.profile import Profile
 from polyshare.client.proofs.memory import CheckpointMemory, SealedMemory
 from polyshare.client.proofs.successor import follow
 from polyshare.client.proofs.way_forward import way_forward
-from polyshare.domain.trust_root import Log, TrustRoot, Validators
+from polyshare.core import api
+from polyshare.core.domain.trust_root import Log, TrustRoot, Validators
 from polyshare.errors import Forbidden, NotFound, PolyshareError, Unauthenticated
-from polyshare.ledger.moves import move_address
-from polyshare.ledger.proofs.headers import Header
-from polyshare.ledger.record import trust_root
 from polyshare.verify import ProofSource, node_source, prove_with
-from polyshare.verify.proof import ProvenState, Rewritten, check_block
-from polyshare.verify.versions import outcome_nodes
+from polyshare.verify.checks.proof import ProvenState, Rewritten, check_block
+from polyshare.verify.checks.versions import outcome_nodes
+from polyshare.verify.ledger.headers import Header
+from polyshare.verify.ledger.moves import move_address
+from polyshare.verify.ledger.record import trust_root
 
 _LAG_SECONDS = 2.0  # for a node to get the newest blocks
 

@@ -10,16 +10,16 @@ from pathlib import Path
 
 import msgspec
 
-from polyshare.api import LogProof
-from polyshare.disk.private_files import write_private
-from polyshare.disk.state_folder import state_folder
-from polyshare.domain import decoding
-from polyshare.domain.tree import check_growth
-from polyshare.domain.trust_root import TrustRoot
+from polyshare.core.api import LogProof
+from polyshare.core.disk.private_files import write_private
+from polyshare.core.disk.state_folder import state_folder
+from polyshare.core.domain import decoding
+from polyshare.core.domain.tree import check_growth
+from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Mismatch
-from polyshare.ledger.proofs.headers import Header
-from polyshare.ledger.proofs.notes import Checkpoint, VerifierKey, check_checkpoint, signing_log
-from polyshare.verify.proof import Rewritten
+from polyshare.verify.checks.proof import Rewritten
+from polyshare.verify.ledger.headers import Header
+from polyshare.verify.ledger.notes import Checkpoint, VerifierKey, check_checkpoint, signing_log
 
 _ALIASES = "-aliases"  # in the name of a ledger's folder with a file for each alias
 _ACCEPTED = ".accepted-"  # in the name of a file that was set aside, before the time

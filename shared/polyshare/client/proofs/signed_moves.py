@@ -7,14 +7,14 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from polyshare import api
 from polyshare.client.auth.signing import sign
-from polyshare.client.connection import Connection
-from polyshare.client.endpoint import segment
+from polyshare.client.calls.connection import Connection
+from polyshare.client.calls.endpoint import segment
 from polyshare.client.proofs.documents import checked_document
-from polyshare.domain.assets import alias_reference, check_alias
+from polyshare.core import api
+from polyshare.core.domain.assets import alias_reference, check_alias
 from polyshare.errors import Conflict, Invalid
-from polyshare.ledger.moves import statement
+from polyshare.verify.ledger.moves import statement
 
 
 def set_signed_alias(connection: Connection, ref: str, request: api.SetAlias, key: Path) -> api.Aliases:

@@ -12,15 +12,15 @@ from hashlib import sha256
 
 import msgspec
 
-from polyshare.api import Chain
 from polyshare.client.profile import Profile, read_profile
-from polyshare.domain.metadata import keccak256
+from polyshare.core.api import Chain
+from polyshare.core.domain import rlp
+from polyshare.core.domain.metadata import keccak256
+from polyshare.core.transport.addresses import function_url
 from polyshare.errors import PolyshareError
-from polyshare.ledger.chain.read import check_contracts, selector
-from polyshare.ledger.proofs import rlp
-from polyshare.ledger.record import trust_root, trust_root_document
-from polyshare.ledger.rpc import Nodes, hexadecimal, octets
-from polyshare.transport.addresses import function_url
+from polyshare.verify.ledger.read import check_contracts, selector
+from polyshare.verify.ledger.record import trust_root, trust_root_document
+from polyshare.verify.ledger.rpc import Nodes, hexadecimal, octets
 
 _FORMER_CODE = "fa686897aeb98f837875b8abd1ec1c77ef30229c18d135619bc43878b497e762"  # SHA-256 of the registry contract
 _MOST_NONCES = 500  # `polyshare ledger deploy` refuses a key that has sent more transactions

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import os
 
-from polyshare.advice import shell
 from polyshare.client.profile import Profile
 from polyshare.client.proofs.memory import is_memory_saved
+from polyshare.core.advice import shell
 
 
 def way_forward(profile: Profile) -> str:

@@ -7,21 +7,21 @@ from typing import Any
 
 from msgspec.json import encode
 
-from polyshare import api
-from polyshare.client import queries
-from polyshare.client.connection import Connection
+from polyshare.client.calls import queries
+from polyshare.client.calls.connection import Connection
 from polyshare.client.files.download import StoredPart
 from polyshare.client.files.upload import register
 from polyshare.client.proofs.documents import checked_document
 from polyshare.client.registration import next_metadata
 from polyshare.client.registration.request import Details, signed
-from polyshare.disk.progress import Progress
-from polyshare.domain import inheritance
-from polyshare.domain.assets import Visibility, reference_of
-from polyshare.domain.inheritance import Fields
-from polyshare.domain.listing import FileList
-from polyshare.domain.metadata import Scalar
-from polyshare.domain.signature import FIELD
+from polyshare.core import api
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain import inheritance
+from polyshare.core.domain.assets import Visibility, reference_of
+from polyshare.core.domain.inheritance import Fields
+from polyshare.core.domain.listing import FileList
+from polyshare.core.domain.metadata import Scalar
+from polyshare.core.domain.signature import FIELD
 from polyshare.errors import Conflict, Invalid
 from polyshare.verify.document import files_of, manifest_of
 

@@ -7,20 +7,20 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from polyshare import api
-from polyshare.client import queries
-from polyshare.client.connection import Connection
+from polyshare.client.calls import queries
+from polyshare.client.calls.connection import Connection
 from polyshare.client.files.next_version import Edited
 from polyshare.client.proofs.documents import checked_document
 from polyshare.client.registration import next_metadata
 from polyshare.client.registration.origin import Origin
 from polyshare.client.registration.request import Details, declared_files, signed, split_name, submit
-from polyshare.disk import folder
-from polyshare.disk.folder import LocalSource
-from polyshare.disk.progress import Progress
-from polyshare.domain import inheritance
-from polyshare.domain.assets import Visibility, reference_of
-from polyshare.domain.selection import Selection
+from polyshare.core import api
+from polyshare.core.disk import folder
+from polyshare.core.disk.folder import LocalSource
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain import inheritance
+from polyshare.core.domain.assets import Visibility, reference_of
+from polyshare.core.domain.selection import Selection
 
 
 def add_dataset(
@@ -74,7 +74,7 @@ def import_model(
     allow_revoked: bool,
 ) -> api.Registered:
     """See `Client.import_model`."""
-    from polyshare.translation.model_search import framework_of
+    from polyshare.runner.translation.model_search import framework_of
 
     edited = Edited.read(origin.path)
     sources = folder.hash_sources(origin.path, progress, edited.selection(selection), links=follow_links)

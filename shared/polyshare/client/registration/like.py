@@ -7,15 +7,15 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from polyshare.api import AssetDocument, File, RegisterModel
-from polyshare.client import queries
-from polyshare.client.connection import Connection
-from polyshare.client.endpoint import Endpoint
+from polyshare.client.calls import queries
+from polyshare.client.calls.connection import Connection
+from polyshare.client.calls.endpoint import Endpoint
+from polyshare.client.fetching.reading import open_file
 from polyshare.client.files.download import ask_urls, open_listing
 from polyshare.client.proofs.documents import checked_document
-from polyshare.client.reading import open_file
-from polyshare.domain.job_request import TRAINING_SCHEMA, TrainingRequest
-from polyshare.domain.like import MAX_SIGNATURE_BYTES, SIGNATURE, EarlierTraining, default_limits
+from polyshare.core.api import AssetDocument, File, RegisterModel
+from polyshare.core.domain.job_request import TRAINING_SCHEMA, TrainingRequest
+from polyshare.core.domain.like import MAX_SIGNATURE_BYTES, SIGNATURE, EarlierTraining, default_limits
 from polyshare.errors import Erased
 from polyshare.verify.document import job_request_of, training_of
 

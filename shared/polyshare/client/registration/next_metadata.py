@@ -8,22 +8,22 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from polyshare.api import AssetDocument, Registered
-from polyshare.client import queries
-from polyshare.client.connection import Connection
+from polyshare.client.calls import queries
+from polyshare.client.calls.connection import Connection
+from polyshare.client.fetching.reading import open_file
 from polyshare.client.files import working_copy
 from polyshare.client.files.download import open_listing
 from polyshare.client.proofs.documents import checked_document
-from polyshare.client.reading import open_file
-from polyshare.disk.folder import LocalSource
-from polyshare.disk.progress import Progress
-from polyshare.domain import inheritance
-from polyshare.domain.assets import reference_of
-from polyshare.domain.card import CARD_NAMES, MAX_CARD_BYTES, Card
-from polyshare.domain.inheritance import Fields
-from polyshare.domain.listing import ListedFile
-from polyshare.domain.manifest import content_root
-from polyshare.domain.metadata import Metadata, Scalar
+from polyshare.core.api import AssetDocument, Registered
+from polyshare.core.disk.folder import LocalSource
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain import inheritance
+from polyshare.core.domain.assets import reference_of
+from polyshare.core.domain.card import CARD_NAMES, MAX_CARD_BYTES, Card
+from polyshare.core.domain.inheritance import Fields
+from polyshare.core.domain.listing import ListedFile
+from polyshare.core.domain.manifest import content_root
+from polyshare.core.domain.metadata import Metadata, Scalar
 from polyshare.errors import Invalid, NotFound, PolyshareError
 from polyshare.verify.document import content_of
 

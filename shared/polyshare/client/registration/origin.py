@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from polyshare.api import Listed
+from polyshare.core.api import Listed
 
 Versions = Callable[[str], list[Listed]]  # finds the registered versions of a name
 

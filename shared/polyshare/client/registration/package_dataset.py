@@ -13,25 +13,25 @@ from pathlib import Path
 
 import msgspec
 
-from polyshare.api import AssetDocument, Environment
-from polyshare.client import queries
-from polyshare.client.connection import Connection
-from polyshare.client.files.cache import Cache
+from polyshare.client.calls import queries
+from polyshare.client.calls.cache import Cache
+from polyshare.client.calls.connection import Connection
 from polyshare.client.packages import wheels
 from polyshare.client.packages.resolve import Resolver, Unresolvable, for_gpus
 from polyshare.client.registration.folders import add_dataset
 from polyshare.client.registration.origin import Origin
 from polyshare.client.registration.request import Details
-from polyshare.disk.folder import hash_sources, manifest_of
-from polyshare.disk.folder_cache import FolderCache
-from polyshare.disk.progress import Progress, Silent
-from polyshare.domain import decoding
-from polyshare.domain.assets import Visibility
-from polyshare.domain.selection import Selection
-from polyshare.domain.wheel import Wheel
+from polyshare.core.api import AssetDocument, Environment
+from polyshare.core.disk.folder import hash_sources, manifest_of
+from polyshare.core.disk.folder_cache import FolderCache
+from polyshare.core.disk.progress import Progress, Silent
+from polyshare.core.domain import decoding
+from polyshare.core.domain.assets import Visibility
+from polyshare.core.domain.requirements import Lock
+from polyshare.core.domain.selection import Selection
+from polyshare.core.domain.wheel import Wheel
 from polyshare.errors import Mismatch, NotFound
-from polyshare.jobs.launcher.install import LOCK
-from polyshare.jobs.requirements import Lock
+from polyshare.runner.jobs.launcher.install import LOCK
 
 _FROM_AN_INDEX = re.compile(r"(?!.*\.whl)\w[^/\\@$]*|(-i|--(extra-)?index-url)[ =]+https://[^$]*")
 

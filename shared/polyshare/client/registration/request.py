@@ -9,18 +9,18 @@ from os import PathLike
 from pathlib import Path
 from typing import Any
 
-from polyshare import api
 from polyshare.client.auth.signing import sign, signer
-from polyshare.client.connection import Connection
+from polyshare.client.calls.connection import Connection
+from polyshare.client.calls.plain_values import plain_values
 from polyshare.client.files import upload
 from polyshare.client.files.next_version import Edited
-from polyshare.client.plain_values import plain_values
 from polyshare.client.registration.next_metadata import note_losses
-from polyshare.disk.folder import LocalSource, manifest_of
-from polyshare.disk.progress import Progress
-from polyshare.domain.assets import Visibility
-from polyshare.domain.metadata import check_fields
-from polyshare.domain.signature import FIELD, statement
+from polyshare.core import api
+from polyshare.core.disk.folder import LocalSource, manifest_of
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain.assets import Visibility
+from polyshare.core.domain.metadata import check_fields
+from polyshare.core.domain.signature import FIELD, statement
 from polyshare.errors import Misconfigured
 
 

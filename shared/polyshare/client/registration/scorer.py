@@ -8,20 +8,20 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from polyshare import api
-from polyshare.client import queries
-from polyshare.client.connection import Connection
+from polyshare.client.calls import queries
+from polyshare.client.calls.connection import Connection
 from polyshare.client.registration import next_metadata, training_packages
 from polyshare.client.registration.package_dataset import register_packages
 from polyshare.client.registration.request import declared_files, submit
 from polyshare.client.registration.source import select_source
-from polyshare.disk import folder
-from polyshare.disk.folder import LocalSource
-from polyshare.disk.progress import Progress
-from polyshare.domain.assets import Kind, State, Visibility
-from polyshare.domain.selection import Selection
+from polyshare.core import api
+from polyshare.core.disk import folder
+from polyshare.core.disk.folder import LocalSource
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain import requirements
+from polyshare.core.domain.assets import Kind, State, Visibility
+from polyshare.core.domain.selection import Selection
 from polyshare.errors import Invalid
-from polyshare.jobs import requirements
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,18 +8,18 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
-from polyshare.client import queries
-from polyshare.client.connection import Connection
+from polyshare.client.calls import queries
+from polyshare.client.calls.connection import Connection
 from polyshare.client.files.download import open_listing
 from polyshare.client.registration import source_forms
-from polyshare.disk import folder
-from polyshare.disk.folder import LocalSource
-from polyshare.disk.progress import Progress
-from polyshare.disk.scan import scan
-from polyshare.domain.documents import utf8
-from polyshare.domain.gitignore import GitIgnore
-from polyshare.domain.program import check_program
-from polyshare.domain.selection import Selection, few, is_hidden
+from polyshare.core.disk import folder
+from polyshare.core.disk.folder import LocalSource
+from polyshare.core.disk.progress import Progress
+from polyshare.core.disk.scan import scan
+from polyshare.core.domain.documents import utf8
+from polyshare.core.domain.gitignore import GitIgnore
+from polyshare.core.domain.program import check_program
+from polyshare.core.domain.selection import Selection, few, is_hidden
 from polyshare.errors import Invalid
 
 GITIGNORE = ".gitignore"

@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import PurePosixPath
 from typing import IO
 
-from polyshare.disk.folder import LocalSource
+from polyshare.core.disk.folder import LocalSource
 from polyshare.errors import Invalid
 from polyshare.toolkit.model_files import content
 

@@ -12,32 +12,32 @@ from typing import Any
 
 import msgspec
 
-from polyshare import api
-from polyshare.advice import systems
-from polyshare.client import queries
-from polyshare.client.connection import Connection
-from polyshare.client.plain_values import plain_values
+from polyshare.client.calls import queries
+from polyshare.client.calls.connection import Connection
+from polyshare.client.calls.plain_values import plain_values
 from polyshare.client.proofs.documents import checked_document
 from polyshare.client.registration import next_metadata, training_packages
 from polyshare.client.registration.like import has_test_folder, request_of, with_earlier_reading
 from polyshare.client.registration.request import declared_files, signed, split_name, submit
 from polyshare.client.registration.source import GITIGNORE, select_source
-from polyshare.client.training_options import Training
-from polyshare.disk import archives, folder
-from polyshare.disk.folder import LocalSource
-from polyshare.disk.progress import Progress
-from polyshare.domain.channels import PACKAGES
-from polyshare.domain.like import training_fields
-from polyshare.domain.manifest import commitment
-from polyshare.domain.program import check_arguments, check_seed
-from polyshare.domain.saved import RESUMED
-from polyshare.domain.selection import Selection
-from polyshare.domain.signature import ARGUMENTS_FIELD, SEED_FIELD, arguments_digest, training_root
-from polyshare.domain.values import checked_parameters
+from polyshare.client.registration.training_options import Training
+from polyshare.core import api
+from polyshare.core.advice import systems
+from polyshare.core.disk import archives, folder
+from polyshare.core.disk.folder import LocalSource
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain.channels import PACKAGES
+from polyshare.core.domain.like import training_fields
+from polyshare.core.domain.manifest import commitment
+from polyshare.core.domain.program import check_arguments, check_seed
+from polyshare.core.domain.requirements import FILE as REQUIREMENTS_FILE
+from polyshare.core.domain.saved import RESUMED
+from polyshare.core.domain.selection import Selection
+from polyshare.core.domain.signature import ARGUMENTS_FIELD, SEED_FIELD, arguments_digest, training_root
+from polyshare.core.domain.values import checked_parameters
 from polyshare.errors import Conflict, Forbidden, Invalid
-from polyshare.jobs import requested_signature
-from polyshare.jobs.requirements import FILE as REQUIREMENTS_FILE
-from polyshare.sandbox import definitions
+from polyshare.runner.jobs import requested_signature
+from polyshare.runner.sandbox import definitions
 from polyshare.verify.document import content_of, job_request_of
 
 _NUMERIC_OPTIONS = ("seconds", "memory", "disk", "cpus", "gpus", "seed")
@@ -222,6 +222,6 @@ def _pinned_environment(reference: str) -> str:
     if reference.startswith("uv:"):
         return definitions.pin(reference)
     systems.refuse_windows("signing with an image's tag", "Name the image by its digest instead: oci:IMAGE@sha256:….")
-    from polyshare.sandbox.environment import resolve  # late: Windows can't import it
+    from polyshare.runner.sandbox.environment import resolve  # late: Windows can't import it
 
     return resolve(reference)

@@ -10,18 +10,18 @@ from functools import partial
 from os import PathLike
 from pathlib import Path
 
-from polyshare.advice import shell
-from polyshare.api import RegisterModel
-from polyshare.client import queries
-from polyshare.client.connection import Connection
+from polyshare.client.calls import queries
+from polyshare.client.calls.connection import Connection
 from polyshare.client.proofs.documents import checked_document
 from polyshare.client.registration.package_dataset import register_packages
-from polyshare.disk.folder import LocalSource
-from polyshare.disk.progress import Progress, Silent
-from polyshare.domain.assets import Visibility
-from polyshare.domain.channels import PACKAGES
+from polyshare.core.advice import shell
+from polyshare.core.api import RegisterModel
+from polyshare.core.disk.folder import LocalSource
+from polyshare.core.disk.progress import Progress, Silent
+from polyshare.core.domain import requirements
+from polyshare.core.domain.assets import Visibility
+from polyshare.core.domain.channels import PACKAGES
 from polyshare.errors import Invalid
-from polyshare.jobs import requirements
 
 _REQUIREMENTS = re.compile(r".*(requirements|constraints).*\.(txt|in)", re.IGNORECASE)
 

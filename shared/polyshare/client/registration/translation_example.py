@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from polyshare import api
-from polyshare.client import queries
-from polyshare.client.connection import Connection
+from polyshare.client.calls import queries
+from polyshare.client.calls.connection import Connection
 from polyshare.client.registration import next_metadata
 from polyshare.client.registration.request import declared_files, submit
-from polyshare.disk import folder
-from polyshare.disk.progress import Progress
-from polyshare.domain.assets import Kind, State, Visibility
-from polyshare.domain.metadata import EXAMPLE, PURPOSE
-from polyshare.domain.selection import Selection
+from polyshare.core import api
+from polyshare.core.disk import folder
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain.assets import Kind, State, Visibility
+from polyshare.core.domain.metadata import EXAMPLE, PURPOSE
+from polyshare.core.domain.selection import Selection
 
 
 def register(connection: Connection, path: Path, progress: Progress) -> str:

@@ -7,19 +7,20 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from polyshare.api import AssetDocument
-from polyshare.client import queries
-from polyshare.client.connection import Connection
-from polyshare.client.reading import list_files, open_file
+from polyshare.client.calls import queries
+from polyshare.client.calls.connection import Connection
+from polyshare.client.fetching.reading import list_files, open_file
 from polyshare.client.registration.package_dataset import register_packages
-from polyshare.disk.progress import Progress
-from polyshare.domain.assets import Kind, Visibility
-from polyshare.domain.channels import PACKAGES
-from polyshare.domain.metadata import Metadata
+from polyshare.core.api import AssetDocument
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain import requirements
+from polyshare.core.domain.assets import Kind, Visibility
+from polyshare.core.domain.channels import PACKAGES
+from polyshare.core.domain.metadata import Metadata
 from polyshare.errors import Invalid, PolyshareError
-from polyshare.jobs import requested_signature, requirements
+from polyshare.runner.jobs import requested_signature
+from polyshare.runner.translation import excerpts, model_search, translators
 from polyshare.toolkit.pickled import versions
-from polyshare.translation import excerpts, model_search, translators
 from polyshare.verify.document import job_request_of
 
 

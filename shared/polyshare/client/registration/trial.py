@@ -6,17 +6,17 @@ import shutil
 from collections.abc import Sequence
 from pathlib import Path
 
-from polyshare.api import RegisterModel
-from polyshare.client.local.job import LocalJob
-from polyshare.client.local.registry import RegistryClient
-from polyshare.client.local.trial import Trial, run_trial
 from polyshare.client.packages.resolve import for_gpus
 from polyshare.client.registration.package_dataset import build_packages
 from polyshare.client.registration.training import TrainingPlan
 from polyshare.client.registration.training_packages import replace_packages
-from polyshare.disk.progress import Progress
-from polyshare.domain.channels import PACKAGES
-from polyshare.jobs import packages
+from polyshare.core.api import RegisterModel
+from polyshare.core.disk.progress import Progress
+from polyshare.core.domain.channels import PACKAGES
+from polyshare.runner.jobs import packages
+from polyshare.runner.local.job import LocalJob
+from polyshare.runner.local.registry import RegistryClient
+from polyshare.runner.local.trial import Trial, run_trial
 
 
 def start_trial(client: RegistryClient, plan: TrainingPlan, folder: Path | None, progress: Progress) -> Trial:

@@ -12,12 +12,12 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from polyshare.api import LedgerProof, Listed
-from polyshare.client.paging import PAGE, entries
+from polyshare.client.calls.paging import PAGE, entries
 from polyshare.client.proofs.memory import Remembered, Seen
-from polyshare.domain.trust_root import TrustRoot
-from polyshare.ledger.record import COUNT, HEAD, next_head
-from polyshare.verify.proof import ProvenState, check_block
+from polyshare.core.api import LedgerProof, Listed
+from polyshare.core.domain.trust_root import TrustRoot
+from polyshare.verify.checks.proof import ProvenState, check_block
+from polyshare.verify.ledger.record import COUNT, HEAD, next_head
 
 if TYPE_CHECKING:
     from polyshare.client import Client

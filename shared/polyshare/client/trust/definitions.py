@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from polyshare import api
-from polyshare.client.client import Client
-from polyshare.client.endpoint import segment
+from polyshare.client.calls.endpoint import segment
+from polyshare.client.sdk.client import Client
+from polyshare.core import api
 
 
 def stored_definitions(client: Client, ref: str) -> api.Definitions:

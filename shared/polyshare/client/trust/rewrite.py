@@ -6,15 +6,15 @@ import os
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
-from polyshare.api import TrustRootDocument
 from polyshare.client import Client
 from polyshare.client.profile import profile_path, read_profile, save_profile
 from polyshare.client.proofs.memory import CheckpointMemory, Remembered
-from polyshare.domain.trust_root import Log, TrustRoot
+from polyshare.core.api import TrustRootDocument
+from polyshare.core.domain.trust_root import Log, TrustRoot
 from polyshare.errors import Forbidden, Misconfigured, Mismatch, Unauthenticated
-from polyshare.ledger.proofs.notes import VerifierKey
-from polyshare.verify.accepted_logs import accept_log
-from polyshare.verify.proof import Rewritten
+from polyshare.verify.checks.accepted_logs import accept_log
+from polyshare.verify.checks.proof import Rewritten
+from polyshare.verify.ledger.notes import VerifierKey
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from msgspec.json import encode
 
-from polyshare import api
+from polyshare.core import api
 from polyshare.errors import Conflict, Forbidden, NotFound
-from polyshare.operations.governance.aliases import set_alias
-from polyshare.operations.registration.evaluations import evaluate
 from polyshare.page.answers import Page, Redirect, path_of
-from polyshare.web.route import Answer, Call
+from polyshare.registry.operations.governance.aliases import set_alias
+from polyshare.registry.operations.registration.evaluations import evaluate
+from polyshare.registry.web.route import Answer, Call
 
 
 def move(call: Call[dict[str, str]]) -> Answer:

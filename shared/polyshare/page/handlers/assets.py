@@ -10,38 +10,38 @@ from typing import Annotated, Any
 
 from msgspec import Meta
 
-from polyshare import api
-from polyshare.catalogue.assets import get_asset
-from polyshare.domain.assets import Role
-from polyshare.domain.metadata import Metadata
-from polyshare.domain.reader_messages import explained
-from polyshare.domain.selection import few
-from polyshare.domain.training_log import LOG_END
+from polyshare.core import api
+from polyshare.core.domain.assets import Role
+from polyshare.core.domain.metadata import Metadata
+from polyshare.core.domain.reader_messages import explained
+from polyshare.core.domain.selection import few
+from polyshare.core.domain.training_log import LOG_END
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, PolyshareError
-from polyshare.operations.access import is_report_reader
-from polyshare.operations.evaluations.leaderboard import leaderboard
-from polyshare.operations.evaluations.views import evaluations
-from polyshare.operations.governance import govern
-from polyshare.operations.reading.content import each_file
-from polyshare.operations.reading.evaluation import evaluation as evaluation_of
-from polyshare.operations.reading.fetch_asset import document as document_of
-from polyshare.operations.reading.fetch_asset import note_read, read_file, work_files
-from polyshare.operations.reading.lineage import children, lacks_ancestors, lineage
-from polyshare.operations.reading.listing import listing
-from polyshare.operations.reading.overview import summaries
-from polyshare.operations.reading.status import status as status_of
-from polyshare.operations.registration.caveats import gpu_warnings
-from polyshare.operations.retraining.listing import round_of_model, with_rules
 from polyshare.page import formats
 from polyshare.page.answers import Page
 from polyshare.page.views import charts, curves, sections, trial
 from polyshare.page.views.recalls import recalls_among
 from polyshare.page.visitors import wants_json
+from polyshare.registry.catalogue.assets import get_asset
+from polyshare.registry.operations.access import is_report_reader
+from polyshare.registry.operations.evaluations.leaderboard import leaderboard
+from polyshare.registry.operations.evaluations.views import evaluations
+from polyshare.registry.operations.governance import govern
+from polyshare.registry.operations.reading.content import each_file
+from polyshare.registry.operations.reading.evaluation import evaluation as evaluation_of
+from polyshare.registry.operations.reading.fetch_asset import document as document_of
+from polyshare.registry.operations.reading.fetch_asset import note_read, read_file, work_files
+from polyshare.registry.operations.reading.lineage import children, lacks_ancestors, lineage
+from polyshare.registry.operations.reading.listing import listing
+from polyshare.registry.operations.reading.overview import summaries
+from polyshare.registry.operations.reading.status import status as status_of
+from polyshare.registry.operations.registration.caveats import gpu_warnings
+from polyshare.registry.operations.retraining.listing import round_of_model, with_rules
+from polyshare.registry.web.query import Query
+from polyshare.registry.web.route import Answer, Call
 from polyshare.toolkit import pickled
 from polyshare.toolkit.reports import MESSAGES
 from polyshare.verify.document import content_of, data_report, facts, files_of, inputs_of
-from polyshare.web.query import Query
-from polyshare.web.route import Answer, Call
 
 _TABS = ("card", "files", "training", "onnx", "scores", "leaderboard", "aliases", "lineage", "settings")
 _FILES, _CURVES = 100, 12  # on one page

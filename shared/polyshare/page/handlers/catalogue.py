@@ -9,19 +9,19 @@ from typing import Annotated, Any
 
 from msgspec import Meta, structs
 
-from polyshare import api
-from polyshare.catalogue.search import spellings
-from polyshare.domain.assets import Kind
+from polyshare.core import api
+from polyshare.core.domain.assets import Kind
 from polyshare.errors import Invalid, NotFound
-from polyshare.operations.access import find_at_address
-from polyshare.operations.reading.listing import KINDS, listing
-from polyshare.operations.reading.overview import ORDERS, STATES, Summary, View, summaries
-from polyshare.operations.registration.reserve import looks_like_an_id
 from polyshare.page import formats
 from polyshare.page.answers import Page, Redirect, path_of
 from polyshare.page.visitors import wants_json
-from polyshare.web.query import Query
-from polyshare.web.route import Answer, Call
+from polyshare.registry.catalogue.search import spellings
+from polyshare.registry.operations.access import find_at_address
+from polyshare.registry.operations.reading.listing import KINDS, listing
+from polyshare.registry.operations.reading.overview import ORDERS, STATES, Summary, View, summaries
+from polyshare.registry.operations.registration.reserve import looks_like_an_id
+from polyshare.registry.web.query import Query
+from polyshare.registry.web.route import Answer, Call
 
 _ROWS, _METRICS = 50, 4
 _MOST_SKIPPED, _MOST_COUNTED = 10_000, 500  # assets

@@ -6,19 +6,19 @@ from functools import partial
 from typing import Any
 from urllib.parse import urlencode
 
-from polyshare import api
-from polyshare.api.comparison import EVALUATED_KINDS, curve_facts, evaluation_facts
+from polyshare.core import api
+from polyshare.core.api.comparison import EVALUATED_KINDS, curve_facts, evaluation_facts
 from polyshare.errors import Invalid
-from polyshare.operations.evaluations.views import evaluations
-from polyshare.operations.reading.fetch_asset import document as document_of
-from polyshare.operations.reading.lineage import lineage
-from polyshare.operations.reading.status import status as status_of
 from polyshare.page.answers import Page, Redirect
 from polyshare.page.views import curves, sections
 from polyshare.page.views.differences import difference
+from polyshare.registry.operations.evaluations.views import evaluations
+from polyshare.registry.operations.reading.fetch_asset import document as document_of
+from polyshare.registry.operations.reading.lineage import lineage
+from polyshare.registry.operations.reading.status import status as status_of
+from polyshare.registry.web.query import Query
+from polyshare.registry.web.route import Answer, Call
 from polyshare.verify.document import side_by_side, training_of
-from polyshare.web.query import Query
-from polyshare.web.route import Answer, Call
 
 _MOST_COMPARED = 8  # style.css has a line for each
 _MOST_CHARTS = 12

@@ -6,22 +6,22 @@ from urllib.parse import urlsplit
 
 from msgspec import structs
 
-from polyshare import api
-from polyshare.domain import inheritance
-from polyshare.domain.card import CARD_NAMES
-from polyshare.domain.manifest import is_own
-from polyshare.domain.metadata import Metadata
-from polyshare.domain.selection import Selection
+from polyshare.core import api
+from polyshare.core.domain import inheritance
+from polyshare.core.domain.card import CARD_NAMES
+from polyshare.core.domain.manifest import is_own
+from polyshare.core.domain.metadata import Metadata
+from polyshare.core.domain.selection import Selection
 from polyshare.errors import Conflict, Erased, Invalid, NotFound
-from polyshare.operations.access import organisation_of
-from polyshare.operations.reading.fetch_asset import document as document_of
-from polyshare.operations.registration.files import register_dataset
 from polyshare.page.answers import Page
 from polyshare.page.views.card import card_of
 from polyshare.page.views.sections import sizes
 from polyshare.page.visitors import check_publisher
-from polyshare.web.files.uploads import registration
-from polyshare.web.route import Answer, Call
+from polyshare.registry.operations.access import organisation_of
+from polyshare.registry.operations.reading.fetch_asset import document as document_of
+from polyshare.registry.operations.registration.files import register_dataset
+from polyshare.registry.web.files.uploads import registration
+from polyshare.registry.web.route import Answer, Call
 
 
 def add(call: Call) -> Answer:

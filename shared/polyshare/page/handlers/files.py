@@ -6,18 +6,18 @@ from dataclasses import replace
 
 from msgspec.json import encode
 
-from polyshare import api
+from polyshare.core import api
 from polyshare.errors import NotFound, Unavailable
-from polyshare.operations.reading.archive import proven_document
-from polyshare.operations.reading.fetch_asset import document as document_of
-from polyshare.operations.reading.fetch_asset import locate, note_read, read_file
 from polyshare.page import formats, runtime
 from polyshare.page.answers import Page, ShownFile
 from polyshare.page.views import sections, trial
-from polyshare.web.files import downloads
-from polyshare.web.files.downloads import ArchiveQuery, FileQuery
-from polyshare.web.query import Query
-from polyshare.web.route import Answer, Call, Content
+from polyshare.registry.operations.reading.archive import proven_document
+from polyshare.registry.operations.reading.fetch_asset import document as document_of
+from polyshare.registry.operations.reading.fetch_asset import locate, note_read, read_file
+from polyshare.registry.web.files import downloads
+from polyshare.registry.web.files.downloads import ArchiveQuery, FileQuery
+from polyshare.registry.web.query import Query
+from polyshare.registry.web.route import Answer, Call, Content
 
 
 class MediaQuery(Query, frozen=True):

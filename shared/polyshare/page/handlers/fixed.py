@@ -8,8 +8,8 @@ from importlib.resources import files
 from polyshare.errors import NotFound
 from polyshare.page import runtime
 from polyshare.page.answers import Page, ShownFile
-from polyshare.web import reference
-from polyshare.web.route import Answer, Call
+from polyshare.registry.web import reference
+from polyshare.registry.web.route import Answer, Call
 
 _CACHE_SECONDS = 3600
 

@@ -2,20 +2,20 @@
 
 from __future__ import annotations
 
-from polyshare import api
-from polyshare.domain.assets import Role, Visibility, alias_reference, check_alias
-from polyshare.domain.row_values import Reveal
+from polyshare.core import api
+from polyshare.core.domain.assets import Role, Visibility, alias_reference, check_alias
+from polyshare.core.domain.row_values import Reveal
 from polyshare.errors import Invalid, NotFound
-from polyshare.operations.access import organisation_of
-from polyshare.operations.governance import govern, recall
-from polyshare.operations.governance.impact import full_impact
-from polyshare.operations.governance.visibility import set_visibility
-from polyshare.operations.jobs.cancel import cancel
-from polyshare.operations.reading.lineage import lineage
-from polyshare.operations.reading.status import status as status_of
 from polyshare.page import formats
 from polyshare.page.answers import Page, Redirect, path_of
-from polyshare.web.route import Answer, Call
+from polyshare.registry.operations.access import organisation_of
+from polyshare.registry.operations.governance import govern, recall
+from polyshare.registry.operations.governance.impact import full_impact
+from polyshare.registry.operations.governance.visibility import set_visibility
+from polyshare.registry.operations.jobs.cancel import cancel
+from polyshare.registry.operations.reading.lineage import lineage
+from polyshare.registry.operations.reading.status import status as status_of
+from polyshare.registry.web.route import Answer, Call
 
 _SAME_FILES: dict[str, api.SameFiles] = {"all": "all", "this": "this"}
 

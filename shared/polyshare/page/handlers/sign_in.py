@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from polyshare import api
+from polyshare.core import api
 from polyshare.errors import Unauthenticated
-from polyshare.operations.governance.people import note_invitation
 from polyshare.page.answers import Page, Redirect
 from polyshare.page.sign_in import codes, oidc, sessions
 from polyshare.page.visitors import COOKIE, SIGN_IN_COOKIE, cookie
-from polyshare.web.access.callers import caller_of
-from polyshare.web.query import Query
-from polyshare.web.route import Answer, Call
+from polyshare.registry.operations.governance.people import note_invitation
+from polyshare.registry.web.access.callers import caller_of
+from polyshare.registry.web.query import Query
+from polyshare.registry.web.route import Answer, Call
 
 
 class LinkQuery(Query, frozen=True):

@@ -9,20 +9,20 @@ from uuid import uuid4
 
 from msgspec.json import encode
 
-from polyshare import api
-from polyshare.domain.assets import reference_of
-from polyshare.domain.metadata import Scalar
-from polyshare.domain.values import read_pairs, read_parameter, write_parameter
+from polyshare.core import api
+from polyshare.core.domain.assets import reference_of
+from polyshare.core.domain.metadata import Scalar
+from polyshare.core.domain.values import read_pairs, read_parameter, write_parameter
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
-from polyshare.operations.jobs.cancel import cancel
-from polyshare.operations.reading.fetch_asset import document as document_of
-from polyshare.operations.reading.status import status as status_of
-from polyshare.operations.registration.models import register_model, repeat_training
 from polyshare.page.answers import Page, Redirect, path_of
 from polyshare.page.visitors import check_publisher
+from polyshare.registry.operations.jobs.cancel import cancel
+from polyshare.registry.operations.reading.fetch_asset import document as document_of
+from polyshare.registry.operations.reading.status import status as status_of
+from polyshare.registry.operations.registration.models import register_model, repeat_training
+from polyshare.registry.web.query import Query
+from polyshare.registry.web.route import Answer, Call
 from polyshare.verify.document import training_of
-from polyshare.web.query import Query
-from polyshare.web.route import Answer, Call
 
 _INPUT = "input-"  # begins the name of a channel's field
 _FIELDS = ("name", "organisation", "dataset", "image", "visibility")
@@ -70,7 +70,7 @@ def start_training(call: Call[dict[str, str]]) -> Answer:
 
 def _form(known: Mapping[str, str], like: api.AssetDocument | None, problem: str = "") -> Page:
     # Imported here because it loads httpx, which slows the start of a function.
-    from polyshare.sandbox.definitions import names
+    from polyshare.runner.sandbox.definitions import names
 
     images = [f"uv:{name}" for name in names() if not name.startswith(("gate", "translator", "trainer"))]
     earlier = training_of(like) if like else {"inputs": {"dataset": None}}

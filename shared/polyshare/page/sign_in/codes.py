@@ -12,12 +12,12 @@ from pathlib import Path
 
 import sqlalchemy as sa
 
-from polyshare.api import Invitation, Issuer
-from polyshare.catalogue.tables import sign_ins
-from polyshare.context import Ports
+from polyshare.core.api import Invitation, Issuer
+from polyshare.core.transport import oidc
 from polyshare.errors import Unauthenticated
 from polyshare.page.sign_in import sessions
-from polyshare.transport import oidc
+from polyshare.registry.catalogue.tables import sign_ins
+from polyshare.registry.context import Ports
 
 BROWSER_SECONDS, INVITATION_SECONDS = 120.0, 7 * 86_400.0
 

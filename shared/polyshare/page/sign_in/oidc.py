@@ -11,10 +11,10 @@ from collections.abc import Mapping
 from typing import Any
 from urllib.parse import urlencode
 
+from polyshare.core.transport import oidc
+from polyshare.core.transport.addresses import function_url
 from polyshare.errors import Unauthenticated
-from polyshare.settings import Settings
-from polyshare.transport import oidc
-from polyshare.transport.addresses import function_url
+from polyshare.registry.settings import Settings
 
 
 def begin(settings: Settings) -> tuple[str, str]:

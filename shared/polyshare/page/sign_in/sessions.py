@@ -14,12 +14,12 @@ import msgspec
 import sqlalchemy as sa
 from msgspec.structs import replace
 
-from polyshare.catalogue.tables import sign_ins
-from polyshare.context import Ports
-from polyshare.domain.decoding import decode
+from polyshare.core.domain.decoding import decode
+from polyshare.core.transport import oidc
+from polyshare.core.waiting import polls
 from polyshare.errors import Unauthenticated, Unavailable
-from polyshare.transport import oidc
-from polyshare.waiting import polls
+from polyshare.registry.catalogue.tables import sign_ins
+from polyshare.registry.context import Ports
 
 PREFIX = "session_"  # part of the hash, so that a link's code is no session's key
 _SECONDS = 30 * 86_400.0

@@ -8,10 +8,10 @@ from collections.abc import Container
 from html import escape
 from urllib.parse import quote, unquote
 
-from polyshare.context import Ports
-from polyshare.domain.assets import Caller
-from polyshare.domain.card import CARD_NAMES, MAX_CARD_BYTES, Card
-from polyshare.operations.reading.fetch_asset import read_file
+from polyshare.core.domain.assets import Caller
+from polyshare.core.domain.card import CARD_NAMES, MAX_CARD_BYTES, Card
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.reading.fetch_asset import read_file
 
 _SHOWN = 32 * 1024  # characters of Markdown
 

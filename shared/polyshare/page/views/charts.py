@@ -6,7 +6,7 @@ from typing import Annotated
 
 import msgspec
 
-from polyshare.domain import decoding
+from polyshare.core.domain import decoding
 
 _Counts = Annotated[list[Annotated[int, msgspec.Meta(ge=0, le=2**53)]], msgspec.Meta(max_length=100)]
 

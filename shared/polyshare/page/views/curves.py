@@ -14,13 +14,13 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import lru_cache
 
-from polyshare.api import LogPiece, Status
-from polyshare.api.logs import Read, resumed_trainings
-from polyshare.context import Ports
-from polyshare.domain.assets import Caller
-from polyshare.domain.training_log import LOG_END, STEPS, MetricsReader, lacks_lines
+from polyshare.core.api import LogPiece, Status
+from polyshare.core.api.logs import Read, resumed_trainings
+from polyshare.core.domain.assets import Caller
+from polyshare.core.domain.training_log import LOG_END, STEPS, MetricsReader, lacks_lines
 from polyshare.errors import Conflict, Erased, Forbidden, NotFound
-from polyshare.operations.reading.log import log_piece
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.reading.log import log_piece
 
 _WIDTH, _HEIGHT = 600, 160
 _MOST_POINTS = 1000

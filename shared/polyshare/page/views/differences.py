@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from difflib import unified_diff
 from itertools import islice
 
-from polyshare.context import Ports
-from polyshare.domain.assets import Caller
-from polyshare.domain.changes import Changes
-from polyshare.domain.listing import ListedFile
-from polyshare.operations.reading import content
-from polyshare.operations.reading.fetch_asset import note_read
+from polyshare.core.domain.assets import Caller
+from polyshare.core.domain.changes import Changes
+from polyshare.core.domain.listing import ListedFile
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.reading import content
+from polyshare.registry.operations.reading.fetch_asset import note_read
 
 MOST_FILES, MOST_TEXTS = 20_000, 10
 _LARGEST, _MOST_LINES = 128 * 1024, 2000  # of a text: comparing takes more than quadratic time

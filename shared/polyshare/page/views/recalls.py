@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from polyshare.catalogue.assets import Asset, get_assets
-from polyshare.context import Ports
-from polyshare.domain.assets import Caller
+from polyshare.core.domain.assets import Caller
 from polyshare.errors import Invalid, NotFound
-from polyshare.operations.access import find
-from polyshare.operations.usable import has_revoked_source, with_revoked_source
+from polyshare.registry.catalogue.assets import Asset, get_assets
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.access import find
+from polyshare.registry.operations.usable import has_revoked_source, with_revoked_source
 
 
 def recall_of(ports: Ports, caller: Caller, reference: str) -> str:

@@ -8,19 +8,19 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from polyshare.api import AssetDocument, Relative
-from polyshare.context import Ports
-from polyshare.domain import decoding
-from polyshare.domain.assets import Caller
-from polyshare.domain.inheritance import DERIVED
-from polyshare.domain.listing import FileList
-from polyshare.domain.manifest import LIST
-from polyshare.domain.metadata import Metadata
-from polyshare.domain.signature import FIELD, fingerprint
+from polyshare.core.api import AssetDocument, Relative
+from polyshare.core.domain import decoding
+from polyshare.core.domain.assets import Caller
+from polyshare.core.domain.inheritance import DERIVED
+from polyshare.core.domain.listing import FileList
+from polyshare.core.domain.manifest import LIST
+from polyshare.core.domain.metadata import Metadata
+from polyshare.core.domain.signature import FIELD, fingerprint
 from polyshare.errors import Invalid, Mismatch, NotFound
-from polyshare.operations.reading.fetch_asset import read_file
 from polyshare.page.views.card import card_html
 from polyshare.page.views.tables import Excerpt, excerpt
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.reading.fetch_asset import read_file
 from polyshare.verify.document import facts, files_of, signed_by
 
 IMAGES = {"png": "image/png", "jpg": "image/jpeg", "jpeg": "image/jpeg", "gif": "image/gif", "webp": "image/webp"}
@@ -92,7 +92,7 @@ def origin(document: AssetDocument) -> list[tuple[str, str]]:
     """What the origin of a delivered asset proves."""
     if not document.delivered:
         return []
-    from polyshare.verify.delivery import origin_facts  # late: few assets need the whole verifier
+    from polyshare.verify.checks.delivery import origin_facts  # late: few assets need the whole verifier
 
     return origin_facts(document)
 

@@ -18,11 +18,11 @@ from typing import Any
 
 import msgspec
 
-from polyshare.api import AssetDocument
-from polyshare.context import Ports
-from polyshare.domain import decoding
-from polyshare.domain.assets import Caller
-from polyshare.operations.reading.fetch_asset import read_file
+from polyshare.core.api import AssetDocument
+from polyshare.core.domain import decoding
+from polyshare.core.domain.assets import Caller
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.reading.fetch_asset import read_file
 from polyshare.toolkit.data import layout
 from polyshare.toolkit.data.files.sources import BEGINNING, Source, is_clutter
 from polyshare.toolkit.reports import ReadingReport

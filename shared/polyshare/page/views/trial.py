@@ -9,20 +9,20 @@ from typing import Any
 
 import msgspec
 
-from polyshare.api import AssetDocument
-from polyshare.context import Ports
-from polyshare.domain import decoding
-from polyshare.domain.assets import Caller, reference_of
-from polyshare.domain.sizes import show_bytes
-from polyshare.domain.translations import STANDALONE
+from polyshare.core.api import AssetDocument
+from polyshare.core.domain import decoding
+from polyshare.core.domain.assets import Caller, reference_of
+from polyshare.core.domain.sizes import show_bytes
+from polyshare.core.domain.translations import STANDALONE
 from polyshare.errors import Conflict, NotFound, PolyshareError
-from polyshare.operations.reading.fetch_asset import document as document_of
-from polyshare.operations.reading.fetch_asset import note_read, read_file
 from polyshare.page.views import sections, tables
 from polyshare.page.views.usual_values import UsualValues, usual_values
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.reading.fetch_asset import document as document_of
+from polyshare.registry.operations.reading.fetch_asset import note_read, read_file
+from polyshare.runner.translation.certificate import Certificate, decode
 from polyshare.toolkit.reports import Refused
 from polyshare.toolkit.rules import Rules, preprocessing, takes_images
-from polyshare.translation.certificate import Certificate, decode
 from polyshare.verify.document import files_of
 
 LARGEST_MODEL = 64 * 1024 * 1024  # bytes

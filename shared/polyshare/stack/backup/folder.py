@@ -24,10 +24,10 @@ from pathlib import Path
 
 import msgspec
 
-from polyshare.domain import decoding
+from polyshare.core.domain import decoding
 from polyshare.errors import Conflict, Invalid, NotFound, Unavailable
-from polyshare.ports import Bucket, Head, StoredObject
-from polyshare.stack.layout import Layout, read_json
+from polyshare.registry.ports import Bucket, Head, StoredObject
+from polyshare.stack.folder.layout import Layout, read_json
 
 INDEX, INDEX_COPY, LOCK, OBJECTS = "backup.json", "backup.copy.json", "backup.lock", "objects"
 LAST = "backup.last"

@@ -8,8 +8,8 @@ from contextlib import suppress
 from pathlib import Path
 
 from polyshare.errors import Conflict
-from polyshare.ledger.embedded.node_folder import NodeFolder
-from polyshare.ports import Bucket
+from polyshare.registry.ledger.node_folder import NodeFolder
+from polyshare.registry.ports import Bucket
 from polyshare.stack.backup.folder import INDEX, LOCK, OBJECTS, Backup, state_folders
 from polyshare.stack.backup.journal import AssetJournal, query, read_entries
 

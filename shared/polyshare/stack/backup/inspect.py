@@ -13,21 +13,21 @@ from typing import cast
 
 import msgspec
 
-from polyshare.bootstrap import build
-from polyshare.context import Ports
-from polyshare.disk.progress import Progress
+from polyshare.core.disk.progress import Progress
 from polyshare.errors import Invalid, Misconfigured
-from polyshare.ledger.embedded import node
-from polyshare.ledger.embedded.node_folder import NodeFolder
-from polyshare.operations.recovery.check import CheckTally, Damage, check
-from polyshare.operations.recovery.rebuild import rebuild_from
-from polyshare.ports import Bucket, Store
-from polyshare.settings import Settings
+from polyshare.registry.bootstrap import build
+from polyshare.registry.context import Ports
+from polyshare.registry.ledger.node_folder import NodeFolder
+from polyshare.registry.operations.recovery.check import CheckTally, Damage, check
+from polyshare.registry.operations.recovery.rebuild import rebuild_from
+from polyshare.registry.ports import Bucket, Store
+from polyshare.registry.settings import Settings
 from polyshare.stack.backup.folder import INDEX, LOCK, Backup, copy_damage
 from polyshare.stack.backup.journal import gaps, read_document, read_entries
 from polyshare.stack.backup.state import FILES
-from polyshare.stack.formats import check_format
-from polyshare.stack.layout import read_json
+from polyshare.stack.folder.formats import check_format
+from polyshare.stack.folder.layout import read_json
+from polyshare.stack.ledger import node
 
 LEDGER = "the ledger's copy"  # the subject of a damage that no restore can overcome
 _EFFECTS = {  # of restoring without a file

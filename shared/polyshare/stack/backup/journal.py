@@ -13,13 +13,13 @@ from typing import Any
 
 import msgspec
 
-from polyshare.domain import decoding
-from polyshare.domain.assets import reference_of
+from polyshare.core.domain import decoding
+from polyshare.core.domain.assets import reference_of
 from polyshare.errors import NotFound
-from polyshare.operations import journal
-from polyshare.operations.journal.changes import Change, read_change
-from polyshare.operations.recovery.check import Damage
-from polyshare.ports import Bucket
+from polyshare.registry.operations import journal
+from polyshare.registry.operations.journal.changes import Change, read_change
+from polyshare.registry.operations.recovery.check import Damage
+from polyshare.registry.ports import Bucket
 from polyshare.stack.backup.folder import Backup
 
 REGISTERED = """

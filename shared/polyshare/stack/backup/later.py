@@ -17,20 +17,20 @@ from pathlib import Path
 
 import sqlalchemy as sa
 
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.migrate import upgrade
-from polyshare.catalogue.tables import deliveries
-from polyshare.context import Ports
 from polyshare.errors import Conflict, Invalid, Mismatch
-from polyshare.operations.deliveries import origins
-from polyshare.operations.governance.people import copy_decisions
-from polyshare.operations.recovery import withdrawals
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.migrate import upgrade
+from polyshare.registry.catalogue.tables import deliveries
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.deliveries import origins
+from polyshare.registry.operations.governance.people import copy_decisions
+from polyshare.registry.operations.recovery import withdrawals
 from polyshare.stack.backup.folder import Backup, copy_damage, locked
 from polyshare.stack.backup.guard import lacks_audit_entries
 from polyshare.stack.backup.journal import REGISTERED, query
 from polyshare.stack.embedded.data_folder import holder
-from polyshare.stack.formats import check_format
-from polyshare.stack.layout import Layout, read_json
+from polyshare.stack.folder.formats import check_format
+from polyshare.stack.folder.layout import Layout, read_json
 from polyshare.stack.seaweedfs.weed import identities_path
 
 _WAY_OUT = "Name another data folder or backup with --later, or accept the losses with --undo-later-changes"

@@ -14,10 +14,10 @@ from typing import BinaryIO, cast
 from msgspec.structs import replace
 
 from polyshare.errors import NotFound
-from polyshare.operations.recovery.outdated import MARKS
-from polyshare.operations.uploads.blobs import parts_key
-from polyshare.operations.uploads.damage import Blob, pieces, read_damage
-from polyshare.ports import Bucket, Store, StoredObject
+from polyshare.registry.operations.recovery.outdated import MARKS
+from polyshare.registry.operations.uploads.blobs import parts_key
+from polyshare.registry.operations.uploads.damage import Blob, pieces, read_damage
+from polyshare.registry.ports import Bucket, Store, StoredObject
 from polyshare.stack.backup.folder import OBJECTS, Backup, BackupFile, Index, copy_damage, stamp_of
 
 _THREADS = 8

@@ -10,15 +10,15 @@ from dataclasses import dataclass
 from pathlib import Path
 from time import gmtime, sleep, strftime
 
-from polyshare.bootstrap import build
-from polyshare.disk.progress import Silent
+from polyshare.core.disk.progress import Silent
 from polyshare.errors import Conflict, Misconfigured, Mismatch
-from polyshare.ledger.embedded.log import Standing
-from polyshare.ledger.embedded.node_folder import NodeFolder
-from polyshare.operations.recovery.check import CheckTally, Damage
-from polyshare.operations.uploads.damage import mark
-from polyshare.ports import Bucket
-from polyshare.settings import Settings
+from polyshare.registry.bootstrap import build
+from polyshare.registry.ledger.log import Standing
+from polyshare.registry.ledger.node_folder import NodeFolder
+from polyshare.registry.operations.recovery.check import CheckTally, Damage
+from polyshare.registry.operations.uploads.damage import mark
+from polyshare.registry.ports import Bucket
+from polyshare.registry.settings import Settings
 from polyshare.stack.backup.folder import LAST, Backup, locked
 from polyshare.stack.backup.inspect import LEDGER, inspect, listed, open_backup
 from polyshare.stack.backup.later import adopt_credentials, opened_later, repeat_withdrawals
@@ -27,8 +27,8 @@ from polyshare.stack.backup.restore_objects import put_all
 from polyshare.stack.backup.restore_store import claim_store, release_store
 from polyshare.stack.embedded.opened import opened
 from polyshare.stack.embedded.rebuild import rebuild_database
-from polyshare.stack.layout import Layout
-from polyshare.stack.restore_draft import drafting
+from polyshare.stack.folder.layout import Layout
+from polyshare.stack.folder.restore_draft import drafting
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,13 +13,13 @@ from pathlib import Path
 import sqlalchemy as sa
 from sqlalchemy.dialects.sqlite import insert  # noqa: TID251  # only for inbox_drops
 
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.tables import inbox_drops
-from polyshare.operations.inbox.sources import MARKER, SINCE, SUCCESS, MarkerVersion, sources
-from polyshare.ports import Bucket, Store
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.tables import inbox_drops
+from polyshare.registry.operations.inbox.sources import MARKER, SINCE, SUCCESS, MarkerVersion, sources
+from polyshare.registry.ports import Bucket, Store
+from polyshare.registry.store.inbox import StoreInbox
 from polyshare.stack.backup.folder import Backup
 from polyshare.stack.backup.restore_objects import put_all
-from polyshare.store.inbox import StoreInbox
 
 _STORE_TICK = 1.0  # a store counts whole seconds
 _SAME_TIME = 0.01  # seconds within which two times count as the same

@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from concurrent.futures import ThreadPoolExecutor
 from hashlib import sha256
 
-from polyshare.domain.hashing import part_count, part_range
-from polyshare.ports import Bucket, Store
+from polyshare.core.domain.hashing import part_count, part_range
+from polyshare.registry.ports import Bucket, Store
 from polyshare.stack.backup.folder import Backup
 
 _THREADS = 8

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from polyshare.bootstrap import check_store, open_store
-from polyshare.context import Ports
 from polyshare.errors import Conflict, NotFound
-from polyshare.ports import Bucket
-from polyshare.settings import Settings
+from polyshare.registry.bootstrap import check_store, open_store
+from polyshare.registry.context import Ports
+from polyshare.registry.ports import Bucket
+from polyshare.registry.settings import Settings
 from polyshare.stack.backup.folder import Backup
 
 _CLAIM = ".restoring"  # a blob that names the backup of an unfinished restore

@@ -9,13 +9,13 @@ from contextlib import closing, suppress
 
 import httpx
 
-from polyshare.context import Ports
-from polyshare.ledger.embedded.node_folder import NodeFolder
-from polyshare.operations.registration import definitions
-from polyshare.sandbox import sources
+from polyshare.registry.context import Ports
+from polyshare.registry.ledger.node_folder import NodeFolder
+from polyshare.registry.operations.registration import definitions
+from polyshare.runner.sandbox import sources
 from polyshare.stack.embedded.data_folder import holder
-from polyshare.stack.formats import FORMAT, format_of, write_format
-from polyshare.stack.layout import Layout
+from polyshare.stack.folder.formats import FORMAT, format_of, write_format
+from polyshare.stack.folder.layout import Layout
 
 FILES = ("trust_root.json", "jwks.json", "ports.json")
 _INBOX_KEYS = "store/conf/s3.json"  # only the embedded store has it

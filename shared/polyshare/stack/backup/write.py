@@ -14,13 +14,13 @@ from pathlib import Path
 
 import msgspec
 
-from polyshare.context import Ports
-from polyshare.disk.private_files import sync, write_private
+from polyshare.core.disk.private_files import sync, write_private
 from polyshare.errors import Conflict, Invalid, Mismatch
-from polyshare.operations.monitoring import BACKUP_MARKER
-from polyshare.operations.recovery.check import Damage
-from polyshare.operations.uploads.damage import Blob
-from polyshare.ports import Bucket
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.monitoring import BACKUP_MARKER
+from polyshare.registry.operations.recovery.check import Damage
+from polyshare.registry.operations.uploads.damage import Blob
+from polyshare.registry.ports import Bucket
 from polyshare.stack.backup import guard
 from polyshare.stack.backup.folder import (
     INDEX,
@@ -44,8 +44,8 @@ from polyshare.stack.backup.state import copy_state, ledger_position
 from polyshare.stack.embedded.choices import check_embedded_database
 from polyshare.stack.embedded.data_folder import holder
 from polyshare.stack.embedded.opened import opened
-from polyshare.stack.formats import check_format
-from polyshare.stack.layout import Layout, read_json, write_json
+from polyshare.stack.folder.formats import check_format
+from polyshare.stack.folder.layout import Layout, read_json, write_json
 
 _ATTEMPTS = 3
 _ANCHOR_SECONDS = 0.5  # in which the embedded ledger writes the waiting records

@@ -15,14 +15,14 @@ from itertools import chain
 
 import msgspec
 
-from polyshare.advice.finding import Finding
-from polyshare.bootstrap import open_store
-from polyshare.catalogue.network_policy import wait_for_network_policy
-from polyshare.settings import Settings
+from polyshare.core.advice.finding import Finding
+from polyshare.registry.bootstrap import open_store
+from polyshare.registry.catalogue.network_policy import wait_for_network_policy
+from polyshare.registry.settings import Settings
+from polyshare.registry.store.probe import Service
 from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.cluster_state import buckets, examine_state
 from polyshare.stack.doctor.job_shape import check_shape
-from polyshare.store.probe import Service
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass
 from ipaddress import ip_address, ip_network
 
-from polyshare.advice.finding import Finding
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import KubernetesApi, Object, kind
 from polyshare.errors import Unavailable
-from polyshare.jobs.argo.kubernetes import KubernetesApi, Object, kind
 
 SERVICES = kind("v1", "services")
 POLICIES = kind("networking.k8s.io/v1", "networkpolicies")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from polyshare.advice.finding import Finding
+from polyshare.core.advice.finding import Finding
 from polyshare.errors import NotFound, PolyshareError
 
 _FAILURES = (PolyshareError, OSError, ValueError, KeyError)

@@ -7,9 +7,9 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 
+from polyshare.core.transport.kubernetes import JOBS, PODS, AccountRefused, KubernetesApi, Object, condition_of, kind
+from polyshare.core.waiting import wait_until
 from polyshare.errors import Unavailable
-from polyshare.jobs.argo.kubernetes import JOBS, PODS, AccountRefused, KubernetesApi, Object, condition_of, kind
-from polyshare.waiting import wait_until
 
 _CRON_JOBS = kind("batch/v1", "cronjobs")
 _START_SECONDS = 120  # an autoscaler may have to add a node first

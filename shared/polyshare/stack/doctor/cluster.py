@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
-from polyshare import events
-from polyshare.advice.finding import Finding
-from polyshare.jobs.argo.kubernetes import PODS, SECRETS, AccountRefused, KubernetesApi, Object, kind
+from polyshare.core import events
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import PODS, SECRETS, AccountRefused, KubernetesApi, Object, kind
+from polyshare.registry.web import FUNCTIONS
 from polyshare.stack.doctor.api_server import check_steps_policy
 from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.cluster_access import EarlierResults, deployed_functions, environ
@@ -20,7 +21,6 @@ from polyshare.stack.doctor.cluster_queues import check_argo, check_limits, chec
 from polyshare.stack.doctor.cluster_servers import servers
 from polyshare.stack.doctor.cluster_volumes import check_volumes
 from polyshare.stack.doctor.forward import readiness
-from polyshare.web import FUNCTIONS
 
 Check = Callable[[EarlierResults], Iterator[Finding]]
 _REVISIONS = kind("serving.knative.dev/v1", "revisions")

@@ -9,16 +9,16 @@ from dataclasses import dataclass, field, replace
 from pathlib import PurePosixPath
 from urllib.parse import urlsplit
 
-from polyshare.bootstrap import bucket_names, build, open_cloud_store
-from polyshare.catalogue.urls import Server, parse_url, servers_of, with_servers
-from polyshare.context import Ports
+from polyshare.core.transport.kubernetes import SECRETS, KubernetesApi, Object, kind
 from polyshare.errors import NotFound, Unavailable
-from polyshare.jobs.argo.kubernetes import SECRETS, KubernetesApi, Object, kind
-from polyshare.settings import Settings
+from polyshare.registry.bootstrap import bucket_names, build, open_cloud_store
+from polyshare.registry.catalogue.urls import Server, parse_url, servers_of, with_servers
+from polyshare.registry.context import Ports
+from polyshare.registry.settings import Settings
+from polyshare.registry.store.keys import RoleCredentials, StaticCredentials
+from polyshare.registry.store.probe import Service, as_store
+from polyshare.registry.store.s3 import S3Store
 from polyshare.stack.doctor.forward import reach
-from polyshare.store.keys import RoleCredentials, StaticCredentials
-from polyshare.store.probe import Service, as_store
-from polyshare.store.s3 import S3Store
 
 _SERVICES = kind("serving.knative.dev/v1", "services")
 _FORWARDED = "127.0.0.1"

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 
-from polyshare.advice.finding import Finding
-from polyshare.jobs.argo.kubernetes import AccountRefused, KubernetesApi, Object, kind
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import AccountRefused, KubernetesApi, Object, kind
 from polyshare.stack.doctor.cluster_access import EarlierResults
 from polyshare.stack.doctor.parts import check_support
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from polyshare.domain import decoding
+from polyshare.core.domain import decoding
+from polyshare.core.transport.kubernetes import KubernetesApi
+from polyshare.core.waiting import FOREVER
 from polyshare.errors import Conflict, Unavailable
-from polyshare.jobs.argo.kubernetes import KubernetesApi
-from polyshare.operations.recovery.check import CheckTally, Damage
+from polyshare.registry.operations.recovery.check import CheckTally, Damage
 from polyshare.stack.doctor.check_job import CheckJob, NoPod
-from polyshare.waiting import FOREVER
 
 
 def check_in_a_pod(

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from polyshare.advice.finding import Finding
-from polyshare.jobs.argo.kubernetes import Object, kind
-from polyshare.sandbox.cuda import TURING
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import Object, kind
+from polyshare.runner.sandbox.cuda import TURING
 
 NODES = kind("v1", "nodes", namespaced=False)
 _NVIDIA, _AMD = "nvidia.com/gpu", "amd.com/gpu"

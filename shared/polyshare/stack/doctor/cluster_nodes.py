@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from polyshare.advice.finding import Finding
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import KubernetesApi
 from polyshare.errors import Unavailable
-from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.stack.doctor.cluster_gpus import NODES
 
 _MOST_NODES = 10  # each costs a request to its kubelet

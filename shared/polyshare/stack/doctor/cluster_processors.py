@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from polyshare.advice.finding import Finding
-from polyshare.jobs.argo.kubernetes import KubernetesApi, Object
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import KubernetesApi, Object
 
 _WHAT = "processors"
 _NAMES = {"x86_64": "amd64", "aarch64": "arm64"}  # Linux's → Kubernetes's

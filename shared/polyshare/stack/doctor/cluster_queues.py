@@ -9,9 +9,9 @@ from typing import Any
 import yaml
 from kubernetes.utils import parse_quantity
 
-from polyshare.advice.finding import Finding
-from polyshare.jobs.argo import queues
-from polyshare.jobs.argo.kubernetes import KubernetesApi, Object, kind
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import KubernetesApi, Object, kind
+from polyshare.runner.jobs.argo import queues
 from polyshare.stack.doctor.cluster_controllers import argo_controllers
 from polyshare.stack.doctor.cluster_gpus import gpu_types
 from polyshare.stack.doctor.cluster_processors import is_reserved

@@ -5,9 +5,9 @@ from __future__ import annotations
 import secrets
 from collections.abc import Iterator
 
-from polyshare.advice.finding import Finding
-from polyshare.domain import decoding
-from polyshare.jobs.argo.kubernetes import KubernetesApi
+from polyshare.core.advice.finding import Finding
+from polyshare.core.domain import decoding
+from polyshare.core.transport.kubernetes import KubernetesApi
 from polyshare.stack.doctor.check_job import CheckJob, NoPod
 from polyshare.stack.doctor.cluster_access import EarlierResults, ForwardedServers
 from polyshare.stack.doctor.cluster_state import examine_state

@@ -10,21 +10,21 @@ from typing import Protocol
 
 import sqlalchemy as sa
 
-from polyshare.advice.finding import Finding
-from polyshare.bootstrap import bucket_names, build
-from polyshare.catalogue.engine import make_engine
-from polyshare.catalogue.migrate import revision_of
-from polyshare.catalogue.tables import REVISION
+from polyshare.core.advice.finding import Finding
 from polyshare.errors import Conflict, PolyshareError
-from polyshare.ledger.chain.read import check_trust_root
-from polyshare.ledger.record import trust_root
-from polyshare.ledger.rpc import Rpc
-from polyshare.operations.recovery.outdated import is_outdated
-from polyshare.settings import Settings
+from polyshare.registry.bootstrap import bucket_names, build
+from polyshare.registry.catalogue.engine import make_engine
+from polyshare.registry.catalogue.migrate import revision_of
+from polyshare.registry.catalogue.tables import REVISION
+from polyshare.registry.operations.recovery.outdated import is_outdated
+from polyshare.registry.settings import Settings
+from polyshare.registry.store.probe import Service, as_store, probe
 from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.machine import older_translations
 from polyshare.stack.doctor.parts import check_ledger_client, check_support
-from polyshare.store.probe import Service, as_store, probe
+from polyshare.verify.ledger.read import check_trust_root
+from polyshare.verify.ledger.record import trust_root
+from polyshare.verify.ledger.rpc import Rpc
 
 _OLD_BLOCK = 120.0  # seconds
 

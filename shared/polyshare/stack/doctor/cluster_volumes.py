@@ -7,10 +7,10 @@ from dataclasses import dataclass
 
 from kubernetes.utils.quantity import parse_quantity
 
-from polyshare.advice.finding import Finding
-from polyshare.domain.sizes import show_bytes
+from polyshare.core.advice.finding import Finding
+from polyshare.core.domain.sizes import show_bytes
+from polyshare.core.transport.kubernetes import CLAIMS, KubernetesApi, Object, kind
 from polyshare.errors import Unavailable
-from polyshare.jobs.argo.kubernetes import CLAIMS, KubernetesApi, Object, kind
 from polyshare.stack.doctor.cluster_gpus import NODES
 
 LEDGER_BYTES_PER_DAY = 65_000_000  # of empty blocks, rounded up: tests/infra/qbft/test_growth.py

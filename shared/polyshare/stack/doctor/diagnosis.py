@@ -6,10 +6,10 @@ import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 
-from polyshare.advice.finding import Finding
 from polyshare.client import Client
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import KubernetesApi
 from polyshare.errors import PolyshareError
-from polyshare.jobs.argo.kubernetes import KubernetesApi
 from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.cluster import examine_deployment, is_deployed
 from polyshare.stack.doctor.cluster_gpus import NODES, gpu_types

@@ -10,10 +10,10 @@ from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from polyshare import api
-from polyshare.advice.finding import Finding
 from polyshare.client import Client
-from polyshare.domain.assets import Visibility
+from polyshare.core import api
+from polyshare.core.advice.finding import Finding
+from polyshare.core.domain.assets import Visibility
 from polyshare.errors import Mismatch, PolyshareError, Unavailable
 
 _JOB_SECONDS = 1800  # a new node first pulls several GB for uv:torch

@@ -10,8 +10,8 @@ from contextlib import contextmanager
 from typing import Any
 from urllib.parse import urlsplit
 
+from polyshare.core.transport.kubernetes import PODS, KubernetesApi, kind
 from polyshare.errors import NotFound, Unavailable
-from polyshare.jobs.argo.kubernetes import PODS, KubernetesApi, kind
 
 _SERVICES, _ENDPOINTS = kind("v1", "services"), kind("v1", "endpoints")
 _INSIDE = re.compile(r"(?P<name>[a-z0-9-]+)(\.(?P<namespace>[a-z0-9-]+)(\.svc(\.[a-z0-9.-]+)?)?)?")

@@ -5,8 +5,8 @@ from __future__ import annotations
 import subprocess
 import sys
 
-from polyshare.advice.finding import Finding
-from polyshare.sandbox.isolation import cell
+from polyshare.core.advice.finding import Finding
+from polyshare.runner.sandbox.isolation import cell
 
 _WHAT = "shape of jobs"
 _TRIAL = f"import {cell.__name__} as cell; cell.close_network()"

@@ -15,36 +15,36 @@ import httpx
 import sqlalchemy as sa
 from sqlalchemy.exc import SQLAlchemyError
 
-from polyshare.advice.finding import Finding
-from polyshare.bootstrap import check_store
-from polyshare.catalogue.engine import make_engine
-from polyshare.catalogue.migrate import revision_of
-from polyshare.catalogue.position import has_any_comparison
-from polyshare.catalogue.tables import REVISION
-from polyshare.domain.job import PLAIN_PROCESS
-from polyshare.domain.sizes import show_bytes
+from polyshare.core.advice.finding import Finding
+from polyshare.core.domain.job import PLAIN_PROCESS
+from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import PolyshareError
-from polyshare.ledger.chain.read import check_trust_root, read_registry
-from polyshare.ledger.embedded.anvil import find_anvil
-from polyshare.ledger.embedded.log import Standing
-from polyshare.ledger.embedded.node import isolation
-from polyshare.ledger.embedded.node_folder import NodeFolder
-from polyshare.ledger.record import trust_root
-from polyshare.operations.governance.following import undecided
-from polyshare.sandbox import cuda, gpus
-from polyshare.sandbox.choose import choose
-from polyshare.sandbox.isolation import bubblewrap, container
-from polyshare.sandbox.isolation.remedy import remedy
-from polyshare.settings import Settings
-from polyshare.stack import listening
+from polyshare.registry.bootstrap import check_store
+from polyshare.registry.catalogue.engine import make_engine
+from polyshare.registry.catalogue.migrate import revision_of
+from polyshare.registry.catalogue.position import has_any_comparison
+from polyshare.registry.catalogue.tables import REVISION
+from polyshare.registry.ledger.log import Standing
+from polyshare.registry.ledger.node_folder import NodeFolder
+from polyshare.registry.operations.governance.following import undecided
+from polyshare.registry.settings import Settings
+from polyshare.registry.store.disk import DISK_IS_FULL, free_bytes
+from polyshare.registry.web import FUNCTIONS
+from polyshare.runner.sandbox import cuda, gpus
+from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.isolation import bubblewrap, container
+from polyshare.runner.sandbox.isolation.remedy import remedy
 from polyshare.stack.embedded.choices import has_own_store
 from polyshare.stack.embedded.data_folder import holder
-from polyshare.stack.formats import check_format
-from polyshare.stack.layout import Layout, read_json
-from polyshare.stack.restore_draft import restore_command
+from polyshare.stack.folder.formats import check_format
+from polyshare.stack.folder.layout import Layout, read_json
+from polyshare.stack.folder.restore_draft import restore_command
+from polyshare.stack.ledger.anvil import find_anvil
+from polyshare.stack.ledger.node import isolation
 from polyshare.stack.seaweedfs.program import find_weed
-from polyshare.store.disk import DISK_IS_FULL, free_bytes
-from polyshare.web import FUNCTIONS
+from polyshare.stack.supervision import listening
+from polyshare.verify.ledger.read import check_trust_root, read_registry
+from polyshare.verify.ledger.record import trust_root
 
 _ENOUGH_SPACE = 2 * 1024**3  # bytes
 _ENOUGH_MEMORY = 1024**3  # bytes

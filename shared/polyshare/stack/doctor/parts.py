@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-from polyshare.advice.finding import Finding
+from polyshare.core.advice.finding import Finding
 
 _LEDGER_CLIENTS = {
     "GoQuorum": re.compile(r"\(quorum-v(?P<version>[\d.]+)"),

@@ -18,19 +18,19 @@ from starlette.responses import RedirectResponse
 from starlette.routing import BaseRoute, Match, Mount, Route
 from starlette.types import Scope
 
-from polyshare.bootstrap import begin_ending, build
 from polyshare.errors import Unavailable
-from polyshare.operations.registration import definitions
-from polyshare.settings import Settings
+from polyshare.registry.bootstrap import begin_ending, build
+from polyshare.registry.operations.registration import definitions
+from polyshare.registry.settings import Settings
+from polyshare.registry.web import FUNCTIONS
+from polyshare.registry.web.serve import application
 from polyshare.stack.embedded.issuer import issuer_routes
 from polyshare.stack.embedded.relay import relay_routes
-from polyshare.stack.keyring import Keyring
-from polyshare.stack.layout import Layout
-from polyshare.stack.listening import HOST
+from polyshare.stack.folder.keyring import Keyring
+from polyshare.stack.folder.layout import Layout
 from polyshare.stack.seaweedfs.inbox_keys import InboxKeys, inbox_credentials, limit_keys
 from polyshare.stack.seaweedfs.webhook import notification_routes
-from polyshare.web import FUNCTIONS
-from polyshare.web.serve import application
+from polyshare.stack.supervision.listening import HOST
 
 
 def create() -> Starlette:

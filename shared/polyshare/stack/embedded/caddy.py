@@ -16,10 +16,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from polyshare.errors import Invalid, Misconfigured
-from polyshare.stack import listening
-from polyshare.stack.layout import Layout, write_json
-from polyshare.stack.processes import Service, Spawn
+from polyshare.stack.folder.layout import Layout, write_json
 from polyshare.stack.seaweedfs.weed import BUCKETS
+from polyshare.stack.supervision import listening
+from polyshare.stack.supervision.processes import Service, Spawn
 
 
 @dataclass(frozen=True, slots=True)

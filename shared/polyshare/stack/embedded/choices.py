@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from polyshare.errors import Misconfigured
-from polyshare.stack.layout import Layout, read_json
+from polyshare.stack.folder.layout import Layout, read_json
 
 OWN_STORES = ("s3_endpoint", "store_url")
 OWN = ("database", *OWN_STORES)  # instead of the embedded ones

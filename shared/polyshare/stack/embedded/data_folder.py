@@ -8,12 +8,12 @@ import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
-from polyshare.domain.sizes import show_bytes
+from polyshare.core.domain.sizes import show_bytes
+from polyshare.core.waiting import wait_until
 from polyshare.errors import Conflict, Unavailable
-from polyshare.stack.layout import Layout, read_json
-from polyshare.stack.restore_draft import check_no_draft
-from polyshare.store.reserve import Reserve
-from polyshare.waiting import wait_until
+from polyshare.registry.store.reserve import Reserve
+from polyshare.stack.folder.layout import Layout, read_json
+from polyshare.stack.folder.restore_draft import check_no_draft
 
 _LEAST_SPACE, _LEAST_SPACE_AGAIN = 256 * 1024 * 1024, 4 * 1024 * 1024  # free bytes for the first start, and later ones
 

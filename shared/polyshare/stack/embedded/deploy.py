@@ -11,11 +11,11 @@ import sys
 from pathlib import Path
 
 from polyshare.errors import PolyshareError
-from polyshare.ledger.chain.deploy import deploy
-from polyshare.ledger.chain.keys import make_key
-from polyshare.ledger.embedded.node_folder import NodeFolder
-from polyshare.ledger.record import trust_root_document
-from polyshare.ledger.rpc import Rpc
+from polyshare.registry.ledger.deploy import deploy
+from polyshare.registry.ledger.keys import make_key
+from polyshare.registry.ledger.node_folder import NodeFolder
+from polyshare.verify.ledger.record import trust_root_document
+from polyshare.verify.ledger.rpc import Rpc
 
 
 def main() -> None:

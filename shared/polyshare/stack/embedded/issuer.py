@@ -8,10 +8,10 @@ import uuid
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from polyshare.auth.tokens import AUDIENCE
-from polyshare.domain.assets import MEMBER_ROLES, check_name
+from polyshare.core.domain.assets import MEMBER_ROLES, check_name
 from polyshare.errors import Invalid
-from polyshare.stack.layout import Layout, read_json
+from polyshare.registry.auth.tokens import AUDIENCE
+from polyshare.stack.folder.layout import Layout, read_json
 
 if TYPE_CHECKING:
     from starlette.routing import Route

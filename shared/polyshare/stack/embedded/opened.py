@@ -6,15 +6,15 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager
 from dataclasses import replace
 
-from polyshare.bootstrap import build
-from polyshare.context import Ports
 from polyshare.errors import Misconfigured
-from polyshare.settings import Settings
-from polyshare.stack import listening
+from polyshare.registry.bootstrap import build
+from polyshare.registry.context import Ports
+from polyshare.registry.settings import Settings
 from polyshare.stack.embedded.data_folder import hold, holder
 from polyshare.stack.embedded.parts import Stack
-from polyshare.stack.formats import check_format
-from polyshare.stack.layout import Layout
+from polyshare.stack.folder.formats import check_format
+from polyshare.stack.folder.layout import Layout
+from polyshare.stack.supervision import listening
 
 
 @contextmanager

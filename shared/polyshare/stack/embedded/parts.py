@@ -10,24 +10,21 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
-from polyshare.bootstrap import build, check_store, open_store
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.position import set_compared
-from polyshare.domain.job import PERSONAL_USER
+from polyshare.core.domain.job import PERSONAL_USER
 from polyshare.errors import Conflict, Misconfigured, Mismatch, PolyshareError, Unavailable
-from polyshare.ledger.chain.read import check_trust_root
-from polyshare.ledger.embedded import node
-from polyshare.ledger.embedded.node_folder import NodeFolder
-from polyshare.ledger.proofs.prover import newest_header
-from polyshare.ledger.record import trust_root as read_trust_root
-from polyshare.ledger.record import trust_root_document
-from polyshare.ledger.rpc import Rpc
-from polyshare.operations.inbox.drops import start_time
-from polyshare.operations.recovery.outdated import OutdatedDatabase, check_database
-from polyshare.sandbox.choose import TRUST_ALL
-from polyshare.settings import Settings
-from polyshare.stack import listening, start_part
-from polyshare.stack.earlier_format import leave_earlier_format
+from polyshare.registry.bootstrap import build, check_store, open_store
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.position import set_compared
+from polyshare.registry.ledger.node_folder import NodeFolder
+from polyshare.registry.operations.inbox.drops import start_time
+from polyshare.registry.operations.recovery.outdated import OutdatedDatabase, check_database
+from polyshare.registry.settings import Settings
+from polyshare.registry.store.guard import LOOK_SECONDS, Guard
+from polyshare.registry.store.inbox_gate import InboxGate
+from polyshare.registry.store.keys import StaticCredentials
+from polyshare.registry.store.reserve import Reserve
+from polyshare.registry.store.sign import UrlSigner
+from polyshare.runner.sandbox.choose import TRUST_ALL
 from polyshare.stack.embedded import caddy
 from polyshare.stack.embedded.caddy import SiteAddress
 from polyshare.stack.embedded.choices import (
@@ -43,18 +40,21 @@ from polyshare.stack.embedded.data_folder import (
     release_reserve,
 )
 from polyshare.stack.embedded.issuer import issuer_url
-from polyshare.stack.formats import write_format
-from polyshare.stack.keyring import Keyring
-from polyshare.stack.layout import Layout, read_json, write_json
-from polyshare.stack.migration import migrate
-from polyshare.stack.processes import Service, Spawn, Supervisor
+from polyshare.stack.folder.earlier_format import leave_earlier_format
+from polyshare.stack.folder.formats import write_format
+from polyshare.stack.folder.keyring import Keyring
+from polyshare.stack.folder.layout import Layout, read_json, write_json
+from polyshare.stack.folder.migration import migrate
+from polyshare.stack.ledger import node
 from polyshare.stack.seaweedfs import weed
-from polyshare.stack.timer import Timer, post_sweep
-from polyshare.store.guard import LOOK_SECONDS, Guard
-from polyshare.store.inbox_gate import InboxGate
-from polyshare.store.keys import StaticCredentials
-from polyshare.store.reserve import Reserve
-from polyshare.store.sign import UrlSigner
+from polyshare.stack.supervision import listening, start_part
+from polyshare.stack.supervision.processes import Service, Spawn, Supervisor
+from polyshare.stack.supervision.timer import Timer, post_sweep
+from polyshare.verify.ledger.prover import newest_header
+from polyshare.verify.ledger.read import check_trust_root
+from polyshare.verify.ledger.record import trust_root as read_trust_root
+from polyshare.verify.ledger.record import trust_root_document
+from polyshare.verify.ledger.rpc import Rpc
 
 _STORE_SETTINGS = ("s3_", "bucket_", "store_")
 _CHECKPOINT_SECONDS = 60.0
@@ -330,7 +330,7 @@ class Stack:
     def _functions(self) -> Service:
         command = [*start_part.COMMAND, "uvicorn", "--factory", "polyshare.stack.embedded.app:create"]
         command += ["--host", listening.HOST, "--port", str(self.functions_port), "--log-level", "warning"]
-        command += ["--http", "polyshare.web.connection:LimitedProtocol"]
+        command += ["--http", "polyshare.core.http.connection:LimitedProtocol"]
         command += ["--no-access-log", "--no-server-header", "--no-proxy-headers", "--timeout-graceful-shutdown", "10"]
         health = self.functions_url.format(function="query_status") + "/healthz"
         return Service(
@@ -342,7 +342,7 @@ class Stack:
         )
 
     def _runner(self) -> Service:
-        command = [*start_part.COMMAND, "polyshare.jobs.local", "--spool", str(self.layout.runner)]
+        command = [*start_part.COMMAND, "polyshare.runner.jobs.local", "--spool", str(self.layout.runner)]
         command += ["--cache", str(self.layout.environments)]
         environ = {name: value for name, value in _environ().items() if not name.startswith(("AZURE_", "GOOGLE_"))}
         environ[TRUST_ALL] = os.environ.get(TRUST_ALL, "")

@@ -8,12 +8,12 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from polyshare.client.profile import Profile, profile_path, save_profile
-from polyshare.domain.job import PERSONAL_USER
+from polyshare.core.domain.job import PERSONAL_USER
 from polyshare.errors import Misconfigured
 from polyshare.stack.embedded.issuer import issue
-from polyshare.stack.keyring import Keyring
-from polyshare.stack.layout import Layout, read_json
-from polyshare.stack.listening import HOST
+from polyshare.stack.folder.keyring import Keyring
+from polyshare.stack.folder.layout import Layout, read_json
+from polyshare.stack.supervision.listening import HOST
 
 USER, ORGANISATION, ROLE = PERSONAL_USER, "local", "admin"
 _SECONDS = 90 * 86_400.0  # lifetime of a token; each `up` creates a new one

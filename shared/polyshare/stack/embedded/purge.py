@@ -13,27 +13,27 @@ from dataclasses import replace
 
 import sqlalchemy as sa
 
-from polyshare.bootstrap import build, open_store
-from polyshare.catalogue.assets import Asset, find_assets
-from polyshare.catalogue.stages import ERASURE_COMPLETE, PRUNED, PURGED, add_stage_once, has_stage
-from polyshare.catalogue.tables import assets, inbox_drops, jobs, parents
-from polyshare.disk.folder_cache import FolderCache
+from polyshare.core.disk.folder_cache import FolderCache
+from polyshare.core.waiting import polls
 from polyshare.errors import Unavailable
-from polyshare.operations.governance.erasure import finish_erasing, settling_seconds
-from polyshare.operations.governance.work_copies import AWAITS_WORK, holder_ids
-from polyshare.operations.inbox.history import is_ingested_again
-from polyshare.operations.recovery.outdated import compare
-from polyshare.ports import Bucket
-from polyshare.sandbox.supervision import scratch
-from polyshare.settings import Settings
-from polyshare.stack import listening
-from polyshare.stack.layout import Layout
-from polyshare.stack.processes import Supervisor
+from polyshare.registry.bootstrap import build, open_store
+from polyshare.registry.catalogue.assets import Asset, find_assets
+from polyshare.registry.catalogue.stages import ERASURE_COMPLETE, PRUNED, PURGED, add_stage_once, has_stage
+from polyshare.registry.catalogue.tables import assets, inbox_drops, jobs, parents
+from polyshare.registry.operations.governance.erasure import finish_erasing, settling_seconds
+from polyshare.registry.operations.governance.work_copies import AWAITS_WORK, holder_ids
+from polyshare.registry.operations.inbox.history import is_ingested_again
+from polyshare.registry.operations.recovery.outdated import compare
+from polyshare.registry.ports import Bucket
+from polyshare.registry.settings import Settings
+from polyshare.registry.store.reserve import Reserve, Space
+from polyshare.registry.store.s3 import S3Store
+from polyshare.runner.sandbox.supervision import scratch
+from polyshare.stack.folder.layout import Layout
 from polyshare.stack.seaweedfs import weed
 from polyshare.stack.seaweedfs.compaction import Compaction
-from polyshare.store.reserve import Reserve, Space
-from polyshare.store.s3 import S3Store
-from polyshare.waiting import polls
+from polyshare.stack.supervision import listening
+from polyshare.stack.supervision.processes import Supervisor
 
 _BUSY_SECONDS = 30
 _ERASED = sa.select(assets).where(assets.c.erased.is_not(None), ~has_stage(assets.c.id, PRUNED))

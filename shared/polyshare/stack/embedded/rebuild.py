@@ -12,23 +12,23 @@ from pathlib import Path
 import sqlalchemy as sa
 from sqlalchemy.exc import DBAPIError
 
-from polyshare.bootstrap import build
-from polyshare.catalogue.migrate import upgrade
-from polyshare.catalogue.tables import assets
-from polyshare.catalogue.urls import parse_url
-from polyshare.context import Ports
+from polyshare.core.waiting import polls
 from polyshare.errors import Unavailable
-from polyshare.operations.recovery.outdated import is_outdated
-from polyshare.operations.recovery.rebuild import Rebuilt, empty_catalogue, rebuild
-from polyshare.settings import Settings
-from polyshare.stack import listening
-from polyshare.stack.database_dump import dump_postgresql
+from polyshare.registry.bootstrap import build
+from polyshare.registry.catalogue.migrate import upgrade
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.catalogue.urls import parse_url
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.recovery.outdated import is_outdated
+from polyshare.registry.operations.recovery.rebuild import Rebuilt, empty_catalogue, rebuild
+from polyshare.registry.settings import Settings
 from polyshare.stack.embedded.carry_over import carry_over
 from polyshare.stack.embedded.data_folder import hold
 from polyshare.stack.embedded.parts import Stack
-from polyshare.stack.formats import check_format, write_format
-from polyshare.stack.layout import Layout
-from polyshare.waiting import polls
+from polyshare.stack.folder.database_dump import dump_postgresql
+from polyshare.stack.folder.formats import check_format, write_format
+from polyshare.stack.folder.layout import Layout
+from polyshare.stack.supervision import listening
 
 _PATIENCE = 60.0  # seconds: after a crash, the store accepts requests before it has loaded its data
 _WITHOUT_CREDENTIALS = (

@@ -5,9 +5,9 @@ from __future__ import annotations
 from starlette.requests import Request
 from starlette.routing import Route as Mounted
 
-from polyshare.domain.assets import Caller
-from polyshare.web.function import ApiFunction
-from polyshare.web.route import Answer, Call, Route
+from polyshare.core.domain.assets import Caller
+from polyshare.registry.web.function import ApiFunction
+from polyshare.registry.web.route import Answer, Call, Route
 
 PATH = "/ledger"
 

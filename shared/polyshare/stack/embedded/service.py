@@ -16,8 +16,8 @@ from pathlib import Path
 from polyshare.errors import Misconfigured
 from polyshare.stack.embedded import caddy
 from polyshare.stack.embedded.caddy import SiteAddress
-from polyshare.stack.layout import Layout
-from polyshare.stack.restore_draft import check_no_draft
+from polyshare.stack.folder.layout import Layout
+from polyshare.stack.folder.restore_draft import check_no_draft
 
 _NAME, _USER = "polyshare.service", "polyshare"
 

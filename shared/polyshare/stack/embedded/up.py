@@ -17,25 +17,25 @@ from types import FrameType
 import sqlalchemy as sa
 from sqlalchemy.exc import DBAPIError
 
-from polyshare.bootstrap import build
-from polyshare.catalogue.assets import find_assets
-from polyshare.catalogue.tables import assets
 from polyshare.client.profile import profile_path, save_profile
-from polyshare.domain.assets import Kind, State
+from polyshare.core.domain.assets import Kind, State
+from polyshare.core.waiting import polls
 from polyshare.errors import PolyshareError, Unavailable, printable
-from polyshare.settings import Settings
-from polyshare.stack import listening, start_part
+from polyshare.registry.bootstrap import build
+from polyshare.registry.catalogue.assets import find_assets
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.settings import Settings
+from polyshare.registry.store.reserve import Reserve
+from polyshare.registry.store.vacuum import Vacuum
 from polyshare.stack.embedded.caddy import SiteAddress
 from polyshare.stack.embedded.data_folder import hold, holder, wait_until_free
 from polyshare.stack.embedded.parts import Stack
 from polyshare.stack.embedded.profile import make_profile, save_as_current
 from polyshare.stack.embedded.purge import Purge
-from polyshare.stack.formats import FORMAT, check_format, format_of
-from polyshare.stack.layout import Layout, read_json
+from polyshare.stack.folder.formats import FORMAT, check_format, format_of
+from polyshare.stack.folder.layout import Layout, read_json
 from polyshare.stack.seaweedfs.compaction import Compaction
-from polyshare.store.reserve import Reserve
-from polyshare.store.vacuum import Vacuum
-from polyshare.waiting import polls
+from polyshare.stack.supervision import listening, start_part
 
 _TICK = 0.1  # seconds
 _START_SECONDS = 180.0

@@ -13,15 +13,15 @@ import tempfile
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
-from polyshare.disk.private_files import sync, write_private
+from polyshare.core.disk.private_files import sync, write_private
+from polyshare.core.waiting import polls
 from polyshare.errors import Unavailable
-from polyshare.stack import listening
-from polyshare.stack.layout import Layout
-from polyshare.stack.processes import Supervisor, start_child
+from polyshare.registry.store.volumes import Volume, list_volumes
+from polyshare.stack.folder.layout import Layout
 from polyshare.stack.seaweedfs import weed
 from polyshare.stack.seaweedfs.program import find_weed
-from polyshare.store.volumes import Volume, list_volumes
-from polyshare.waiting import polls
+from polyshare.stack.supervision import listening
+from polyshare.stack.supervision.processes import Supervisor, start_child
 
 _SECONDS = 1800.0  # for one command
 _LOADING_SECONDS = 60.0  # until a new master knows all volumes

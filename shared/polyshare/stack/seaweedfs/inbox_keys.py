@@ -13,19 +13,19 @@ from typing import TYPE_CHECKING, Any
 import httpx
 from filelock import FileLock
 
-from polyshare.api import InboxCredentials
-from polyshare.domain.assets import Uploader, check_name
+from polyshare.core.api import InboxCredentials
+from polyshare.core.domain.assets import Uploader, check_name
+from polyshare.core.waiting import polls
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.stack.keyring import Keyring
-from polyshare.stack.layout import Layout, read_json, write_json
+from polyshare.registry.store.inbox_session import may_upload, may_use
+from polyshare.registry.store.keys import StaticCredentials
+from polyshare.registry.store.sign import UrlSigner
+from polyshare.stack.folder.keyring import Keyring
+from polyshare.stack.folder.layout import Layout, read_json, write_json
 from polyshare.stack.seaweedfs.weed import identities_path, identity
-from polyshare.store.inbox_session import may_upload, may_use
-from polyshare.store.keys import StaticCredentials
-from polyshare.store.sign import UrlSigner
-from polyshare.waiting import polls
 
 if TYPE_CHECKING:
-    from polyshare.settings import Settings
+    from polyshare.registry.settings import Settings
 
 _PATIENCE = 15.0  # time limit for the store to load a new key, in seconds
 _UPLOADER = "upload/"  # begins the names of their identities and policies

@@ -12,9 +12,9 @@ from functools import cache
 from importlib import metadata
 from pathlib import Path
 
-from polyshare.disk.private_files import write_private
+from polyshare.core.disk.private_files import write_private
 from polyshare.errors import Misconfigured
-from polyshare.stack.layout import Layout
+from polyshare.stack.folder.layout import Layout
 
 _OLDEST = (4, 48)  # in older ones, such as 4.18, an inbox key can copy other organisations' files
 _PACKAGED_BUILD = "8000GB"

@@ -8,11 +8,11 @@ import time
 import uuid
 from typing import TYPE_CHECKING
 
-from polyshare import events
-from polyshare.auth.tokens import is_secret
-from polyshare.disk.private_files import read_secret
-from polyshare.operations.inbox.sources import completed_by
-from polyshare.settings import Settings
+from polyshare.core import events
+from polyshare.core.disk.private_files import read_secret
+from polyshare.registry.auth.tokens import is_secret
+from polyshare.registry.operations.inbox.sources import completed_by
+from polyshare.registry.settings import Settings
 
 if TYPE_CHECKING:
     from starlette.routing import Route

@@ -20,14 +20,14 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from polyshare.disk.private_files import sync, write_private
-from polyshare.stack.keyring import Keyring
-from polyshare.stack.layout import Layout, read_json, write_json
-from polyshare.stack.listening import HOST, answers
-from polyshare.stack.processes import Service, Spawn
+from polyshare.core.disk.private_files import sync, write_private
+from polyshare.registry.store.reserve import Space
+from polyshare.stack.folder.keyring import Keyring
+from polyshare.stack.folder.layout import Layout, read_json, write_json
 from polyshare.stack.seaweedfs.program import find_weed, remember_build
 from polyshare.stack.seaweedfs.webhook import PATH
-from polyshare.store.reserve import Space
+from polyshare.stack.supervision.listening import HOST, answers
+from polyshare.stack.supervision.processes import Service, Spawn
 
 REGION = "us-east-1"
 BUCKETS = {"blobs": "polyshare-blobs", "journal": "polyshare-journal", "inbox": "polyshare-inbox"}

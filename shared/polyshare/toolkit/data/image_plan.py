@@ -1,6 +1,7 @@
 """Decides by which steps an image becomes a network's input. The predictor and the standalone file both follow them.
 
-polyshare.translation.certificate.ImageStep explains the steps. The functions import this module, so it needs no numpy.
+polyshare.runner.translation.certificate.ImageStep explains the steps. The functions import this module, so it needs no
+numpy.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The rules of a model: how data become its inputs, and what its answers stand for.
 
 `Certificate.rules()` returns them as plain JSON values, because jobs have no reader of certificates. The structs in
-polyshare.translation.certificate explain the fields of the nested rules.
+polyshare.runner.translation.certificate explain the fields of the nested rules.
 """
 
 from __future__ import annotations

@@ -5,7 +5,8 @@ The package runs inside the training's sandbox, in two phases:
 1. `watch` runs in the program's own processes. It notes which models were saved, and samples of their inputs.
 2. `check` runs afterwards, as the program `__main__`. It compares the samples with the registered data.
 
-The notes contain rows of the dataset, so they never leave the sandbox. polyshare.translation.observed reads the result.
+The notes contain rows of the dataset, so they never leave the sandbox. polyshare.runner.translation.observed reads the
+result.
 """
 
 import atexit

@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 from polyshare.toolkit.observer import failures
 from polyshare.toolkit.observer.notes import RESTORED_SINCE, Model, Notes, Place, Transformer, stamp
 
-FOLDER = "polyshare-observed"  # as in polyshare.translation.observed
+FOLDER = "polyshare-observed"  # as in polyshare.runner.translation.observed
 Saved = TypeVar("Saved", Model, Transformer)
 
 

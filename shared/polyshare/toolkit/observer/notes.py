@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from polyshare.toolkit.observer.sample import Sample
 
-RESTORED_SINCE = "POLYSHARE_RESTORED_SINCE"  # a variable: see polyshare.jobs.launcher.restored
+RESTORED_SINCE = "POLYSHARE_RESTORED_SINCE"  # a variable: see polyshare.runner.jobs.launcher.restored
 _STAMPED_BYTES = 1024 * 1024  # at each end of a file
 
 Key = tuple[str | int, ...]  # leads to an object inside nested dicts and lists

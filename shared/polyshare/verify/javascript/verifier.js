@@ -234,7 +234,7 @@ function claimsOf(document, checks, time, ancestors) {
   return [...claims, claim('not revoked', ['block', 'ledger', 'revocation'], `as of ${time}`), ...since, ...ofOrigin]
 }
 
-/** The former address and registration time of an asset from format 1. See polyshare.verify.migrated. */
+/** The former address and registration time of an asset from format 1. See polyshare.verify.checks.migrated. */
 function migration(document) {
   const { polyshare_former_address: address, polyshare_former_time: time } = sealedValues(document)
   return address === undefined ? null : `from ${address}, registered ${time}, according to the registry`
@@ -276,7 +276,7 @@ function sealedValues(holder) {
   }
 }
 
-// --- deliveries: see polyshare.verify.delivery ----------------------------------------------------------------------
+// --- deliveries: see polyshare.verify.checks.delivery ----------------------------------------------------------------------
 
 const checkOf = (name, outcome, detail, needed = true) => ({ name, outcome, detail, needed, isRevocation: false })
 const ledgerName = ({ chain_id: chain, registry }) => `${chain}:${registry.toLowerCase()}`
@@ -513,7 +513,7 @@ function checkRecord(document, record) {
 
 const sealedSignature = (document) => (migration(document) ? null : sealedValues(document).signature) // format 1 had no signatures
 
-/** The registrant's SSH signature. See polyshare.domain.signature. */
+/** The registrant's SSH signature. See polyshare.core.domain.signature. */
 function checkSignature(document, signers) {
   const { values } = readMetadata(document.metadata)
   const { kind, organisation, name, content, request } = document
@@ -710,7 +710,7 @@ function checkSources(ancestors, allowRevoked) {
   return ancestors.length ? ['proven', `${ancestors.length} checked`, true] : null
 }
 
-/** Whether there is a newer version that can be used. See polyshare.verify.versions. */
+/** Whether there is a newer version that can be used. See polyshare.verify.checks.versions. */
 function checkNewest(document, trust, state) {
   const successor = (address) => state.read(address, SUCCESSOR).slice(12)
   const stated = new Map((document.skipped ?? []).map((one) => [one.address.toLowerCase(), one]))
@@ -749,7 +749,7 @@ function isUsable({ code, result, revocation }, trust, state) {
   return values ? !equal(values.slice(32, 64), word(FAILED)) : null
 }
 
-/** The checks of an alias's move that need no ledger. See polyshare.verify.aliases. */
+/** The checks of an alias's move that need no ledger. See polyshare.verify.checks.aliases. */
 function checkMove({ alias: { move }, organisation, name, address }, signers, add) {
   const isOwn = move.reference.split('@')[0] === `${organisation}/${name}` && move.asset === address.toLowerCase()
   demand(isOwn, 'its move of an alias is about another asset')
@@ -783,7 +783,7 @@ function moveStatement({ reference, asset, previous, salt, reason }) {
   return utf8(canonical({ schema: 'polyshare/alias/1', reference, asset, previous, salt, ...stated }))
 }
 
-/** See polyshare.ledger.moves. */
+/** See polyshare.verify.ledger.moves. */
 function moveRecord(move) {
   const digest = sha256(moveStatement(move))
   const approval = typeof move.approved_by === 'string' ? { approved_by: move.approved_by } : {}
@@ -792,7 +792,7 @@ function moveRecord(move) {
   return decodeRecord('dataset', concat(Uint8Array.of(1), digest.slice(0, 16), sealed, new Uint8Array(32), links))
 }
 
-/** Who repeated the training with the same result, and who with another. See polyshare.verify.attestations. */
+/** Who repeated the training with the same result, and who with another. See polyshare.verify.checks.attestations. */
 function checkAttestations(document, signers, state) {
   const address = bytes(document.address, 20)
   const count = parseInt(hex(state.read(address, ATTESTATIONS)), 16)
@@ -838,7 +838,7 @@ function few(names) {
   return listed.length ? `${listed.length} (${listed.slice(0, 3).join(', ')}${listed.length > 3 ? ', …' : ''})` : 'nobody'
 }
 
-/** All ancestors, nearest first. If there are too many, the last one is not read. See polyshare.verify.lineage. */
+/** All ancestors, nearest first. If there are too many, the last one is not read. See polyshare.verify.checks.lineage. */
 function ancestorsOf(document, own, trust, proven) {
   const relatives = new Map(document.lineage.map((relative) => [relative.address.toLowerCase(), relative]))
   const found = new Map()
@@ -1009,7 +1009,7 @@ function checkSeals(proof, header, pinned) {
   return `${count} of ${known.size} validators`
 }
 
-/** The validators after a change. See `confirms` in polyshare.ledger.proofs.headers for the reasons. */
+/** The validators after a change. See `confirms` in polyshare.verify.ledger.headers for the reasons. */
 function changed(change, known) {
   const headers = change.map((one) => readHeader(base64(one.header)))
   const found = headers.map(seals)

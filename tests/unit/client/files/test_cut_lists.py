@@ -4,8 +4,8 @@ from itertools import pairwise
 
 import sqlalchemy as sa
 
-from polyshare.catalogue.tables import aliases, parents
 from polyshare.cli import main
+from polyshare.registry.catalogue.tables import aliases, parents
 
 
 def is_cut(capsys, *command):

@@ -23,17 +23,17 @@ from harness.worlds.proven_world import ProvenWorld
 from polyshare import errors
 from polyshare.cli.use.run import _runnable
 from polyshare.client import Client
-from polyshare.client.endpoint import Endpoint
+from polyshare.client.calls.endpoint import Endpoint
 from polyshare.client.files.fetch import fetch
-from polyshare.disk import packs
-from polyshare.disk.folder import hash_sources, pack
-from polyshare.disk.progress import Silent
-from polyshare.domain.hashing import SMALLEST_PART
-from polyshare.domain.listing import FileList, ListedFile
-from polyshare.integrations.exports.formats import manifest
-from polyshare.ledger.record import trust_root_document
-from polyshare.transport.connections import Connections
+from polyshare.client.integrations.exports import manifest
+from polyshare.core.disk import packs
+from polyshare.core.disk.folder import hash_sources, pack
+from polyshare.core.disk.progress import Silent
+from polyshare.core.domain.hashing import SMALLEST_PART
+from polyshare.core.domain.listing import FileList, ListedFile
+from polyshare.core.transport.connections import Connections
 from polyshare.verify.document import PARTIAL
+from polyshare.verify.ledger.record import trust_root_document
 
 LARGE = os.urandom(2 * SMALLEST_PART + 9)
 FILES = {"a.csv": b"1,2\n", "deep/er/b.bin": os.urandom(1000), "empty": b"", "large.bin": LARGE}

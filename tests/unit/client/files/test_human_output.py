@@ -7,8 +7,8 @@ import pytest
 from harness.worlds.manual_job import ManualJob
 from harness.worlds.scored_models import STORED
 from polyshare.cli import main
-from polyshare.domain.hashing import digest_bytes
-from polyshare.domain.translations import REFUTED, REFUTES
+from polyshare.core.domain.hashing import digest_bytes
+from polyshare.core.domain.translations import REFUTED, REFUTES
 
 HASH = re.compile(r"[0-9a-f]{40}")
 

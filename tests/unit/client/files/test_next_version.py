@@ -9,10 +9,10 @@ import pytest
 from harness.samples.folders import Meanwhile, read, write
 from polyshare.cli import main
 from polyshare.client.registration.next_metadata import fields_of
-from polyshare.disk import packs
-from polyshare.domain.assets import Caller, Role
-from polyshare.domain.hashing import SMALLEST_PART
-from polyshare.domain.inheritance import DERIVED, stated
+from polyshare.core.disk import packs
+from polyshare.core.domain.assets import Caller, Role
+from polyshare.core.domain.hashing import SMALLEST_PART
+from polyshare.core.domain.inheritance import DERIVED, stated
 from polyshare.errors import Conflict, Invalid
 
 FIELDS = {"licence": "CC-BY-NC-4.0", "description": "teh rows", "rows": 3}

@@ -14,12 +14,12 @@ from harness.servers.http_server import reply
 from harness.servers.scripted_registry import hang_up, problem, status
 from polyshare import errors
 from polyshare.client import Client
-from polyshare.disk.folder import check_unchanged, hash_sources, split
-from polyshare.disk.progress import Silent
-from polyshare.disk.scan import scan
-from polyshare.domain.hashing import SMALLEST_PART
-from polyshare.transport.connections import Aborted
-from polyshare.waiting import wait_until
+from polyshare.core.disk.folder import check_unchanged, hash_sources, split
+from polyshare.core.disk.progress import Silent
+from polyshare.core.disk.scan import scan
+from polyshare.core.domain.hashing import SMALLEST_PART
+from polyshare.core.transport.connections import Aborted
+from polyshare.core.waiting import wait_until
 
 
 class Recorder(Silent):

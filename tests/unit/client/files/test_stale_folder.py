@@ -7,7 +7,7 @@ import pytest
 from harness.samples.folders import read, write
 from harness.worlds.world import BOB, Files
 from polyshare.cli import main
-from polyshare.disk import packs
+from polyshare.core.disk import packs
 from polyshare.errors import Conflict
 
 

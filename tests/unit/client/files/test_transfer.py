@@ -16,11 +16,11 @@ import pytest
 
 from harness.servers.http_server import reply
 from harness.servers.scripted_registry import hang_up, status
-from polyshare.domain.hashing import SMALLEST_PART, digest_bytes, part_range
+from polyshare.client.files.transfer import ATTEMPTS, expected_parts, get_part, put_part
+from polyshare.core.domain.hashing import SMALLEST_PART, digest_bytes, part_range
+from polyshare.core.transport.connections import Connections
+from polyshare.core.transport.retry import Expired
 from polyshare.errors import Invalid, Mismatch, Unavailable
-from polyshare.transport.connections import Connections
-from polyshare.transport.retry import Expired
-from polyshare.transport.transfer import ATTEMPTS, expected_parts, get_part, put_part
 
 DATA = bytes(range(256)) * 4096  # 1 MiB
 

@@ -14,8 +14,8 @@ from harness.worlds.world import ADMIN, BOB
 from polyshare.cli import main
 from polyshare.client.files.survey import survey
 from polyshare.client.files.update import Update
-from polyshare.disk import packs
-from polyshare.domain.hashing import SMALLEST_PART
+from polyshare.core.disk import packs
+from polyshare.core.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict, Mismatch, PolyshareError
 
 pytestmark = pytest.mark.slow

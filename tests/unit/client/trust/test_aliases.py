@@ -16,17 +16,17 @@ import sqlalchemy as sa
 from harness.attackers.lying_registry import lying_registry
 from harness.proofs.verdicts import in_javascript
 from harness.worlds.vouched_registry import vouched_registry
-from polyshare import api
-from polyshare.catalogue.tables import aliases
 from polyshare.client import Client
+from polyshare.client.integrations.filesystem import FileSystem
 from polyshare.client.proofs import documents, ledger
 from polyshare.client.trust.audit import audit
+from polyshare.core import api
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound, Undecided
-from polyshare.integrations.fsspec.filesystem import FileSystem
-from polyshare.ledger.moves import KIND, move_record
-from polyshare.ledger.record import trust_root_document
-from polyshare.ports import Register
+from polyshare.registry.catalogue.tables import aliases
+from polyshare.registry.ports import Register
 from polyshare.verify import verify
+from polyshare.verify.ledger.moves import KIND, move_record
+from polyshare.verify.ledger.record import trust_root_document
 
 REF = "acme/late@production"
 on_both_ledgers = pytest.mark.parametrize("registry", ["log", "validators"], indirect=True)

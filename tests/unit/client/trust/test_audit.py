@@ -11,9 +11,9 @@ import msgspec
 import pytest
 
 from harness.worlds.world import World
-from polyshare import api
-from polyshare.client.paging import entries
+from polyshare.client.calls.paging import entries
 from polyshare.client.trust.audit import Audit, audit
+from polyshare.core import api
 from polyshare.errors import Mismatch
 
 

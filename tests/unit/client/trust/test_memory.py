@@ -12,11 +12,11 @@ import pytest
 from harness.fakes.ledger import FakeLedger
 from harness.fakes.ledger_state import header_of
 from harness.worlds.proven_world import ProvenWorld
-from polyshare.api import AssetDocument, LedgerProof
 from polyshare.client.proofs.memory import CheckpointMemory
+from polyshare.core.api import AssetDocument, LedgerProof
 from polyshare.errors import Mismatch
-from polyshare.ledger.embedded.log import HeaderLog
-from polyshare.ledger.proofs.headers import Header
+from polyshare.registry.ledger.log import HeaderLog
+from polyshare.verify.ledger.headers import Header
 
 
 @pytest.fixture

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from polyshare.disk.progress import Silent
-from polyshare.integrations.huggingface import origin as hub
+from polyshare.client.integrations import huggingface as hub
+from polyshare.core.disk.progress import Silent
 
 
 @pytest.mark.parametrize(

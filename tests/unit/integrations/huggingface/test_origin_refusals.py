@@ -10,9 +10,9 @@ import pytest
 from huggingface_hub import HfFileSystem, constants
 
 from harness.servers.http_server import listening
-from polyshare.disk.progress import Silent
+from polyshare.client.integrations.origins import local
+from polyshare.core.disk.progress import Silent
 from polyshare.errors import Forbidden, NotFound, PolyshareError, Unauthenticated, Unavailable
-from polyshare.integrations.origins import local
 
 COMMIT, TOKEN = "c" * 40, "hf_reader"
 GATED = 401, {"X-Error-Code": "GatedRepo", "X-Error-Message": "Access to this model is restricted."}

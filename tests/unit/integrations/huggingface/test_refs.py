@@ -10,9 +10,9 @@ import pytest
 from harness.clients.hub_client import Hub, file, large
 from harness.worlds.http_world import Reply
 from harness.worlds.world import ALICE, ANONYMOUS, BOB, CAROL, READER
-from polyshare.domain.assets import Caller
-from polyshare.domain.foreign_aliases import from_alias, is_alias, to_alias
-from polyshare.domain.gitignore import GitIgnore
+from polyshare.core.domain.assets import Caller
+from polyshare.core.domain.foreign_aliases import from_alias, is_alias, to_alias
+from polyshare.core.domain.gitignore import GitIgnore
 
 API = "/api/models/acme/net"
 

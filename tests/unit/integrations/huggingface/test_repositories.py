@@ -15,11 +15,11 @@ import sqlalchemy as sa
 from harness.clients.hub_client import Hub, file, large, line
 from harness.worlds.packed import SMALL, Packed
 from harness.worlds.world import ALICE, ANONYMOUS, BOB, CAROL, READER, Files, file_json
-from polyshare.catalogue.tables import assets, multiparts
-from polyshare.domain.hashing import SMALLEST_PART
+from polyshare.core.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict
-from polyshare.integrations.huggingface.operations.commits import commit
-from polyshare.ports import Bucket, Signed
+from polyshare.registry.catalogue.tables import assets, multiparts
+from polyshare.registry.huggingface.operations.commits import commit
+from polyshare.registry.ports import Bucket, Signed
 
 pytestmark = pytest.mark.slow
 
@@ -146,7 +146,7 @@ def test_commit_follows_a_version_that_is_not_acknowledged_yet(hub: Hub, monkeyp
     hub.create()
     hub.commit(file("first", b"1"))
     with monkeypatch.context() as crash:
-        crash.setattr("polyshare.operations.journal.register", lambda *given: 1 / 0)
+        crash.setattr("polyshare.registry.operations.journal.register", lambda *given: 1 / 0)
         with pytest.raises(ZeroDivisionError):
             commit(hub.http.world.ports, ALICE, "models", "acme/net", io.BytesIO(line(file("second", b"2"))))
     assert hub.commit(file("third", b"3"), caller=BOB).status == 200
@@ -232,7 +232,7 @@ def test_asset_with_too_many_files_is_refused_with_a_reason(
     hub: Hub, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     Packed(tmp_path / "files", SMALL).register(hub.http.world, name="many")
-    monkeypatch.setattr("polyshare.integrations.huggingface.operations.repositories._MOST_FILES", 300)
+    monkeypatch.setattr("polyshare.registry.huggingface.operations.repositories._MOST_FILES", 300)
     answer = hub.call("GET", "/api/datasets/acme/many/tree/main")
     assert (answer.status, "use polyshare fetch" in answer.json["error"]) == (413, True)
 

@@ -17,10 +17,10 @@ from jsonschema import Draft202012Validator
 from harness.paths import ROOT
 from harness.worlds.http_world import HttpWorld, Reply, path_of
 from harness.worlds.world import ALICE, BOB, CAROL, READER
-from polyshare.domain.assets import Caller, Role
-from polyshare.domain.hashing import SMALLEST_PART, digest_bytes
-from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.ports import Bucket
+from polyshare.core.domain.assets import Caller, Role
+from polyshare.core.domain.hashing import SMALLEST_PART, digest_bytes
+from polyshare.registry.operations.recovery.rebuild import rebuild
+from polyshare.registry.ports import Bucket
 from tools import openapi
 
 IMAGE = "example.org/trainer@sha256:" + "5e" * 32
@@ -454,7 +454,7 @@ def test_other_users_cannot_read_or_fill_assets(client: Client) -> None:
 
 
 def test_downloads_are_in_the_audit_log(client: Client) -> None:
-    from polyshare.catalogue.tables import audit
+    from polyshare.registry.catalogue.tables import audit
 
     dataset = client.dataset()
     client.call("GET", f"/dataset/{dataset}", caller=READER)

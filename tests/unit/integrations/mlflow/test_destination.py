@@ -3,8 +3,8 @@
 import pytest
 
 from harness.samples.folders import read, write
+from polyshare.client.integrations.mlflow.destination import Destination
 from polyshare.errors import Conflict
-from polyshare.integrations.mlflow.destination import Destination
 
 
 @pytest.fixture

@@ -12,11 +12,11 @@ import pytest
 
 from harness.fakes.ledger_state import header_of
 from harness.servers.http_server import running
-from polyshare.domain.tree import Tree, check, check_growth, root
+from polyshare.core.domain.tree import Tree, check, check_growth, root
 from polyshare.errors import Mismatch
-from polyshare.ledger.embedded.log import HeaderLog, Standing, Witness
-from polyshare.ledger.embedded.witness import WitnessSigner, serve
-from polyshare.ledger.proofs.notes import VerifierKey, check_checkpoint, signature_line
+from polyshare.registry.ledger.log import HeaderLog, Standing, Witness
+from polyshare.stack.ledger.witness import WitnessSigner, serve
+from polyshare.verify.ledger.notes import VerifierKey, check_checkpoint, signature_line
 
 
 def test_growing_tree_has_the_root_and_the_proofs_of_rfc_6962() -> None:
@@ -97,7 +97,7 @@ def test_silent_witness_delays_one_proof_and_not_all(tmp_path: Path, monkeypatch
             go_on.wait(60)
             return super().add_checkpoint(body)
 
-    monkeypatch.setattr("polyshare.ledger.embedded.log._WITNESS_SECONDS", 0.1)
+    monkeypatch.setattr("polyshare.registry.ledger.log._WITNESS_SECONDS", 0.1)
     log = HeaderLog(tmp_path / "log")
     signer = Silent(tmp_path / "witness", "witness", [log.key])
     with witnessed(log, signer):

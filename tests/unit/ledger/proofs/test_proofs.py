@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from typing import Any, cast
 
 from harness.fakes.ledger import FakeLedger
-from polyshare.domain.assets import Kind
-from polyshare.ledger.proofs.prover import lineage_codes
-from polyshare.ledger.record import Record, asset_address, clone_code
-from polyshare.ledger.rpc import Rpc, hexadecimal
+from polyshare.core.domain.assets import Kind
+from polyshare.verify.ledger.prover import lineage_codes
+from polyshare.verify.ledger.record import Record, asset_address, clone_code
+from polyshare.verify.ledger.rpc import Rpc, hexadecimal
 
 ROOT = FakeLedger().trust_root()
 

@@ -7,8 +7,8 @@ import rlp as reference  # type: ignore[import-untyped]
 from hypothesis import given
 from hypothesis import strategies as st
 
+from polyshare.core.domain import rlp
 from polyshare.errors import Invalid
-from polyshare.ledger.proofs import rlp
 
 ITEMS = st.recursive(st.binary(max_size=70), lambda inner: st.lists(inner, max_size=6), max_leaves=12)
 

@@ -3,8 +3,8 @@
 import pytest
 
 from harness.worlds.scored_models import add_model, translation
-from polyshare.translation.certificate import decode
-from polyshare.translation.required_inputs import differences
+from polyshare.runner.translation.certificate import decode
+from polyshare.runner.translation.required_inputs import differences
 
 HEAT, DAMP = {"column": "heat"}, {"column": "damp"}
 TOWNS = [{"column": "town", "equals": "Ashby"}, {"column": "town", "equals": "Graz"}]

@@ -17,12 +17,12 @@ from harness.worlds.scored_models import (
     with_released_metrics,
 )
 from harness.worlds.world import ADMIN, ALICE, CAROL, EVERYBODY, IMAGE, rebuilt_on
-from polyshare.catalogue.database import Catalogue
-from polyshare.disk.progress import Silent
+from polyshare.core.disk.progress import Silent
 from polyshare.errors import Conflict, Invalid, NotFound
-from polyshare.operations.reading.status import status
-from polyshare.operations.recovery.check import CheckTally, check
-from polyshare.operations.recovery.rebuild import rebuild
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.operations.recovery.check import CheckTally, check
+from polyshare.registry.operations.recovery.rebuild import rebuild
 
 
 def viewers(world, evaluation):

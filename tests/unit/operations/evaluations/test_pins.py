@@ -6,9 +6,9 @@ from harness.worlds.scored_models import add_bad_model, add_model, add_rows, eva
 from harness.worlds.scored_models import translation as translation_files
 from harness.worlds.world import ADMIN, ALICE, CAROL, World
 from polyshare.errors import Forbidden
-from polyshare.operations.reading.archive import translation_of
-from polyshare.operations.reading.status import status
-from polyshare.operations.recovery.rebuild import rebuild
+from polyshare.registry.operations.reading.archive import translation_of
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.operations.recovery.rebuild import rebuild
 
 pytestmark = [pytest.mark.slow, pytest.mark.in_ci("sqlite")]
 

@@ -15,11 +15,11 @@ from harness.worlds.scored_models import (
 )
 from harness.worlds.vouched_registry import vouched_registry
 from harness.worlds.world import ADMIN, ALICE, CAROL, World, rebuilt
-from polyshare.api import Score
 from polyshare.cli import main
 from polyshare.client.profile import save_profile
+from polyshare.core.api import Score
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
-from polyshare.operations.recovery.rebuild import rebuild
+from polyshare.registry.operations.recovery.rebuild import rebuild
 
 
 def require(world, dataset, caller=ADMIN, **terms):

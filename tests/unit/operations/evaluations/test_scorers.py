@@ -11,9 +11,9 @@ from harness.worlds import retrained
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.scored_models import GOOD_ACCURACY, ROWS, add_bad_model, add_model, add_rows, evaluate
 from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, World, rebuilt
-from polyshare.api import Score
+from polyshare.core.api import Score
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
-from polyshare.operations.reading.log import log_piece
+from polyshare.registry.operations.reading.log import log_piece
 
 COST = cost_of_rule(ROWS)
 WRITE = "import os; open(os.environ['SM_OUTPUT_DIR'] + '/metrics.json', 'w').write({!r})"

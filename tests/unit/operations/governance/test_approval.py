@@ -6,9 +6,9 @@ from harness.worlds.catalogue_copies import restorable_state
 from harness.worlds.retrained import NAME, in_production, night, plain_version, prepare, promote
 from harness.worlds.scored_models import add_model
 from harness.worlds.world import ADMIN, ALICE, CAROL, READER, rebuilt
-from polyshare.domain.assets import Caller, Role
+from polyshare.core.domain.assets import Caller, Role
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
-from polyshare.operations.governance import tokens
+from polyshare.registry.operations.governance import tokens
 
 OTTO = Caller("otto", {"acme": Role.ADMIN})
 DEMAND = {"alias": "production", "approval": True}

@@ -11,16 +11,16 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import ALICE, ANONYMOUS, CAROL, READER, World
-from polyshare import api
-from polyshare.catalogue.tables import attestations, audit, writes
 from polyshare.client import Client
 from polyshare.client.auth.signing import sign
-from polyshare.domain.assets import Caller
+from polyshare.core import api
+from polyshare.core.domain.assets import Caller
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Mismatch, NotFound, Unauthenticated
-from polyshare.ledger.proofs.headers import Header
-from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.verify.attestations import digest, statement
-from polyshare.verify.proof import ProvenState
+from polyshare.registry.catalogue.tables import attestations, audit, writes
+from polyshare.registry.operations.recovery.rebuild import rebuild
+from polyshare.verify.checks.attestations import digest, statement
+from polyshare.verify.checks.proof import ProvenState
+from polyshare.verify.ledger.headers import Header
 
 MACHINE = {"architecture": "x86_64", "cpu": "x86-64-v3"}
 

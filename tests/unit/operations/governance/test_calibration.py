@@ -5,7 +5,7 @@ import pytest
 from harness.worlds.manual_job import ManualJob
 from harness.worlds.world import ADMIN, CAROL, rebuilt
 from polyshare.errors import Conflict
-from polyshare.operations.governance.exposure import exposures
+from polyshare.registry.operations.governance.exposure import exposures
 
 ONLY_ALICE = {"alice"}
 ACME = {"alice", "bob", "rita", "ada"}

@@ -8,7 +8,7 @@ import pytest
 
 from harness.worlds.world import CAROL, World
 from polyshare.errors import Invalid, NotFound
-from polyshare.operations.recovery.rebuild import rebuild
+from polyshare.registry.operations.recovery.rebuild import rebuild
 
 OUTPUT = {"name": "y", "rows": 9} | dict.fromkeys(
     ("rows_outside", "labels_differ", "max_absolute", "max_relative", "max_ulp"), 0

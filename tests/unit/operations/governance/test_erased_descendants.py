@@ -4,9 +4,9 @@ import pytest
 
 from harness.worlds.scored_models import add_model, add_rows, evaluate
 from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, rebuilt
-from polyshare.catalogue.tables import assets
 from polyshare.cli import main
-from polyshare.ports import Bucket
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.ports import Bucket
 
 
 def erased(world, *made):

@@ -7,7 +7,7 @@ from harness.worlds.packed import SMALL, Packed
 from harness.worlds.retrained import NAME, night, prepare
 from harness.worlds.world import ADMIN, ALICE, BOB, READER, rebuilt
 from polyshare.cli import main
-from polyshare.domain.assets import Caller, Role
+from polyshare.core.domain.assets import Caller, Role
 from polyshare.errors import Conflict, Invalid, NotFound
 
 BOTH = {"meier/rows.csv": b"1\n", "olsen/rows.csv": b"2\n"}

@@ -9,22 +9,22 @@ import sqlalchemy as sa
 from harness.worlds.catalogue_copies import dump
 from harness.worlds.manual_job import ManualJob
 from harness.worlds.world import ADMIN, ALICE, BOB, World
-from polyshare.catalogue.assets import get_asset
-from polyshare.catalogue.stages import ERASURE_COMPLETE, add_stage
-from polyshare.catalogue.tables import assets, files
 from polyshare.cli import main
-from polyshare.disk.progress import Silent
-from polyshare.domain.hashing import SMALLEST_PART
+from polyshare.core.disk.progress import Silent
+from polyshare.core.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict, Forbidden, Unavailable
-from polyshare.operations import journal
-from polyshare.operations.governance.exposure import LeftReport, left_reports
-from polyshare.operations.jobs.cancel import cancel
-from polyshare.operations.journal.changes import ErasureBegun
-from polyshare.operations.reading.fetch_asset import read_file
-from polyshare.operations.recovery.check import CheckTally, check
-from polyshare.operations.recovery.rebuild import empty_catalogue, rebuild
-from polyshare.operations.storage.usage import usage
-from polyshare.ports import Bucket, Signed
+from polyshare.registry.catalogue.assets import get_asset
+from polyshare.registry.catalogue.stages import ERASURE_COMPLETE, add_stage
+from polyshare.registry.catalogue.tables import assets, files
+from polyshare.registry.operations import journal
+from polyshare.registry.operations.governance.exposure import LeftReport, left_reports
+from polyshare.registry.operations.jobs.cancel import cancel
+from polyshare.registry.operations.journal.changes import ErasureBegun
+from polyshare.registry.operations.reading.fetch_asset import read_file
+from polyshare.registry.operations.recovery.check import CheckTally, check
+from polyshare.registry.operations.recovery.rebuild import empty_catalogue, rebuild
+from polyshare.registry.operations.storage.usage import usage
+from polyshare.registry.ports import Bucket, Signed
 
 MODEL = {"model.bin": b"weights"}
 WORK = {"zebedee-7.csv": b"zebedee rows", "polyshare-examples.csv": b"zebedee examples", "same.bin": b"weights"}

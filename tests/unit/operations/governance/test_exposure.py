@@ -8,14 +8,14 @@ from harness.clients.page_requests import tab
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.manual_job import ManualJob
 from harness.worlds.world import ADMIN, ALICE, World, unavailable
-from polyshare.catalogue.tables import assets
-from polyshare.disk.progress import Silent
-from polyshare.domain.wheel import Wheel
+from polyshare.core.disk.progress import Silent
+from polyshare.core.domain.wheel import Wheel
 from polyshare.errors import Conflict
-from polyshare.operations.governance.exposure import exposures
-from polyshare.operations.jobs.cancel import cancel
-from polyshare.operations.recovery.check import CheckTally, check
-from polyshare.sandbox.run import Finished
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.operations.governance.exposure import exposures
+from polyshare.registry.operations.jobs.cancel import cancel
+from polyshare.registry.operations.recovery.check import CheckTally, check
+from polyshare.runner.sandbox.run import Finished
 
 PICKLE = "polyshare-observed/module-0a1b2c3d.pkl"
 DESCRIPTION = "polyshare-observed/models.json"

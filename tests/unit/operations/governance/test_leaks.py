@@ -5,9 +5,9 @@ import json
 import pytest
 
 from harness.worlds.manual_job import ManualJob
-from polyshare.catalogue.assets import get_asset
-from polyshare.operations.governance.leaks import models_with_rows, row_values_of
-from polyshare.sandbox.run import Finished
+from polyshare.registry.catalogue.assets import get_asset
+from polyshare.registry.operations.governance.leaks import models_with_rows, row_values_of
+from polyshare.runner.sandbox.run import Finished
 
 DESCRIPTION = "polyshare-observed/models.json"
 SCALER = {DESCRIPTION: json.dumps({"models": [{"signature": {}, "extremes": ["MinMaxScaler"]}]}).encode()}

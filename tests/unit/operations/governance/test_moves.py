@@ -8,16 +8,16 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import World, rebuilt_on
-from polyshare.catalogue.assets import get_asset
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.tables import aliases, writes
-from polyshare.disk.progress import Silent
-from polyshare.ledger.moves import move_record
-from polyshare.operations import journal
-from polyshare.operations.journal.changes import AliasMoved
-from polyshare.operations.recovery.check import CheckTally, check
-from polyshare.operations.recovery.rebuild import rebuild
+from polyshare.core.disk.progress import Silent
+from polyshare.registry.catalogue.assets import get_asset
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.tables import aliases, writes
+from polyshare.registry.operations import journal
+from polyshare.registry.operations.journal.changes import AliasMoved
+from polyshare.registry.operations.recovery.check import CheckTally, check
+from polyshare.registry.operations.recovery.rebuild import rebuild
 from polyshare.verify import LocalFiles, verify_document
+from polyshare.verify.ledger.moves import move_record
 
 
 @pytest.fixture

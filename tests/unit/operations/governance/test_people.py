@@ -4,12 +4,12 @@ import pytest
 
 from harness.worlds.http_world import ISSUER, HttpWorld
 from harness.worlds.world import ADMIN, ALICE, BOB, Files
-from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.tables import webhooks
-from polyshare.domain.assets import Caller, Role
+from polyshare.core.domain.assets import Caller, Role
 from polyshare.errors import Forbidden
-from polyshare.operations.recovery.rebuild import rebuild
+from polyshare.registry.auth.tokens import AcceptedIssuer, TokenAuthenticator
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.tables import webhooks
+from polyshare.registry.operations.recovery.rebuild import rebuild
 
 BOTH_ISSUERS = pytest.mark.parametrize("is_embedded", [True, False], ids=["embedded", "oidc"])
 

@@ -9,13 +9,13 @@ from msgspec.structs import replace
 
 from harness.worlds.scored_models import add_model, add_rows
 from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, Files, World
-from polyshare.catalogue.tables import assets
-from polyshare.domain.assets import Kind
+from polyshare.core.domain.assets import Kind
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
-from polyshare.operations.governance.erasure import settling_seconds
-from polyshare.operations.reading.fetch_asset import read_file
-from polyshare.operations.reading.status import status
-from polyshare.operations.storage.usage import operator_usage
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.operations.governance.erasure import settling_seconds
+from polyshare.registry.operations.reading.fetch_asset import read_file
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.operations.storage.usage import operator_usage
 
 SKLEARN = {"framework": "scikit-learn"}
 

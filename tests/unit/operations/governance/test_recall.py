@@ -9,16 +9,16 @@ import sqlalchemy as sa
 
 from harness.worlds.scored_models import add_model, add_rows, evaluate
 from harness.worlds.world import ALICE, Files, World, unavailable
-from polyshare.catalogue.tables import assets, metadata, uploads
 from polyshare.errors import (
     Conflict,
     Erased,
     Invalid,
     Unavailable,
 )
-from polyshare.ledger.record import revocation_digest
-from polyshare.operations.reading.status import status
-from polyshare.ports import Bucket, Signed
+from polyshare.registry.catalogue.tables import assets, metadata, uploads
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.ports import Bucket, Signed
+from polyshare.verify.ledger.record import revocation_digest
 
 
 def test_revocation_is_anchored_and_blocks_use_unless_allowed(world: World) -> None:

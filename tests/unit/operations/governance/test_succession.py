@@ -10,7 +10,7 @@ from harness.worlds.retrained import NAME, PARAMETERS, in_production, night, pre
 from harness.worlds.scored_models import add_bad_model, add_model, add_rows, translation
 from harness.worlds.world import ADMIN, ALICE, CAROL, World, rebuilt
 from polyshare.errors import Conflict, NotFound
-from polyshare.operations.recovery import withdrawals
+from polyshare.registry.operations.recovery import withdrawals
 
 ACME = {"alice", "bob", "rita", "ada"}
 EVERYBODY = {*ACME, "carol", "dave", ""}

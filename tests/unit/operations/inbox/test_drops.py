@@ -9,13 +9,13 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import ADMIN, World, rebuilt_on
-from polyshare.catalogue.outbox import append, deliver
-from polyshare.catalogue.tables import assets, files, outbox
+from polyshare.core.events import JOB_READY
 from polyshare.errors import Misconfigured, NotFound, PolyshareError, Unavailable
-from polyshare.events import JOB_READY
-from polyshare.operations.inbox.drops import look
-from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.ports import Bucket
+from polyshare.registry.catalogue.outbox import append, deliver
+from polyshare.registry.catalogue.tables import assets, files, outbox
+from polyshare.registry.operations.inbox.drops import look
+from polyshare.registry.operations.recovery.rebuild import rebuild
+from polyshare.registry.ports import Bucket
 
 
 def dropped(world: World) -> list[tuple[str, int | None]]:
@@ -114,7 +114,7 @@ def test_older_drop_never_becomes_the_newest_version(world: World) -> None:
 
 
 def test_too_many_large_files_are_refused_before_they_are_copied(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("polyshare.operations.inbox.admission._MOST_LARGE", 1)
+    monkeypatch.setattr("polyshare.registry.operations.inbox.admission._MOST_LARGE", 1)
     world.drop("acme/iris/", {"a": bytes(2**20 + 1), "b": bytes(2**20 + 1), "c": b"1"})
     world.settle(sweeps=1)
     assert (status(world)["state"], "put them into archives" in str(status(world)["reason"])) == ("refused", True)

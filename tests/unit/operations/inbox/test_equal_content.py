@@ -8,8 +8,8 @@ import sqlalchemy as sa
 
 from harness.worlds.real_ingest import RealIngest
 from harness.worlds.world import ADMIN, World, rebuilt
-from polyshare.catalogue.tables import assets, jobs
-from polyshare.ports import Bucket
+from polyshare.registry.catalogue.tables import assets, jobs
+from polyshare.registry.ports import Bucket
 
 SECRET = b"name,illness\nada,gout\n"
 PUBLIC = {"d/dataset.json": b'{"visibility": "public"}'}

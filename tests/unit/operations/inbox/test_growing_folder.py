@@ -10,16 +10,16 @@ import sqlalchemy as sa
 from harness.seed import SEED
 from harness.worlds.real_ingest import RealIngest
 from harness.worlds.world import ADMIN, ALICE, CAROL, World
-from polyshare.catalogue.tables import assets, deliveries, files, webhooks
-from polyshare.disk import folder
-from polyshare.disk.progress import Silent
-from polyshare.domain.listing import FileList
-from polyshare.domain.manifest import LIST, check_path, pack_path
-from polyshare.domain.portable_paths import portable_path
-from polyshare.operations.inbox.fingerprints import key_of
-from polyshare.operations.reading.status import status as status_of
-from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.ports import Bucket
+from polyshare.core.disk import folder
+from polyshare.core.disk.progress import Silent
+from polyshare.core.domain.listing import FileList
+from polyshare.core.domain.manifest import LIST, check_path, pack_path
+from polyshare.core.domain.portable_paths import portable_path
+from polyshare.registry.catalogue.tables import assets, deliveries, files, webhooks
+from polyshare.registry.operations.inbox.fingerprints import key_of
+from polyshare.registry.operations.reading.status import status as status_of
+from polyshare.registry.operations.recovery.rebuild import rebuild
+from polyshare.registry.ports import Bucket
 
 pytestmark = pytest.mark.slow
 

@@ -6,7 +6,7 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import ADMIN, World
-from polyshare.catalogue.tables import assets
+from polyshare.registry.catalogue.tables import assets
 
 
 @pytest.fixture

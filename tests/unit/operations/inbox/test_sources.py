@@ -9,11 +9,11 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import ADMIN, World
-from polyshare.catalogue.stages import ERASURE_COMPLETE
-from polyshare.catalogue.tables import assets, files, stages
-from polyshare.operations.inbox.sources import name_of, status_key
-from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.ports import Bucket
+from polyshare.registry.catalogue.stages import ERASURE_COMPLETE
+from polyshare.registry.catalogue.tables import assets, files, stages
+from polyshare.registry.operations.inbox.sources import name_of, status_key
+from polyshare.registry.operations.recovery.rebuild import rebuild
+from polyshare.registry.ports import Bucket
 
 VERSIONS = sa.select(assets).where(assets.c.version.is_not(None))
 

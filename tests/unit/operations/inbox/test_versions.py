@@ -8,9 +8,9 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import ADMIN, World
-from polyshare.catalogue.stages import ERASURE_COMPLETE
-from polyshare.catalogue.tables import assets, stages
-from polyshare.ports import Bucket
+from polyshare.registry.catalogue.stages import ERASURE_COMPLETE
+from polyshare.registry.catalogue.tables import assets, stages
+from polyshare.registry.ports import Bucket
 
 
 def drop(world: World, path: str, marker: bytes = b"{}") -> dict[str, str]:

@@ -6,10 +6,10 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import ADMIN, World, rebuilt
-from polyshare.catalogue.tables import assets, audit
-from polyshare.operations.inbox.privacy import readable_sources
-from polyshare.operations.inbox.sources import SINCE
-from polyshare.ports import Bucket
+from polyshare.registry.catalogue.tables import assets, audit
+from polyshare.registry.operations.inbox.privacy import readable_sources
+from polyshare.registry.operations.inbox.sources import SINCE
+from polyshare.registry.ports import Bucket
 
 PUBLIC = {"dataset.json": b'{"visibility": "public"}'}
 PRIVATE = {"dataset.json": b'{"visibility": "private"}'}

@@ -8,16 +8,16 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import ALICE, ANONYMOUS, World, file_json, unavailable
-from polyshare.catalogue.tables import assets, jobs, multiparts
 from polyshare.errors import (
     Conflict,
     Forbidden,
     Invalid,
     Unauthenticated,
 )
-from polyshare.operations.jobs.requests import channels_of
-from polyshare.operations.reading.status import status
-from polyshare.ports import Bucket, Signed
+from polyshare.registry.catalogue.tables import assets, jobs, multiparts
+from polyshare.registry.operations.jobs.requests import channels_of
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.ports import Bucket, Signed
 
 
 def test_job_requires_its_token_and_completes_once(world: World) -> None:

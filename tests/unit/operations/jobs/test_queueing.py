@@ -4,10 +4,10 @@ import pytest
 
 from harness.worlds.manual_job import ManualJob
 from harness.worlds.world import ADMIN, ALICE, CAROL, World
-from polyshare.domain.job import RunnerState, RunState
-from polyshare.jobs.argo import queues
-from polyshare.operations.jobs.attempts import ATTEMPTS, QUEUE_SECONDS
-from polyshare.operations.recovery.sweep import sweep
+from polyshare.core.domain.job import RunnerState, RunState
+from polyshare.registry.operations.jobs.attempts import ATTEMPTS, QUEUE_SECONDS
+from polyshare.registry.operations.recovery.sweep import sweep
+from polyshare.runner.jobs.argo import queues
 
 
 def submit(world, count, caller=ALICE, **options):

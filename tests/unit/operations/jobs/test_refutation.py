@@ -7,13 +7,13 @@ import pytest
 from harness.worlds.manual_job import ManualJob
 from harness.worlds.scored_models import STORED
 from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, World, rebuilt
-from polyshare.catalogue.tables import assets
-from polyshare.domain.hashing import digest_bytes
-from polyshare.domain.translations import OTHER_ANSWERS, REFUTED, REFUTES
+from polyshare.core.domain.hashing import digest_bytes
+from polyshare.core.domain.translations import OTHER_ANSWERS, REFUTED, REFUTES
 from polyshare.errors import Conflict, Invalid
-from polyshare.operations.governance.suspect_answers import suspects
-from polyshare.operations.reading.status import status
-from polyshare.sandbox.sources import RELEASED
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.operations.governance.suspect_answers import suspects
+from polyshare.registry.operations.reading.status import status
+from polyshare.runner.sandbox.sources import RELEASED
 
 CHECKED = {"answers": "checked on 9 examples (label)"}
 THRESHOLD = "warning: the translation leaves out the threshold in a.json. If the answers depend on that, make it a part"

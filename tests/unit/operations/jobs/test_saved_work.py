@@ -9,17 +9,17 @@ from hashlib import sha256
 import pytest
 
 from harness.worlds.world import ALICE, ANONYMOUS, BOB, World, file_json
-from polyshare.catalogue import logs
-from polyshare.disk.progress import Silent
-from polyshare.domain.saved import LOST_ATTEMPT, RESUMED, RESUMED_WORK
+from polyshare.core.disk.progress import Silent
+from polyshare.core.domain.saved import LOST_ATTEMPT, RESUMED, RESUMED_WORK
 from polyshare.errors import Conflict, Invalid, NotFound
-from polyshare.jobs.record import RunRecord
-from polyshare.operations.jobs.cancel import cancel
-from polyshare.operations.reading.log import log_piece
-from polyshare.operations.reading.status import status
-from polyshare.operations.recovery.check import CheckTally, check
-from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.ports import Bucket, Signed
+from polyshare.registry.catalogue import logs
+from polyshare.registry.operations.jobs.cancel import cancel
+from polyshare.registry.operations.reading.log import log_piece
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.operations.recovery.check import CheckTally, check
+from polyshare.registry.operations.recovery.rebuild import rebuild
+from polyshare.registry.ports import Bucket, Signed
+from polyshare.runner.jobs.record import RunRecord
 
 STEP = {"saved/checkpoints/step": b"seven"}
 

@@ -8,11 +8,11 @@ import pytest
 
 from harness.worlds.scored_models import add_model, add_rows, translation
 from harness.worlds.world import IMAGE, World
-from polyshare.catalogue.assets import read_asset
-from polyshare.catalogue.tables import assets
-from polyshare.domain.job_request import EvaluationRequest, TrainingRequest, TranslationRequest
-from polyshare.operations.registration.declare import commitment_of
-from polyshare.sandbox.environment import resolve
+from polyshare.core.domain.job_request import EvaluationRequest, TrainingRequest, TranslationRequest
+from polyshare.registry.catalogue.assets import read_asset
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.operations.registration.declare import commitment_of
+from polyshare.runner.sandbox.environment import resolve
 
 CODE = {"main.py": b"print(1)\n"}
 CODE_ROOT = "d4cd160c570444483ac523916bbea6976a51617b397554c2e33d2d74139c90df"

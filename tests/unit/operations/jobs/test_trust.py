@@ -7,11 +7,11 @@ import pytest
 from harness.worlds.manual_job import ManualJob
 from harness.worlds.world import ALICE, CAROL, rebuilt
 from harness.worlds.world_server import serving
-from polyshare.catalogue.assets import get_asset
-from polyshare.catalogue.tables import assets
-from polyshare.client.local.job import LocalJob
-from polyshare.domain.job import PERSONAL_USER
-from polyshare.operations.jobs.trust import trust_in
+from polyshare.core.domain.job import PERSONAL_USER
+from polyshare.registry.catalogue.assets import get_asset
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.operations.jobs.trust import trust_in
+from polyshare.runner.local.job import LocalJob
 
 ME = replace(ALICE, subject=PERSONAL_USER)
 COLLEAGUE = replace(ALICE, subject="colleague")

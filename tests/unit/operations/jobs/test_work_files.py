@@ -9,20 +9,20 @@ from harness.clients.page_requests import get, tab
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.manual_job import ManualJob
 from harness.worlds.world import ALICE, BOB, CAROL, EVERYBODY, World, rebuilt
-from polyshare.api import Prune
-from polyshare.catalogue.tables import files
 from polyshare.cli import main
-from polyshare.disk.progress import Silent
-from polyshare.domain.hashing import SMALLEST_PART
+from polyshare.core.api import Prune
+from polyshare.core.disk.progress import Silent
+from polyshare.core.domain.hashing import SMALLEST_PART
 from polyshare.errors import Conflict, Forbidden
-from polyshare.operations.governance.prune import prune
-from polyshare.operations.jobs.cancel import cancel
-from polyshare.operations.reading.fetch_asset import read_file
-from polyshare.operations.reading.listing import listing
-from polyshare.operations.recovery.check import CheckTally, check
-from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.operations.storage.usage import usage
-from polyshare.ports import Bucket
+from polyshare.registry.catalogue.tables import files
+from polyshare.registry.operations.governance.prune import prune
+from polyshare.registry.operations.jobs.cancel import cancel
+from polyshare.registry.operations.reading.fetch_asset import read_file
+from polyshare.registry.operations.reading.listing import listing
+from polyshare.registry.operations.recovery.check import CheckTally, check
+from polyshare.registry.operations.recovery.rebuild import rebuild
+from polyshare.registry.operations.storage.usage import usage
+from polyshare.registry.ports import Bucket
 
 ROWS = b"private rows"
 MODEL = {"model.bin": b"weights"}

@@ -1,8 +1,8 @@
 """The list with one row for each name, in each kind of database."""
 
 from harness.worlds.world import ALICE, World
-from polyshare.operations.reading.listing import listing
-from polyshare.operations.reading.overview import Summary, View, summaries
+from polyshare.registry.operations.reading.listing import listing
+from polyshare.registry.operations.reading.overview import Summary, View, summaries
 
 
 def test_newest_matching_versions_have_their_summaries(database):

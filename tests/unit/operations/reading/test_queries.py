@@ -6,11 +6,11 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import ALICE, BOB, World
-from polyshare.operations.reading.fetch_asset import document
-from polyshare.operations.reading.lineage import lineage
-from polyshare.operations.reading.listing import listing
-from polyshare.operations.reading.overview import View, summaries
-from polyshare.operations.reading.status import status
+from polyshare.registry.operations.reading.fetch_asset import document
+from polyshare.registry.operations.reading.lineage import lineage
+from polyshare.registry.operations.reading.listing import listing
+from polyshare.registry.operations.reading.overview import View, summaries
+from polyshare.registry.operations.reading.status import status
 
 REQUESTS = {  # each with its number of queries
     "status": (5, lambda ports, caller, model: status(ports, caller, model)),

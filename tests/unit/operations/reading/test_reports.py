@@ -9,10 +9,10 @@ from harness.worlds.manual_job import ManualJob
 from harness.worlds.world import ADMIN, ALICE, ANONYMOUS, BOB, Files
 from polyshare.cli import main
 from polyshare.client import Client
-from polyshare.domain.log_tail import SEE_LOG
+from polyshare.core.domain.log_tail import SEE_LOG
 from polyshare.errors import Forbidden
-from polyshare.operations.reading.archive import proven_archive
-from polyshare.operations.reading.fetch_asset import read_file
+from polyshare.registry.operations.reading.archive import proven_archive
+from polyshare.registry.operations.reading.fetch_asset import read_file
 
 LOG = '{"epoch": 3, "val_loss": 0.25, "salary": 71234}\n{"name": "zebedee", "loss": 71234}\n7: salary=71234\n'
 PROGRESS = {"epoch": 3, "val_loss": 0.25}

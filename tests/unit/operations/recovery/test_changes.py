@@ -11,13 +11,13 @@ from harness.worlds.catalogue_copies import restorable_state
 from harness.worlds.manual_job import ManualJob
 from harness.worlds.scored_models import add_model, add_rows, evaluate
 from harness.worlds.world import ADMIN, World
-from polyshare.catalogue.assets import get_asset
-from polyshare.catalogue.tables import assets, files
 from polyshare.errors import Conflict, Mismatch
-from polyshare.operations import journal
-from polyshare.operations.journal.changes import KINDS, AliasMoved, DeliveryMade, OriginProven, read_change
-from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.ports import Bucket
+from polyshare.registry.catalogue.assets import get_asset
+from polyshare.registry.catalogue.tables import assets, files
+from polyshare.registry.operations import journal
+from polyshare.registry.operations.journal.changes import KINDS, AliasMoved, DeliveryMade, OriginProven, read_change
+from polyshare.registry.operations.recovery.rebuild import rebuild
+from polyshare.registry.ports import Bucket
 
 STORED = [  # as releases wrote them, apart from `schema` and `at`
     {"change": "share", "organisation": "other", "by": "alice", "expires": None},

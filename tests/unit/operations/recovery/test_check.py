@@ -4,13 +4,13 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import ADMIN, BOB, CAROL, Files, World
-from polyshare.api import Uploading
-from polyshare.catalogue.tables import assets, files, stages
-from polyshare.disk import folder
-from polyshare.disk.progress import Silent
-from polyshare.operations.recovery.check import CheckTally, check
-from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.ports import Bucket
+from polyshare.core.api import Uploading
+from polyshare.core.disk import folder
+from polyshare.core.disk.progress import Silent
+from polyshare.registry.catalogue.tables import assets, files, stages
+from polyshare.registry.operations.recovery.check import CheckTally, check
+from polyshare.registry.operations.recovery.rebuild import rebuild
+from polyshare.registry.ports import Bucket
 
 LARGE = bytes(range(256)) * 66_000  # two parts
 CONTENTS = {"a.csv": b"1,2\n", "b.csv": b"3,4\n"}

@@ -12,17 +12,17 @@ from harness.servers import postgres_server
 from harness.worlds.catalogue_copies import dump, restore
 from harness.worlds.http_world import HttpWorld, application
 from harness.worlds.world import ADMIN, STORE_ROLE, Files, World, unavailable
-from polyshare.catalogue import position
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.migrate import upgrade
-from polyshare.catalogue.tables import advances, assets, audit, tokens
+from polyshare.core.events import SWEEP_DUE, Event
 from polyshare.errors import Unavailable
-from polyshare.events import SWEEP_DUE, Event
-from polyshare.operations.recovery.outdated import MARKS, OutdatedDatabase, check_database, compare, mark
-from polyshare.operations.recovery.rebuild import empty_catalogue, rebuild
-from polyshare.ports import Bucket
-from polyshare.web import FUNCTIONS
-from polyshare.web.function import database_guard
+from polyshare.registry.catalogue import position
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.migrate import upgrade
+from polyshare.registry.catalogue.tables import advances, assets, audit, tokens
+from polyshare.registry.operations.recovery.outdated import MARKS, OutdatedDatabase, check_database, compare, mark
+from polyshare.registry.operations.recovery.rebuild import empty_catalogue, rebuild
+from polyshare.registry.ports import Bucket
+from polyshare.registry.web import FUNCTIONS
+from polyshare.registry.web.function import database_guard
 
 ROWS = {"files": Files({"a.csv": b"1,2\n"}).listed(inline=True), "name": "rows", "visibility": "public"}
 CHANGES = {

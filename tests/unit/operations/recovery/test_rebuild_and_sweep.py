@@ -8,11 +8,11 @@ import msgspec
 import pytest
 
 from harness.worlds.world import World
-from polyshare.catalogue.tables import assets, outbox
 from polyshare.errors import (
     Conflict,
 )
-from polyshare.operations.recovery.rebuild import rebuild
+from polyshare.registry.catalogue.tables import assets, outbox
+from polyshare.registry.operations.recovery.rebuild import rebuild
 
 
 def test_rebuild_restores_assets_and_permissions(world: World) -> None:
@@ -40,7 +40,7 @@ def test_rebuild_restores_assets_and_permissions(world: World) -> None:
 def test_a_bug_that_one_asset_meets_does_not_stop_the_sweep(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     answer = world.declared({"a": b"1"})
     world.clock.time += world.ports.settings.upload_seconds + 1
-    monkeypatch.setattr("polyshare.operations.recovery.sweep.outbox.deliver", lambda ports: {}["a bug"])
+    monkeypatch.setattr("polyshare.registry.operations.recovery.sweep.outbox.deliver", lambda ports: {}["a bug"])
     with pytest.raises(ExceptionGroup, match="some duties failed"):
         world.sweep()
     assert world.row(assets, answer.id).state == "failed", "it has expired"

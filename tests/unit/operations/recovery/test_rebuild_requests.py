@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from harness.worlds.world import ALICE, Files, World
-from polyshare import api
-from polyshare.operations.reading.status import status
-from polyshare.operations.recovery.rebuild import rebuild
+from polyshare.core import api
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.operations.recovery.rebuild import rebuild
 
 
 def test_repeated_request_after_a_rebuild_returns_the_same_asset() -> None:

@@ -8,10 +8,10 @@ from pathlib import Path
 import sqlalchemy as sa
 
 from harness.worlds.world import World
-from polyshare import events
-from polyshare.catalogue import outbox, tables
-from polyshare.catalogue.database import Catalogue
-from polyshare.operations.recovery.sweep import sweep
+from polyshare.core import events
+from polyshare.registry.catalogue import outbox, tables
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.operations.recovery.sweep import sweep
 
 
 class _CommittingBus:

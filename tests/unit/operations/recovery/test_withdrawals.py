@@ -4,10 +4,10 @@ import pytest
 
 from harness.worlds.manual_job import ManualJob
 from harness.worlds.world import ALICE, World, rebuilt
-from polyshare.catalogue.tables import assets
 from polyshare.errors import PolyshareError
-from polyshare.operations.recovery import withdrawals
-from polyshare.ports import Bucket
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.operations.recovery import withdrawals
+from polyshare.registry.ports import Bucket
 
 
 class States:

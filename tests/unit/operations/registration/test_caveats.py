@@ -10,8 +10,8 @@ from harness.worlds.http_world import HttpWorld
 from harness.worlds.world import IMAGE
 from polyshare import Client
 from polyshare.cli import main
-from polyshare.jobs import idle_gpus
-from polyshare.sandbox import definitions, environment
+from polyshare.runner.jobs import idle_gpus
+from polyshare.runner.sandbox import definitions, environment
 
 WARNING = "TensorFlow in uv:tensorflow runs on the CPU: use --image uv:tensorflow-gpu, or train with --gpus 0"
 ADD = ["model", "add", "--dataset", "acme/parcels", "--image", "uv:tensorflow"]

@@ -5,10 +5,10 @@ import sqlalchemy as sa
 
 from harness.worlds.scored_models import add_model, add_rows
 from harness.worlds.world import ALICE, BOB, CAROL
-from polyshare.catalogue.tables import assets
-from polyshare.domain.assets import Caller, Kind, Role
+from polyshare.core.domain.assets import Caller, Kind, Role
 from polyshare.errors import Unavailable
-from polyshare.operations.registration import declare
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.operations.registration import declare
 
 
 def begin(world, function, body, caller):

@@ -8,9 +8,9 @@ import pytest
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.manual_job import ManualJob
 from harness.worlds.world import BOB, rebuilt
-from polyshare.catalogue.tables import assets
 from polyshare.errors import Conflict
-from polyshare.operations.governance.doubtful_imports import DoubtfulImport, doubtful_imports
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.operations.governance.doubtful_imports import DoubtfulImport, doubtful_imports
 
 WEIGHTS = {"model.bin": b"weights " * 100, "config.json": b"{}"}
 FINDINGS = {"row_values": "rows: the training rows in model.bin"}

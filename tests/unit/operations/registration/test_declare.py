@@ -6,12 +6,12 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import BOB, World
-from polyshare.catalogue.tables import assets
 from polyshare.errors import (
     Conflict,
     Invalid,
 )
-from polyshare.ledger.record import Record
+from polyshare.registry.catalogue.tables import assets
+from polyshare.verify.ledger.record import Record
 
 
 def test_reused_name_creates_a_version_that_supersedes_the_last(world: World) -> None:

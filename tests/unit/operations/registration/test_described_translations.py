@@ -6,10 +6,10 @@ import pytest
 
 from harness.worlds.world import ALICE, BOB, CAROL
 from harness.worlds.world_server import serving
-from polyshare.catalogue.tables import assets, files
 from polyshare.errors import Invalid, NotFound
-from polyshare.operations.jobs.requests import begin
-from polyshare.operations.reading.status import status
+from polyshare.registry.catalogue.tables import assets, files
+from polyshare.registry.operations.jobs.requests import begin
+from polyshare.registry.operations.reading.status import status
 
 TORCH = {"framework": "pytorch", "model": "model.bin", "source": "train.py", "class": "Net"}
 CODE = {"train.py": b"class Net: pass"}

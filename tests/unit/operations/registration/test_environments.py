@@ -11,15 +11,15 @@ import sqlalchemy as sa
 from harness.paths import ROOT
 from harness.servers.http_server import listening
 from harness.worlds.world import ALICE, CAROL, World
-from polyshare.catalogue.tables import assets, stages
-from polyshare.domain.assets import Kind
+from polyshare.core.domain.assets import Kind
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound
-from polyshare.operations.registration import definitions
-from polyshare.operations.registration.environments import pin
-from polyshare.operations.registration.reserve import reserve
-from polyshare.sandbox import sources
-from polyshare.sandbox.definitions import files_digest
-from polyshare.sandbox.environment import resolve
+from polyshare.registry.catalogue.tables import assets, stages
+from polyshare.registry.operations.registration import definitions
+from polyshare.registry.operations.registration.environments import pin
+from polyshare.registry.operations.registration.reserve import reserve
+from polyshare.runner.sandbox import sources
+from polyshare.runner.sandbox.definitions import files_digest
+from polyshare.runner.sandbox.environment import resolve
 
 EARLIER = "uv:sklearn@sha256:" + "0" * 64
 
@@ -100,7 +100,7 @@ def test_environment_of_a_release_is_accepted_but_no_other_digest():
     """`like` names it, also if the earlier training is another organisation's."""
     world = World()
     dataset = world.dataset().id
-    released = json.loads((ROOT / "shared/polyshare/sandbox/released.json").read_bytes())["0.3.0"]
+    released = json.loads((ROOT / "shared/polyshare/runner/sandbox/released.json").read_bytes())["0.3.0"]
     sklearn = next(one for one in released if one.startswith("uv:sklearn@"))
     model = world.model(dataset, image=sklearn)
     assert world.get("fetch_asset", f"/{model.id}").request.request["environment"] == sklearn

@@ -10,9 +10,9 @@ from typing import Any
 import pytest
 
 from harness.worlds.world import CAROL, World
-from polyshare.catalogue.tables import assets
 from polyshare.errors import Invalid, NotFound
-from polyshare.translation import excerpts, model_search
+from polyshare.registry.catalogue.tables import assets
+from polyshare.runner.translation import excerpts, model_search
 
 ONNX, LIGHTGBM = b"\x08\x08\x3a\x00", b"tree\nversion=v4"
 LATE_BOOSTER = pickle.dumps(["sklearn.pipeline", "word " * 100_000, "xgboost.sklearn"])

@@ -10,16 +10,16 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import IMAGE, Files, World, file_json, unavailable
-from polyshare.api import Uploading
-from polyshare.catalogue.tables import assets
-from polyshare.catalogue.tables import files as files_table
+from polyshare.core.api import Uploading
 from polyshare.errors import (
     Mismatch,
     PolyshareError,
     TooLarge,
     Unavailable,
 )
-from polyshare.ports import Bucket
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.catalogue.tables import files as files_table
+from polyshare.registry.ports import Bucket
 
 
 def test_inline_files_need_no_upload(world: World) -> None:

@@ -14,11 +14,11 @@ from harness.worlds.http_world import HttpWorld
 from harness.worlds.manual_job import ManualJob
 from harness.worlds.world import ALICE, IMAGE, World, rebuilt
 from harness.worlds.world_server import serving
-from polyshare.api import RegisterModel
-from polyshare.catalogue.tables import assets
-from polyshare.domain.values import write_parameter
-from polyshare.operations.registration.like import find_readable, with_defaults
-from polyshare.operations.registration.models import register_model
+from polyshare.core.api import RegisterModel
+from polyshare.core.domain.values import write_parameter
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.operations.registration.like import find_readable, with_defaults
+from polyshare.registry.operations.registration.models import register_model
 
 CLASSIFIER = {"target": "late", "classes": [0, 1]}
 KEPT = {"target": "late", "task": "classification"}

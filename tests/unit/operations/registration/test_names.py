@@ -6,9 +6,9 @@ import pytest
 
 from harness.worlds.world import ADMIN, ALICE, World
 from polyshare.errors import Conflict, Erased, Invalid, NotFound
-from polyshare.operations.reading.status import status
-from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.ports import Bucket
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.operations.recovery.rebuild import rebuild
+from polyshare.registry.ports import Bucket
 
 
 def version(world: World, reference: str) -> int | None:

@@ -7,7 +7,7 @@ import uuid
 import sqlalchemy as sa
 
 from harness.worlds.world import World
-from polyshare.catalogue.tables import assets, writes
+from polyshare.registry.catalogue.tables import assets, writes
 
 
 def test_training_on_a_rejected_dataset_fails(database: str) -> None:

@@ -6,13 +6,13 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, World
-from polyshare.catalogue import search
-from polyshare.catalogue.tables import assets, audit, jobs, parents
-from polyshare.domain.channels import PACKAGES
-from polyshare.domain.job import RunState
+from polyshare.core.domain.channels import PACKAGES
+from polyshare.core.domain.job import RunState
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound
-from polyshare.operations.jobs.requests import channels_of
-from polyshare.operations.reading.status import status
+from polyshare.registry.catalogue import search
+from polyshare.registry.catalogue.tables import assets, audit, jobs, parents
+from polyshare.registry.operations.jobs.requests import channels_of
+from polyshare.registry.operations.reading.status import status
 
 
 def files_in(world: World, model: str) -> dict[str, int]:

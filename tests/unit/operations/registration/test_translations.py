@@ -6,13 +6,13 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import ALICE, BOB, CAROL, World
-from polyshare.catalogue.tables import assets, parents
 from polyshare.errors import (
     Forbidden,
     Invalid,
 )
-from polyshare.operations.jobs.cancel import cancel
-from polyshare.operations.reading.status import status
+from polyshare.registry.catalogue.tables import assets, parents
+from polyshare.registry.operations.jobs.cancel import cancel
+from polyshare.registry.operations.reading.status import status
 
 
 def test_translation_is_listed_with_its_model(world: World) -> None:

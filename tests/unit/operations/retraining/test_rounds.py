@@ -30,15 +30,15 @@ from harness.worlds.retrained import (
 )
 from harness.worlds.scored_models import add_model, add_rows
 from harness.worlds.world import ADMIN, ALICE, CAROL, READER, World, rebuilt, take_event
-from polyshare.catalogue import outbox
-from polyshare.catalogue.retraining import RULES, read_rule
-from polyshare.catalogue.tables import assets
-from polyshare.domain.assets import Caller, Kind, Role
+from polyshare.core.domain.assets import Caller, Kind, Role
+from polyshare.core.events import RESULT_ANCHORED, Event
 from polyshare.errors import Conflict, Forbidden, Invalid, Unavailable
-from polyshare.events import RESULT_ANCHORED, Event
-from polyshare.operations.governance import people, tokens
-from polyshare.operations.recovery import withdrawals
-from polyshare.operations.retraining.rounds import advance
+from polyshare.registry.catalogue import outbox
+from polyshare.registry.catalogue.retraining import RULES, read_rule
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.operations.governance import people, tokens
+from polyshare.registry.operations.recovery import withdrawals
+from polyshare.registry.operations.retraining.rounds import advance
 
 DAY = 86_400
 OTHER_ADMIN = Caller("otto", {"acme": Role.ADMIN})
@@ -224,7 +224,7 @@ def test_a_publisher_chooses_neither_the_code_nor_the_rule(world):
 
 def test_a_training_of_an_earlier_release_is_repeated_in_todays_environment(world):
     prepare(world)
-    released = json.loads((ROOT / "shared/polyshare/sandbox/released.json").read_bytes())["0.3.0"]
+    released = json.loads((ROOT / "shared/polyshare/runner/sandbox/released.json").read_bytes())["0.3.0"]
     old = next(name for name in released if name.startswith("uv:sklearn@"))
     like = world.model("acme/parcels", name="template", image=old, parameters=PARAMETERS)
     today = world.model("acme/parcels", image="uv:sklearn")

@@ -27,11 +27,11 @@ from harness.worlds.retrained import (
 )
 from harness.worlds.scored_models import translation
 from harness.worlds.world import ADMIN, ALICE, BOB, READER, World, rebuilt
-from polyshare.catalogue.tables import assets
-from polyshare.domain.assets import Caller, Role
-from polyshare.domain.log_tail import SEE_LOG
+from polyshare.core.domain.assets import Caller, Role
+from polyshare.core.domain.log_tail import SEE_LOG
 from polyshare.errors import Conflict
-from polyshare.operations.governance import people, tokens
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.operations.governance import people, tokens
 
 DAY = 86_400
 ACCURACY = {"no_worse": ["accuracy"]}

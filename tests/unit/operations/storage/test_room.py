@@ -10,10 +10,10 @@ import pytest
 
 from harness.worlds.http_world import HttpWorld
 from harness.worlds.world import ALICE, BOB, CAROL, IMAGE, Files, World
-from polyshare.domain.hashing import SMALLEST_PART
+from polyshare.core.domain.hashing import SMALLEST_PART
 from polyshare.errors import Misconfigured, TooLarge
-from polyshare.operations.reading.status import status
-from polyshare.ports import Bucket, Signed
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.ports import Bucket, Signed
 
 MIB = 2**20
 DATA = bytes(2000)

@@ -3,10 +3,10 @@
 import pytest
 
 from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, READER, Files, World
-from polyshare.api import NameUsage
+from polyshare.core.api import NameUsage
 from polyshare.errors import Forbidden
-from polyshare.operations.storage.usage import operator_usage
-from polyshare.ports import Bucket
+from polyshare.registry.operations.storage.usage import operator_usage
+from polyshare.registry.ports import Bucket
 
 
 @pytest.fixture

@@ -8,19 +8,19 @@ import pytest
 import sqlalchemy as sa
 
 from harness.worlds.world import ALICE, BOB, CAROL, IMAGE, Files, World, file_json, unavailable
-from polyshare.api import Registered
-from polyshare.catalogue.tables import assets, jobs, multiparts, uploads
+from polyshare.core.api import Registered
 from polyshare.errors import (
     Conflict,
     Invalid,
     NotFound,
     Unavailable,
 )
-from polyshare.operations.jobs.cancel import cancel
-from polyshare.operations.reading.listing import listing
-from polyshare.operations.reading.status import status
-from polyshare.operations.uploads.parts import Wanted, sign_parts
-from polyshare.ports import Bucket, Signed
+from polyshare.registry.catalogue.tables import assets, jobs, multiparts, uploads
+from polyshare.registry.operations.jobs.cancel import cancel
+from polyshare.registry.operations.reading.listing import listing
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.operations.uploads.parts import Wanted, sign_parts
+from polyshare.registry.ports import Bucket, Signed
 
 
 def test_knowing_a_hash_gives_no_access_to_the_data(world: World) -> None:

@@ -20,20 +20,20 @@ import sqlalchemy as sa
 
 from harness.worlds.packed import SMALL, Packed
 from harness.worlds.world import ALICE, Files, World
-from polyshare.api import Registered, Uploading
-from polyshare.catalogue.tables import files
 from polyshare.client.files.patches import Patcher
-from polyshare.disk import packs, tar
-from polyshare.disk.packs import runs
-from polyshare.domain.hashing import Digest, digest_bytes, hash_bytes
-from polyshare.domain.listing import Contents, FileList, ListedFile, member, write
-from polyshare.domain.manifest import LIST, Entry, Manifest, check_path, is_pack, pack_path
+from polyshare.core.api import Registered, Uploading
+from polyshare.core.disk import packs, tar
+from polyshare.core.disk.packs import runs
+from polyshare.core.domain.hashing import Digest, digest_bytes, hash_bytes
+from polyshare.core.domain.listing import Contents, FileList, ListedFile, member, write
+from polyshare.core.domain.manifest import LIST, Entry, Manifest, check_path, is_pack, pack_path
 from polyshare.errors import Conflict, Invalid, Mismatch, TooLarge
-from polyshare.operations.reading.status import status
-from polyshare.operations.recovery.rebuild import rebuild
-from polyshare.operations.registration import register
-from polyshare.operations.uploads import checks
-from polyshare.ports import Bucket, Signed
+from polyshare.registry.catalogue.tables import files
+from polyshare.registry.operations.reading.status import status
+from polyshare.registry.operations.recovery.rebuild import rebuild
+from polyshare.registry.operations.registration import register
+from polyshare.registry.operations.uploads import checks
+from polyshare.registry.ports import Bucket, Signed
 
 
 def read(world: World, asset: str, *paths: str) -> list[bytes]:
@@ -322,7 +322,7 @@ def test_lists_are_bounded_and_complete(monkeypatch: pytest.MonkeyPatch) -> None
             list(FileList.read(io.BytesIO(gzip.compress(line + b"\n") + more)))
     with pytest.raises(TooLarge, match="over the limit"):
         Entry(LIST, Digest(2**31 + 1, bytes(32), bytes(32)))
-    monkeypatch.setattr("polyshare.domain.listing.LARGEST_LIST", 1000)
+    monkeypatch.setattr("polyshare.core.domain.listing.LARGEST_LIST", 1000)
     with pytest.raises(TooLarge, match="over 1000"):
         list(FileList.read(io.BytesIO(gzip.compress((line + b"\n") * 11))))
 

@@ -11,11 +11,11 @@ from harness.servers.receiver import receiving
 from harness.worlds.catalogue_copies import note_as_compared
 from harness.worlds.http_world import ISSUER, HttpWorld
 from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, READER
-from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.tables import audit, deliveries, webhooks
-from polyshare.domain.assets import Caller, Role
-from polyshare.operations.webhooks.delivery import RETRY_SECONDS
+from polyshare.core.domain.assets import Caller, Role
+from polyshare.registry.auth.tokens import AcceptedIssuer, TokenAuthenticator
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.tables import audit, deliveries, webhooks
+from polyshare.registry.operations.webhooks.delivery import RETRY_SECONDS
 
 DAY = 86_400
 

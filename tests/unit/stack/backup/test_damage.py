@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from polyshare.errors import Invalid
-from polyshare.ports import Bucket
+from polyshare.registry.ports import Bucket
 from polyshare.stack.backup.folder import INDEX, INDEX_COPY, Backup, BackupFile, Index, copy_damage
 from polyshare.stack.backup.journal import AssetJournal, gaps, read_document
 

@@ -9,9 +9,9 @@ import pytest
 
 from polyshare.cli import main
 from polyshare.errors import Conflict, Mismatch
-from polyshare.stack.formats import check_format
-from polyshare.stack.layout import Layout
-from polyshare.stack.restore_draft import drafting, restore_command
+from polyshare.stack.folder.formats import check_format
+from polyshare.stack.folder.layout import Layout
+from polyshare.stack.folder.restore_draft import drafting, restore_command
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
 

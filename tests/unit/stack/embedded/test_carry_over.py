@@ -3,8 +3,8 @@
 import sqlite3
 from contextlib import closing
 
-from polyshare.catalogue.database import Catalogue
-from polyshare.catalogue.tables import audit, sign_ins
+from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.tables import audit, sign_ins
 from polyshare.stack.embedded.carry_over import carry_over
 
 

@@ -10,16 +10,16 @@ import pytest
 from click.testing import CliRunner
 
 from harness.servers.http_server import QuietHandler, listening
-from polyshare.auth.tokens import AcceptedIssuer, TokenAuthenticator
 from polyshare.cli.start.login import login
 from polyshare.client import Client
 from polyshare.client.profile import save_profile
-from polyshare.domain.assets import Role
+from polyshare.core.domain.assets import Role
 from polyshare.errors import Invalid, Misconfigured, Unauthenticated, Unavailable
+from polyshare.registry.auth.tokens import AcceptedIssuer, TokenAuthenticator
 from polyshare.stack.embedded.issuer import issue
 from polyshare.stack.embedded.profile import make_profile, save_as_current
-from polyshare.stack.keyring import Keyring
-from polyshare.stack.layout import Layout, read_json, write_json
+from polyshare.stack.folder.keyring import Keyring
+from polyshare.stack.folder.layout import Layout, read_json, write_json
 
 ISSUER = "http://127.0.0.1:8080/issuer"
 

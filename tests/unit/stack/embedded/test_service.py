@@ -11,7 +11,7 @@ import pytest
 from polyshare.errors import Misconfigured
 from polyshare.stack.embedded.caddy import SiteAddress
 from polyshare.stack.embedded.service import SystemdService
-from polyshare.stack.layout import Layout
+from polyshare.stack.folder.layout import Layout
 
 
 @pytest.mark.skipif(shutil.which("systemd-analyze") is None, reason="this machine has no systemd")

@@ -9,9 +9,9 @@ import pytest
 
 from harness.samples.measurements import csv
 from harness.samples.parcels import read
+from polyshare.runner.translation.certificate import Feature
 from polyshare.toolkit.data import bounds
 from polyshare.toolkit.data.training import ranges
-from polyshare.translation.certificate import Feature
 
 DRAWS = {
     "normal": lambda chance, count: chance.normal(25, 5, count),

@@ -17,7 +17,10 @@ READERS = {
     "zip": (SOURCES, "sources.find(path)[0].read()"),
     "npz": (f"{SOURCES}, formats", "formats.arrays(sources.find(path)[0])"),
     "xlsx": (f"{SOURCES}, sheets", "sheets.read('a', path.read_bytes(), None, None, None, None)"),
-    "pt": ("from polyshare.client.repetition.stamps import Stamps", "Stamps(0, 0).are_only_difference(path, path)"),
+    "pt": (
+        "from polyshare.runner.local.repetition.stamps import Stamps",
+        "Stamps(0, 0).are_only_difference(path, path)",
+    ),
 }
 
 

@@ -13,7 +13,7 @@ from PIL import Image
 from harness.paths import CACHE, ROOT
 from harness.samples.echo_model import naming_model, weighted_model
 from harness.samples.parcels import write
-from polyshare.sandbox import environment
+from polyshare.runner.sandbox import environment
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.inference.answers import Batch
 from polyshare.toolkit.inference.evaluation.answering import answer, save_answers

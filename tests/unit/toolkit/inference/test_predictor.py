@@ -21,7 +21,7 @@ from harness.samples.echo_model import echo_model
 from harness.samples.parcels import HEADER, from_german_excel, parcels, parquet, saved, text, xlsx, zipped
 from polyshare.client.mlflow_model import OnnxModel
 from polyshare.errors import Invalid
-from polyshare.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.model_folder import read_certificate
 from polyshare.toolkit.inference import Predictor, Refused, Tensor
 
 STORED = VECTORS / "translation-format-2"  # by 2ee372d, with that release's answers to ROWS

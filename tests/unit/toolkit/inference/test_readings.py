@@ -10,7 +10,7 @@ from harness.predictions.models import Readings
 from harness.samples.echo_model import echo_model
 from harness.samples.parcels import write
 from harness.seed import SEED
-from polyshare.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.model_folder import read_certificate
 from polyshare.toolkit.data.files import formats
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.options import Options

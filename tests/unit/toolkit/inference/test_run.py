@@ -15,10 +15,10 @@ from harness.samples.echo_model import echo_model
 from harness.samples.parcels import HEADER, changed, parcels, text, write
 from polyshare.cli import main
 from polyshare.errors import Invalid
-from polyshare.hardware import unsandboxed
-from polyshare.hardware.providers import PROVIDERS, Target
-from polyshare.hardware.run import InputPath
-from polyshare.hardware.workbench import NotRun
+from polyshare.runner.hardware import unsandboxed
+from polyshare.runner.hardware.providers import PROVIDERS, Target
+from polyshare.runner.hardware.run import InputPath
+from polyshare.runner.hardware.workbench import NotRun
 
 LATE = VECTORS / "translation-format-2" / "model.onnx"
 IDS = ["007", "=1+1", "-1e5", "", "1.50"]

@@ -3,7 +3,7 @@
 import pytest
 
 from harness.worlds.scored_models import STORED
-from polyshare.hardware.model_folder import read_certificate
+from polyshare.runner.hardware.model_folder import read_certificate
 from polyshare.toolkit.inference import Predictor, Refused
 
 _ITEMS = "the translation leaves out {}. If the answers depend on that, make it a part of the model"

@@ -36,7 +36,7 @@ run "a_store_is_run_where_none_is_named" {
   assert {
     condition = (
       output.settings.s3_sync_url == "http://store.polyshare.svc:8334" && contains(output.destination.ports, 8334) &&
-      output.manifests["server"].spec.template.spec.containers[1].args == ["polyshare.store.sync", "/data", "8334", "polyshare-inbox", "/secrets"]
+      output.manifests["server"].spec.template.spec.containers[1].args == ["polyshare.registry.store.sync", "/data", "8334", "polyshare-inbox", "/secrets"]
     )
     error_message = "Functions can't sync the store's files."
   }

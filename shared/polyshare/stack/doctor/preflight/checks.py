@@ -7,8 +7,8 @@ import os
 import platform
 from collections.abc import Callable, Iterator
 
-from polyshare.advice.finding import Finding
-from polyshare.jobs.argo.kubernetes import KubernetesApi, Object, kind
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import KubernetesApi, Object, kind
 from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.cluster_gpus import NODES, GpuType, describe_gpus, gpu_types
 from polyshare.stack.doctor.cluster_processors import compare_with_this_machine

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from polyshare.advice.finding import Finding
-from polyshare.jobs.argo.kubernetes import KubernetesApi, kind
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import KubernetesApi, kind
 from polyshare.stack.doctor.cluster_access import EarlierResults
 from polyshare.stack.doctor.cluster_controllers import DEPLOYMENTS, PRODUCTS, controllers, installed_products, kinds
 from polyshare.stack.doctor.preflight.cores import usable_cores

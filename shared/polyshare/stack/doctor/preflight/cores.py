@@ -7,8 +7,8 @@ from decimal import Decimal
 
 from kubernetes.utils import parse_quantity
 
-from polyshare.advice.finding import Finding
-from polyshare.jobs.argo.kubernetes import PODS, AccountRefused, KubernetesApi, Object
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import PODS, AccountRefused, KubernetesApi, Object
 from polyshare.stack.doctor.cluster_gpus import NODES
 from polyshare.stack.doctor.cluster_processors import is_reserved
 

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from polyshare.advice.finding import Finding
-from polyshare.jobs.argo.kubernetes import KubernetesApi, Object
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import KubernetesApi, Object
+from polyshare.core.waiting import polls
 from polyshare.stack.doctor.api_server import SERVICES
 from polyshare.stack.doctor.cluster_gpus import NODES
 from polyshare.stack.doctor.preflight.probes import Probes
 from polyshare.stack.doctor.preflight.variables import Variables, assign
-from polyshare.waiting import polls
 
 _WHAT = "load balancer"
 _NO_CLOUDS = {"", "k3s", "rke2", "kind"}  # schemes of a node's providerID

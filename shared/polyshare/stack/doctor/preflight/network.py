@@ -14,8 +14,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from ipaddress import ip_network
 
-from polyshare.advice.finding import Finding
-from polyshare.jobs.argo.kubernetes import KubernetesApi, Object, kind
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import KubernetesApi, Object, kind
 from polyshare.stack.doctor import api_server
 from polyshare.stack.doctor.api_server import CILIUM_POLICIES, POLICIES, SERVICES, SocketAddress, listed
 from polyshare.stack.doctor.preflight.probes import Probes

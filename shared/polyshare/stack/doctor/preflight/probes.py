@@ -6,11 +6,11 @@ import secrets
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
-from polyshare.advice.finding import Finding
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import EVENTS, PODS, KubernetesApi, Object, kind
+from polyshare.core.waiting import polls
 from polyshare.errors import PolyshareError
-from polyshare.jobs.argo.kubernetes import EVENTS, PODS, KubernetesApi, Object, kind
 from polyshare.stack.doctor.attempt import ProbeFailed
-from polyshare.waiting import polls
 
 if TYPE_CHECKING:
     from kubernetes.dynamic import Resource

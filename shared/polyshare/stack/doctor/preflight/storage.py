@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from polyshare.advice.finding import Finding
-from polyshare.jobs.argo.kubernetes import CLAIMS, KubernetesApi, Object, kind
+from polyshare.core.advice.finding import Finding
+from polyshare.core.transport.kubernetes import CLAIMS, KubernetesApi, Object, kind
 from polyshare.stack.doctor.attempt import ProbeFailed
 from polyshare.stack.doctor.cluster_gpus import NODES
 from polyshare.stack.doctor.preflight.probes import USER, Probes

@@ -37,7 +37,7 @@ class Describer:
         live.clear()
 
     def describe(self, model: Model) -> dict[str, Any]:
-        """The fields of polyshare.translation.observed.ObservedModel that the check decides."""
+        """The fields of polyshare.runner.translation.observed.ObservedModel that the check decides."""
         samples = model.received.training or model.received.evaluation
         if id(model.received) not in self._outcomes:
             self._outcomes[id(model.received)] = self._outcome(model, samples)

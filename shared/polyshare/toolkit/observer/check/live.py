@@ -20,7 +20,7 @@ from polyshare.toolkit.observer.check.outcome import Outcome
 from polyshare.toolkit.observer.notes import Answered, Model
 from polyshare.toolkit.observer.sample import Sample
 
-FOLDER = "polyshare-examples-live"  # as polyshare.translation.answers.LIVE
+FOLDER = "polyshare-examples-live"  # as polyshare.runner.translation.answers.LIVE
 _MOST_DEVIATIONS = 0.5  # of the targets, between their mean and that of the answers
 
 

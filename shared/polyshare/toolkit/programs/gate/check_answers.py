@@ -2,7 +2,7 @@
 
 `check_answers.py --model FOLDER --rules FILE [--examples FOLDER] [--live FILE --steps JSON] --out FOLDER`
 
-Writes checked.json, with the fields of polyshare.translation.answers.Results. Nothing is printed: a log has more
+Writes checked.json, with the fields of polyshare.runner.translation.answers.Results. Nothing is printed: a log has more
 readers than the examples.
 """
 

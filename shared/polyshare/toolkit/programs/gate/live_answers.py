@@ -23,7 +23,7 @@ Arrays = dict[str, np.ndarray]
 
 
 def compare(predictor: Predictor, file: Path, steps: Mapping[str, Any]) -> dict[str, Any]:
-    """The fields of polyshare.translation.answers.Live, for the call that fits best. `steps` follow the model.
+    """The fields of polyshare.runner.translation.answers.Live, for the call that fits best. `steps` follow the model.
 
     A program can call its model in several ways, for example to explain it, so one agreeing call suffices.
     """

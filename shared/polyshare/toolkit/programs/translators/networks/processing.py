@@ -1,6 +1,6 @@
 """Describes a model that follows the conventions of transformers: its task, its labels and its lengths.
 
-The result is `Processing` of shared/polyshare/translation/certificate.py.
+The result is `Processing` of shared/polyshare/runner/translation/certificate.py.
 """
 
 from __future__ import annotations

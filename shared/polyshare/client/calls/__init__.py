@@ -1,0 +1,1 @@
+"""A client's connection to the registry, and its requests to the functions."""

@@ -1,0 +1,1 @@
+"""Gets an asset's files after checking its document against the ledger."""

@@ -1,0 +1,1 @@
+"""The parts of an HTTP server that the functions and `polyshare serve` share."""

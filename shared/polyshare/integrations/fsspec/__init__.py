@@ -1,1 +1,0 @@
-"""The file system polyshare://, which fsspec loads by an entry point."""

@@ -1,6 +1,0 @@
-"""Starts the daemon of the local runner."""
-
-from polyshare.jobs.local.daemon import main
-
-if __name__ == "__main__":
-    main()

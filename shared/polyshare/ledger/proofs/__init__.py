@@ -1,1 +1,0 @@
-"""The parts of a proof: block headers, tries and signed checkpoints."""

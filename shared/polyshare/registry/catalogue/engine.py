@@ -1,0 +1,191 @@
+"""Database engines with their pools and timeouts."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from functools import partial
+from typing import Any
+
+import msgspec
+import sqlalchemy as sa
+from sqlalchemy.pool import ConnectionPoolEntry, PoolProxiedConnection
+
+from polyshare.core.disk.private_files import read_secret
+from polyshare.core.domain import decoding
+from polyshare.registry.catalogue import sqlalchemy_internals
+from polyshare.registry.catalogue.urls import parse_url, servers_of
+
+READ_ONLY = "25006"  # the SQLSTATE of a write in a read-only transaction
+_PURPOSE = "polyshare_purpose"  # key in Connection.info
+_LOCAL_LIMITS = "polyshare_limits"  # likewise: the statements that begin a transaction behind a pooler
+_STATEMENT_SECONDS = 30
+_LOCK_SECONDS = 10
+_IDLE_SECONDS = 60  # for idle transactions, which block others with their locks
+
+
+def make_engine(url: str, *, pool: int, statement_seconds: int = _STATEMENT_SECONDS) -> sa.Engine:
+    """An engine for SQLite, or for PostgreSQL with psycopg and at most `pool` connections. Raises Misconfigured."""
+    parsed = parse_url(url)
+    if parsed.get_backend_name() == "sqlite":
+        return _sqlite(parsed)
+    return _postgresql(parsed, pool, statement_seconds)
+
+
+def _sqlite(url: sa.URL) -> sa.Engine:
+    memory = url.database in (None, "", ":memory:")
+    sizes: dict[str, Any] = {} if memory else {"pool_size": 16, "max_overflow": 32}
+    engine = sa.create_engine(
+        url,
+        connect_args={"check_same_thread": False, "timeout": 30},
+        hide_parameters=True,  # they contain salts and metadata, and errors are logged
+        json_serializer=_json,
+        json_deserializer=decoding.decoder(Any).decode,
+        paramstyle="named",  # so that a parameter is converted once, however often a statement uses it
+        poolclass=sa.pool.StaticPool if memory else sa.pool.QueuePool,
+        **sizes,
+    )
+    sa.event.listen(engine, "connect", _tune_sqlite)
+    _begin_by(engine, _begin_sqlite)
+    sqlalchemy_internals.reuse_sqlite_plans(engine)
+    return engine
+
+
+def purpose(connection: sa.Connection, *, writes: bool, flushed: bool = True) -> None:
+    """Set the kind of a connection's transactions, before the first one begins."""
+    connection.info[_PURPOSE] = writes, flushed
+    if connection.dialect.name == "postgresql" and not writes:
+        connection.execution_options(isolation_level="REPEATABLE READ", postgresql_readonly=True)
+
+
+def _begin_by(engine: sa.Engine, begin: Callable[[PoolProxiedConnection, bool, bool], None]) -> None:
+    """Begin transactions with `begin(connection, writes, flushed)`."""
+
+    def begin_for_purpose(connection: PoolProxiedConnection) -> None:
+        writes, flushed = connection.info.get(_PURPOSE, (False, True))
+        begin(connection, writes, flushed)
+
+    sqlalchemy_internals.begin_with(engine, begin_for_purpose)
+
+
+def _postgresql(url: sa.URL, pool: int, statement_seconds: int) -> sa.Engine:
+    """Each function has few connections, since functions scale out. `pool_pre_ping` and the timeouts handle failovers.
+
+    `?password_file=` is our own option, because libpq ignores a passfile that is readable by others, such as a secret
+    mounted for a non-root user. The file is read for each connection, so the password can change at run time.
+    """
+    password_file = url.query.get("password_file")
+    url = url.difference_update_query(["password_file"])
+    connect = {
+        "connect_timeout": 10,
+        "target_session_attrs": "primary",  # even a read-only one; a standby may not know a recall yet
+        "tcp_user_timeout": 20_000,
+        "keepalives_idle": 30,
+        "application_name": "polyshare",
+    }
+    engine = sa.create_engine(
+        url.set(drivername="postgresql+psycopg"),
+        connect_args={name: value for name, value in connect.items() if name not in url.query},
+        pool_size=pool,
+        max_overflow=0,
+        pool_timeout=_LOCK_SECONDS,
+        pool_recycle=1800,
+        pool_pre_ping=True,
+        hide_parameters=True,
+        json_serializer=_json,
+        json_deserializer=decoding.decoder(Any).decode,
+    )
+    milliseconds = {
+        "statement_timeout": statement_seconds * 1000,
+        "lock_timeout": _LOCK_SECONDS * 1000,
+        "idle_in_transaction_session_timeout": _IDLE_SECONDS * 1000,
+    }
+    _begin_by(engine, _begin_postgresql)
+    sa.event.listen(engine, "connect", partial(_tune_postgresql, milliseconds), insert=True)
+    sa.event.listen(engine, "handle_error", _reconnect_if_read_only)
+    if password_file:
+        sa.event.listen(engine, "do_connect", partial(_give_password, str(password_file)))
+    if len(servers_of(url)) > 1 and "target_session_attrs" not in url.query:
+        sa.event.listen(engine, "do_connect", _connect_to_writable)
+    return engine
+
+
+def _json(value: object) -> str:
+    return msgspec.json.encode(value).decode()
+
+
+def _give_password(path: str, _dialect: object, _record: object, _args: object, parameters: dict[str, Any]) -> None:
+    parameters["password"] = read_secret(path, "database")
+
+
+def _connect_to_writable(_dialect: object, _record: object, _args: object, parameters: dict[str, Any]) -> object:
+    """A connection to the first server that accepts writes. With None, SQLAlchemy connects to the first primary."""
+    import psycopg  # late: SQLite doesn't need it
+
+    writable: dict[str, Any] = {**parameters, "target_session_attrs": "read-write"}
+    try:
+        return psycopg.connect(**writable)
+    except psycopg.OperationalError:
+        return None
+
+
+def _reconnect_if_read_only(context: sa.engine.ExceptionContext) -> None:
+    """A session can stay read-only after its server has recovered, or after another server has taken over."""
+    if getattr(context.original_exception, "sqlstate", None) == READ_ONLY:
+        context.is_disconnect = True
+
+
+def _tune_postgresql(milliseconds: Mapping[str, int], connection: Any, record: ConnectionPoolEntry) -> None:
+    """Set the time limits with statements, because poolers refuse or ignore libpq's parameter `options`.
+
+    A pooler may give each transaction another session, and announces a process id of its own. Each transaction then
+    sets the limits, and psycopg must not prepare statements. Otherwise it prepares those that are repeated, because
+    PostgreSQL plans our statements for longer than it runs them.
+    """
+    (process,) = connection.execute("SELECT pg_backend_pid()").fetchone()
+    limits = _missing_limits(connection, milliseconds)
+    if process == connection.info.backend_pid:
+        for limit in limits:
+            connection.execute(f"SET {limit}")
+    else:
+        connection.prepare_threshold = None
+        record.info[_LOCAL_LIMITS] = "; ".join(f"SET LOCAL {limit}" for limit in limits)
+    connection.commit()
+
+
+def _missing_limits(connection: Any, milliseconds: Mapping[str, int]) -> list[str]:
+    """Assignments of the limits that a session lacks. Those of the URL's own `options` stay."""
+    query = "SELECT name, setting FROM pg_settings WHERE name = ANY(%s) AND source <> 'client'"
+    current = connection.execute(query, [list(milliseconds)]).fetchall()
+    return [f"{name} = {milliseconds[name]}" for name, value in current if int(value) != milliseconds[name]]
+
+
+def _tune_sqlite(connection: object, _record: object) -> None:
+    connection.isolation_level = None  # type: ignore[attr-defined]  # we send BEGIN ourselves
+    cursor = connection.cursor()  # type: ignore[attr-defined]
+    for pragma in ("journal_mode=WAL", "synchronous=FULL", "foreign_keys=ON", "busy_timeout=30000"):
+        cursor.execute(f"PRAGMA {pragma}")
+    # Checkpoint every 4000 pages (16 MB): a registration writes 40 pages, mostly the same ones each time.
+    cursor.execute("PRAGMA wal_autocheckpoint=4000")
+    cursor.close()
+
+
+def _begin_sqlite(connection: PoolProxiedConnection, writes: bool, flushed: bool) -> None:
+    driver, info = connection.driver_connection, connection.info
+    assert driver is not None
+    level = "FULL" if flushed else "NORMAL"
+    if writes and info.get("synchronous", "FULL") != level:
+        driver.execute(f"PRAGMA synchronous={level}")
+        info["synchronous"] = level
+    driver.execute("BEGIN IMMEDIATE" if writes else "BEGIN")
+
+
+def _begin_postgresql(connection: PoolProxiedConnection, writes: bool, flushed: bool) -> None:
+    """The driver sends BEGIN itself, before the first statement."""
+    driver = connection.driver_connection
+    assert driver is not None
+    if writes and driver.read_only is False:  # as after a read; BEGIN READ WRITE would override a read-only server
+        driver.read_only = None
+    if connection.info.get(_LOCAL_LIMITS) and not driver.autocommit:
+        driver.execute(connection.info[_LOCAL_LIMITS])
+    if writes and not flushed:
+        driver.execute("SET LOCAL synchronous_commit = off")

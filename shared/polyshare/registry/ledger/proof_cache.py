@@ -1,0 +1,52 @@
+"""Keeps what a fleet asks the ledger for again and again. Nothing in it can become outdated."""
+
+from __future__ import annotations
+
+import copy
+import threading
+from dataclasses import dataclass, field
+from functools import lru_cache
+
+from polyshare.core.api import LedgerProof
+from polyshare.core.domain.trust_root import TrustRoot
+from polyshare.errors import NotFound
+from polyshare.verify.ledger import prover
+from polyshare.verify.ledger.record import REVOCATION
+from polyshare.verify.ledger.rpc import Rpc, hexadecimal
+
+_PROOFS, _LINEAGES, _BATCH = 32, 4096, 100
+
+
+@dataclass(slots=True)
+class _Slot:
+    lock: threading.Lock = field(default_factory=threading.Lock)
+    proof: LedgerProof | None = None
+
+
+class CachingProver:
+    """A proof is made once for each block, and a contract's ancestors are read once."""
+
+    def __init__(self, rpc: Rpc, trust_root: TrustRoot) -> None:
+        self._rpc, self._trust_root = rpc, trust_root
+        self._slot_of = lru_cache(_PROOFS)(lambda *request: _Slot())
+        self._lineage_of = lru_cache(_LINEAGES)(lambda address: list(prover.lineage_codes(rpc, trust_root, address)))
+
+    def prove(self, address: bytes, since: int, move: bytes | None) -> LedgerProof:
+        """As `prover.prove`. The caller may change the result."""
+        block = self._rpc.call("eth_getBlockByNumber", "latest", False)
+        slot = self._slot_of(block["hash"], address, since, move)
+        with slot.lock:
+            if slot.proof is None:
+                slot.proof = prover.prove(self._rpc, self._trust_root, address, since=since, move=move)
+            return copy.deepcopy(slot.proof)
+
+    def revoked_in_lineage(self, address: bytes) -> list[bytes]:
+        try:
+            lineage = self._lineage_of(address)
+        except NotFound:
+            return []
+        calls = [("eth_getStorageAt", (hexadecimal(one), hexadecimal(REVOCATION), "latest")) for one in lineage]
+        words = []
+        for start in range(0, len(calls), _BATCH):
+            words += self._rpc.batch(calls[start : start + _BATCH])
+        return [one for one, word in zip(lineage, words, strict=True) if int(word, 16)]

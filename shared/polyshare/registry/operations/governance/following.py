@@ -1,0 +1,117 @@
+"""The translations that follow a model, and those that have other readers."""
+
+from __future__ import annotations
+
+import sqlalchemy as sa
+from msgspec.structs import replace
+
+from polyshare.core.domain.assets import UNACKNOWLEDGED, Access, Kind, State, Visibility
+from polyshare.registry.catalogue.asset_transitions import inherit_visibility
+from polyshare.registry.catalogue.assets import Asset, find_assets, get_asset
+from polyshare.registry.catalogue.locks import lock_asset
+from polyshare.registry.catalogue.tables import assets, grants
+from polyshare.registry.context import Ports
+from polyshare.registry.operations import journal
+from polyshare.registry.operations.audit import REGISTRY
+from polyshare.registry.operations.journal.changes import Unshared, VisibilitySet
+from polyshare.registry.operations.readers import partners_of, read_grants
+from polyshare.registry.operations.rule import PARTNER, its_model, models, models_of, translates
+from polyshare.registry.operations.withholding import withhold
+
+
+def translations_of(connection: sa.Connection, model: str) -> list[Asset]:
+    """The translations that are not erased yet, as stored."""
+    query = sa.select(assets).where(translates([model]), assets.c.erased.is_(None))
+    return find_assets(connection, query.order_by(assets.c.id))
+
+
+def follow(connection: sa.Connection, ports: Ports, translation: Asset, model: Asset) -> None:
+    """Give a translation its model's readers from now on."""
+    current = lock_asset(connection, translation.id)
+    if current is None or current.erased is not None:
+        return
+    change = VisibilitySet(at=ports.clock.now(), visibility=model.visibility, access=Access.MODEL)
+    if current.access == Access.MODEL or current.state in UNACKNOWLEDGED:
+        change.apply(connection, current)  # the model's change, or the translation's registration, has it
+    else:
+        journal.record(connection, ports, current, change)
+
+
+def pass_on(connection: sa.Connection, ports: Ports, model: Asset, *, older: bool) -> None:
+    """Copy a model's visibility to its translations, for the index of public assets.
+
+    With `older`, translations of format 2 begin to follow too, which can give them more readers.
+    If `model` is itself a translation, it may have begun to follow, so it loses the readers of unconfirmed ranges.
+    """
+    if model.kind == Kind.TRANSLATION:
+        withhold(connection, ports, get_asset(connection, model.id))
+    for translation in translations_of(connection, model.id):
+        if translation.access == Access.MODEL or (older and translation.access is None):
+            follow(connection, ports, translation, model)
+    pass_on_grants(connection, ports, model)
+
+
+def pass_on_grants(connection: sa.Connection, ports: Ports, model: Asset) -> None:
+    """A withheld translation has a copy of its requester's grant. End that copy when the model's grant ends."""
+    now = ports.clock.now()
+    requested = [translation for translation in translations_of(connection, model.id) if PARTNER in translation.fields]
+    for translation in filter(None, (lock_asset(connection, found.id) for found in requested)):
+        partner = translation.fields.get(PARTNER, "")
+        copied = read_grants(connection, translation.id).get(partner)
+        if copied is None or copied.by != REGISTRY.subject:
+            continue
+        original = read_grants(connection, model.id).get(partner)
+        if original is None:
+            journal.record(connection, ports, translation, Unshared(at=now, organisation=partner))
+        elif original.expires != copied.expires:
+            journal.record(connection, ports, translation, replace(copied, expires=original.expires))
+
+
+def restore_visibilities(connection: sa.Connection) -> None:
+    """Repeat `pass_on` after a rebuild: the journal has only the models' changes."""
+    for visibility in Visibility:
+        inherit_visibility(connection, visibility, its_model(models.c.visibility == visibility))
+
+
+def wider_translations(connection: sa.Connection, model: Asset, now: float) -> dict[str, str]:
+    """The translations that were published or shared on their own, with the readers that the model lacks."""
+    if model.visibility == Visibility.PUBLIC:
+        return {}
+    found = {}
+    for one in translations_of(connection, model.id):
+        readers = sorted(partners_of(connection, one, now) - partners_of(connection, model, now))
+        if one.access == Access.OWN and one.visibility.exceeds(model.visibility):
+            readers.insert(0, "everybody" if one.visibility == Visibility.PUBLIC else one.organisation)
+        elif one.access == Access.OWN and model.visibility == Visibility.PRIVATE and one.owner != model.owner:
+            readers.insert(0, one.owner)
+        if readers:
+            found[one.id] = ", ".join(readers)
+    return found
+
+
+def undecided(connection: sa.Connection, now: float) -> list[tuple[str, str]]:
+    """The translations of format 2 that differ from their models, each with the command that its owner can run."""
+    shared = sa.exists().where(grants.c.asset == models.c.id).correlate(models)
+    differs = assets.c.access.is_(None) & (shared | (models.c.visibility != assets.c.visibility))
+    rows = find_assets(
+        connection,
+        sa.select(assets)
+        .where(its_model(models.c.erased.is_not(None) | differs), assets.c.erased.is_(None))
+        .where(assets.c.state == State.TRANSLATED, assets.c.access.is_distinct_from(Access.MODEL))
+        .order_by(assets.c.created),
+    )
+    found = []
+    for row in rows:
+        model = models_of(connection, [row])[row.id]
+        command = f"polyshare visibility {model.id} {model.visibility}"
+        lacking_partners = partners_of(connection, model, now) - partners_of(connection, row, now)
+        if model.erased is not None:
+            case, command = "its model was erased, but its files are still stored", f"polyshare erase {row.id}"
+        elif row.visibility.exceeds(model.visibility):
+            case = f"it was {row.visibility}, and is {model.visibility} like its model now"
+        elif row.visibility != model.visibility or lacking_partners:
+            case = "it has fewer readers than its model"
+        else:
+            continue
+        found.append((f"{row.id} of {model.owner} in {model.organisation}: {case}", command))
+    return found

@@ -1,0 +1,116 @@
+"""The readers that a version gets from the one whose alias it takes. It reveals nothing that was not confirmed.
+
+The changes are planned first, and applied once nothing can refuse the move: a rebuild repeats all journalled changes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+
+import sqlalchemy as sa
+from msgspec.structs import replace
+
+from polyshare.core.domain.assets import Access, Caller, Visibility
+from polyshare.core.domain.row_values import Finding, Reveal, kinds_of
+from polyshare.errors import Conflict
+from polyshare.registry.catalogue.assets import Asset, get_asset
+from polyshare.registry.context import Ports
+from polyshare.registry.operations import journal
+from polyshare.registry.operations.audit import note
+from polyshare.registry.operations.governance.confirmation import revealed_to
+from polyshare.registry.operations.governance.following import pass_on
+from polyshare.registry.operations.journal.changes import Change, RowValuesConfirmed, Shared, VisibilitySet
+from polyshare.registry.operations.readers import Audience, keeps_choice, read_grants
+
+
+@dataclass(frozen=True, slots=True)
+class Succession:
+    """An alias moves from `holder` to the locked `successor`, whose values of rows are the `findings`."""
+
+    connection: sa.Connection
+    alias: str
+    holder: Asset
+    successor: Asset
+    findings: Sequence[Finding]
+    now: float
+
+    def for_partners(self) -> list[Change]:
+        """The changes that keep the alias's partners, except those to whom the successor would reveal more."""
+        changes: list[Change] = []
+        for grant in self._grants():
+            if self.alias in (grant.aliases or ()):
+                with suppress(Conflict):
+                    changes += self._for_partner(grant)
+        return changes
+
+    def for_all_readers(self) -> list[Change]:
+        """The changes that give the successor the holder's readers. Raises Conflict if it would reveal more."""
+        holder, successor = self.holder, self.successor
+        changes: list[Change] = []
+        is_default = holder.access == Access.INPUTS
+        if holder.visibility != Visibility.PRIVATE:
+            audience = Audience.of(holder.visibility, holder.organisation)
+            self._check_data(audience, is_chosen=not is_default)
+            changes += self._confirmation(audience)
+        elif holder.owner != successor.owner:
+            raise Conflict(f"{holder.reference} is private, so its owner would lose the alias")
+        if (successor.visibility, successor.access == Access.INPUTS) != (holder.visibility, is_default):
+            changes.append(VisibilitySet(at=self.now, visibility=holder.visibility, access=holder.access))
+        for grant in self._grants():
+            follows_alias = self.alias in (grant.aliases or ())
+            self._check_data(Audience(grant.organisation), is_chosen=True, for_any_name=follows_alias)
+            changes += self._for_partner(grant)
+        return changes
+
+    def _grants(self) -> list[Shared]:
+        found = read_grants(self.connection, self.holder.id).values()
+        return [grant for grant in found if grant.expires is None or grant.expires > self.now]
+
+    def _for_partner(self, grant: Shared) -> list[Change]:
+        own = read_grants(self.connection, self.successor.id).get(grant.organisation)
+        aliases = {self.alias}.intersection(grant.aliases or ())
+        if own is not None:
+            aliases.update(own.aliases or ())
+        return [*self._confirmation(Audience(grant.organisation)), replace(grant, aliases=sorted(aliases) or None)]
+
+    def _check_data(self, audience: Audience, *, is_chosen: bool, for_any_name: bool = False) -> None:
+        """A model gets more readers than its data only if somebody chose them, and that choice holds for its data."""
+        if audience.reads_data(self.connection, self.successor.id, self.now):
+            return
+        is_kept = is_chosen and keeps_choice(
+            self.connection, audience, self.holder, self.successor.id, self.now, for_any_name=for_any_name
+        )
+        if not is_kept:
+            raise self._refusal(audience, "they can't read its data")
+
+    def _confirmation(self, audience: Audience) -> list[Change]:
+        """The holder's confirmation of row values passes on, if it was for readers who can't read the data."""
+        was_needed = not audience.reads_data(self.connection, self.holder.id, self.now)
+        confirmed = set(self.holder.revealed or () if was_needed else ())
+        kinds = kinds_of(revealed_to(self.connection, self.successor, audience, self.findings, self.now))
+        if not confirmed.issuperset(kinds) and not audience.reads(self.connection, self.successor.id, self.now):
+            raise self._refusal(audience, f"it contains {' and '.join(kinds)} of its data")
+        own = set(self.successor.revealed or ())
+        if confirmed <= own:
+            return []
+        return [RowValuesConfirmed(at=self.now, kinds=[kind for kind in Reveal if kind in confirmed | own])]
+
+    def _refusal(self, audience: Audience, cause: str) -> Conflict:
+        is_partner = audience.organisation not in (None, self.holder.organisation)
+        readers, command = ("a partner", "share") if is_partner else (audience, "visibility")
+        return Conflict(
+            f"{self.successor.reference} would reveal more than was confirmed to {readers}, because {cause}:"
+            f" to deploy it anyway, run polyshare {command}, and then polyshare alias set"
+        )
+
+
+def give_readers(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset, plan: Sequence[Change]) -> None:
+    """Apply the changes of a `Succession` to its successor."""
+    for change in plan:
+        detail = {"with": change.organisation, "expires": change.expires} if isinstance(change, Shared) else None
+        note(connection, caller, change.tag(), asset, ports.clock.now(), detail=detail)
+        journal.record(connection, ports, asset, change)
+    if plan:
+        pass_on(connection, ports, get_asset(connection, asset.id), older=True)

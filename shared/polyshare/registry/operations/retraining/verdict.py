@@ -1,0 +1,99 @@
+"""The end of a round whose jobs have succeeded. A rule promotes only on evidence, and otherwise asks a person."""
+
+from __future__ import annotations
+
+import sqlalchemy as sa
+from msgspec.structs import replace
+
+from polyshare.core.api import SetAlias
+from polyshare.core.domain.assets import Caller, Role
+from polyshare.registry.catalogue.assets import Asset, get_asset
+from polyshare.registry.catalogue.moves import newest_move
+from polyshare.registry.catalogue.retraining import Round, Rule, dataset_versions
+from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.context import Ports
+from polyshare.registry.operations.access import hold_source
+from polyshare.registry.operations.evaluations import pins
+from polyshare.registry.operations.evaluations.admission import why_not_admitted
+from polyshare.registry.operations.evaluations.evidence import has_last_holder_as_rival
+from polyshare.registry.operations.evaluations.requirements import demands_approval, requirements_for
+from polyshare.registry.operations.governance.aliases import holder_of, move_alias, usable_version
+from polyshare.registry.operations.governance.certificates import certificate_of
+from polyshare.registry.operations.governance.leaks import row_values_of
+from polyshare.registry.operations.governance.succession import Succession
+from polyshare.registry.operations.retraining.rules import Outdated, acting_admin, lock_round, save_round
+from polyshare.runner.translation.required_inputs import breaking_changes
+
+_MOVER = " (retraining rule)"  # follows the admin's name in the alias's history; no token can have this name
+
+
+def judge(ports: Ports, rule: Rule, state: Round, model: Asset, translation: str) -> Round:
+    """A promotion moves the alias and ends the round in one transaction. Other outcomes are only returned.
+
+    Raises Outdated, and a PolyshareError if the round fails.
+    """
+    findings = row_values_of(ports, model)
+    with ports.catalogue.reading() as connection:
+        in_use = _translation_in_use(connection, model, rule.alias, ports.clock.now())
+    breaks = None
+    if in_use and breaking_changes(certificate_of(ports, in_use), certificate_of(ports, translation)):
+        breaks = in_use, translation
+    with ports.catalogue.transaction() as connection:
+        hold_source(connection, state.dataset)
+        lock_round(connection, rule, state, model.id)
+        now = ports.clock.now()
+        if _translation_in_use(connection, model, rule.alias, now) != in_use:
+            raise Outdated
+        admin = acting_admin(connection, ports, rule)
+        mover = Caller(admin.subject + _MOVER, {rule.organisation: Role.ADMIN}, is_machine=True)
+        model = usable_version(connection, mover, model.id, SetAlias(alias=rule.alias), now)
+        holder = holder_of(connection, model, rule.alias)
+        if holder is None or holder.id != model.id:
+            problem = why_not_admitted(connection, model, rule.alias, now)
+            if problem and problem.kind == "refuted":
+                return replace(state, outcome="not good enough", reason=problem.message)
+            if _is_overruled(connection, rule, state, model):
+                return replace(state, outcome="superseded", reason="somebody moved the alias after these data came")
+            plan = Succession(connection, rule.alias, holder, model, findings, now).for_all_readers() if holder else []
+            doubts = [problem.message] if problem else []
+            doubts += _other_doubts(connection, model, rule.alias, now, breaks_callers=breaks is not None)
+            if doubts:
+                return replace(state, outcome="needs approval", reason="; ".join(doubts), breaks=breaks)
+            move_alias(connection, ports, mover, model, rule.alias, removed=False, plan=plan)
+        promoted = replace(state, outcome="promoted")
+        save_round(connection, ports, rule, promoted)
+    return promoted
+
+
+def _translation_in_use(connection: sa.Connection, model: Asset, alias: str, now: float) -> str | None:
+    """The one for which the alias's callers were written, even if it is revoked."""
+    holder = holder_of(connection, model, alias)
+    if holder is None or holder.erased is not None:
+        return None
+    served = pins.served_translation(connection, holder, now)
+    return served.id if served and served.erased is None else None
+
+
+def _other_doubts(
+    connection: sa.Connection, model: Asset, alias: str, now: float, *, breaks_callers: bool
+) -> list[str]:
+    """Why a person must decide, even if `alias set` would accept the model's scores."""
+    doubts = []
+    compares = any(requirement.no_worse for requirement in requirements_for(connection, model, alias))
+    if compares and not has_last_holder_as_rival(connection, model, alias, now):
+        doubts.append("nothing shows that it is no worse, because the alias's last version is recalled or missing")
+    if demands_approval(connection, model, alias):
+        doubts.append("the alias demands an approval")
+    if breaks_callers:
+        doubts.append("it would break the alias's callers")
+    return doubts
+
+
+def _is_overruled(connection: sa.Connection, rule: Rule, state: Round, model: Asset) -> bool:
+    """Whether a person's move, such as a rollback, is newer than the first version with the round's files."""
+    move = newest_move(connection, model, rule.alias)
+    if move is None or move.by.endswith(_MOVER):
+        return False
+    same_files = dataset_versions(rule).filter_by(content_root=get_asset(connection, state.dataset).content_root)
+    first_arrival: float = connection.execute(same_files.with_only_columns(sa.func.min(assets.c.created))).scalar_one()
+    return bool(move.at > first_arrival)

@@ -1,0 +1,177 @@
+"""Reads metrics, framework and the reason of a failure from the untrusted files of a training."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import defaultdict
+from contextlib import suppress
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from polyshare.core.domain.log_tail import SEE_LOG
+from polyshare.core.domain.metadata import DATA_REPORT, LONGEST_VALUE, Scalar, check_fields
+from polyshare.core.domain.metrics import as_field, flatten
+from polyshare.core.domain.reader_messages import errors_in
+from polyshare.core.domain.selection import few
+from polyshare.errors import Invalid, printable
+from polyshare.runner.jobs import outputs
+from polyshare.runner.jobs.folders import JobFolders
+from polyshare.runner.jobs.launcher.arguments import WARNING
+from polyshare.runner.sandbox.run import Finished
+from polyshare.toolkit.reports import MESSAGES, Line, Topic
+
+METRICS = "metrics.json"  # in the output folder, as is the next
+_DATA_REPORT = "data-report.txt"
+_MOST_METRICS = 128
+_MAX_BYTES = 1024 * 1024
+_MAX_WARNINGS = 1500  # bytes
+_MAX_SIGNATURE = 16 * 1024 * 1024  # it describes each feature
+_FAILED_DOWNLOAD = re.compile(
+    "urlopen error|URL fetch failure|name resolution|Name or service not known|Network is unreachable|resolve host"
+    "|Max retries exceeded|ConnectError|Error downloading|connect to 'https|offline.mode|outgoing traffic"
+    "|LocalEntryNotFoundError|Couldn't reach",
+    re.IGNORECASE,
+)
+_NO_NETWORK = (
+    "Jobs have no network. Download the files, register them with `polyshare dataset add FOLDER --name weights`,"
+    " train with `--input weights=ORG/weights`, and read them from the folder in $SM_CHANNEL_WEIGHTS"
+)
+
+
+def metadata(layout: JobFolders) -> dict[str, Any]:
+    """The model's metadata: the numbers in metrics.json, and the framework."""
+    from polyshare.runner.translation import isolated_find  # late: other steps start faster without it
+
+    fields = _metrics(layout)
+    with suppress(Invalid):  # a translation reports an invalid signature
+        signature = json_object(layout.model, "signature.json", _MAX_SIGNATURE)
+        for name in ("framework", "framework_version"):
+            if isinstance(signature.get(name), str):
+                fields[name] = printable(signature[name][:100])
+    with suppress(Invalid):  # the detected framework takes precedence
+        fields |= check_fields({"framework": isolated_find.find(layout.model).framework[:100]})
+    return fields
+
+
+def public_report(layout: JobFolders) -> dict[str, str]:
+    """The field with a built-in trainer's report on its data, in the lines that quote nothing."""
+    lines = [line[:1000] for line in _lines(layout, _DATA_REPORT)[:200]]
+    if not lines:
+        return {}
+    lines = _with_shadowed(layout, lines, with_names=False)
+    while len(json.dumps(lines)) > LONGEST_VALUE:  # a report starts with the facts and ends with the warnings
+        lines[len(lines) // 2 - 1 : len(lines) // 2 + 1] = [str(Line(Topic.NOTICE, "the log has more lines"))]
+    return {DATA_REPORT: "\n".join(lines)}
+
+
+def reader_messages(layout: JobFolders) -> str:
+    """The whole report of a built-in trainer with its reader's error, or a program's own. It can quote the data."""
+    lines = _lines(layout, MESSAGES) or _lines(layout, _DATA_REPORT)
+    return "\n".join(_with_shadowed(layout, lines, with_names=True)) if lines else ""
+
+
+def note_shadowed(layout: JobFolders, paths: list[str]) -> None:
+    """Remember the files of the dataset that the training doesn't get, and so can't name in its report on the data."""
+    if paths:
+        layout.shadowed.write_text(few([printable(path)[:80] for path in paths], 8), "utf-8")
+
+
+def keep_evaluation(layout: JobFolders, report: Path) -> None:
+    """Copy evaluation.json, if the training wrote one, to the folder of its report."""
+    if data := outputs.read_small(layout.output, "evaluation.json", _MAX_BYTES):
+        with suppress(OSError), (report / "evaluation.json").open("xb") as file:
+            file.write(data)
+
+
+def warnings(layout: JobFolders) -> list[str]:
+    """The launcher's warnings."""
+    text = outputs.read_small(layout.output, WARNING, _MAX_WARNINGS) or b""
+    return [line.decode(errors="replace") for line in text.split(b"\n") if line]
+
+
+class Failure(NamedTuple):
+    """Why a run did not succeed. `reason` quotes nothing of it, and has SEE_LOG in the place of its `cause`."""
+
+    reason: str
+    cause: str = ""
+
+
+def failure(layout: JobFolders, finished: Finished, *, is_trainer: bool) -> Failure:
+    """If a run ended by itself, its text in /opt/ml/output/failure is the cause, or else its last output."""
+    if finished.status != "failed":
+        return Failure(finished.reason)
+    written = (outputs.read_small(layout.output, "failure", 4096) or b"").decode(errors="replace")
+    text = "".join(c if c.isprintable() else " " for c in written).strip()[:2000]
+    if text and is_trainer:  # our own refusal, which quotes no data, unlike the errors of its reader
+        errors = errors_in(reader_messages(layout))
+        return Failure(text + SEE_LOG, errors) if errors else Failure(text)
+    cause = text or finished.quote
+    if text:
+        reason = f"it ended with an error{SEE_LOG}"
+    else:
+        reason = finished.reason.replace(f": {cause}", SEE_LOG, 1) if cause else finished.reason
+    return Failure(f"{reason}. {_NO_NETWORK}" if _FAILED_DOWNLOAD.search(cause) else reason, cause)
+
+
+def _lines(layout: JobFolders, name: str) -> list[str]:
+    text = (outputs.read_small(layout.output, name, _MAX_BYTES) or b"").decode(errors="replace")
+    return list(map(printable, text.splitlines()))
+
+
+def _with_shadowed(layout: JobFolders, report: list[str], *, with_names: bool) -> list[str]:
+    """A report on the data with a line about the files of `note_shadowed`, before its notices and warnings."""
+    noted = layout.shadowed
+    if not noted.is_file():
+        return report
+    topics = [Line.parse(line).topic for line in report]
+    at = next((at for at, topic in enumerate(topics) if topic in (Topic.NOTICE, Topic.WARNING)), len(report))
+    names = noted.read_text("utf-8") if with_names else "some files"
+    line = Line(Topic.UNUSED, f"{names}, replaced by the same path in train/")
+    return [*report[:at], str(line), *report[at:]]
+
+
+def _metrics(layout: JobFolders) -> dict[str, Scalar]:
+    """A field for each number in metrics.json. The field metrics_left_out names the other values."""
+    try:
+        document = json_object(layout.output, METRICS)
+    except Invalid as error:
+        return {"metrics_left_out": f"all: {error.message}"}
+    fields: dict[str, Scalar] = {}
+    left_out: dict[str, list[str]] = defaultdict(list)
+    for name, number in flatten(dict(sorted(document.items()))):
+        field = f"metric_{name}"[:100]
+        if number is None:
+            left_out["not a number"].append(name)
+        elif field in fields:
+            left_out["repeated name"].append(name)
+        elif len(fields) == _MOST_METRICS:
+            left_out[f"over {_MOST_METRICS} metrics"].append(name)
+        else:
+            try:
+                fields |= check_fields({field: as_field(number)})
+            except Invalid:
+                left_out["invalid name"].append(name)
+    if left_out:
+        fields["metrics_left_out"] = "; ".join(f"{_some(names)} ({why})" for why, names in left_out.items())
+    return fields
+
+
+def _some(names: list[str]) -> str:
+    return few([printable(name)[:50] for name in names], 15)
+
+
+def json_object(folder: Path, name: str, most: int = _MAX_BYTES) -> dict[str, Any]:
+    """The JSON object in a file; an empty one if there is no file. Raises Invalid."""
+    data = outputs.read_small(folder, name, most + 1)
+    if data is None:
+        return {}
+    try:
+        if len(data) > most:
+            raise ValueError(f"it is over {most} bytes")
+        value = json.loads(data)
+        if not isinstance(value, dict):
+            raise ValueError("it is not a JSON object")
+    except (ValueError, RecursionError) as error:
+        raise Invalid(f"{name} can't be read: {error}") from error
+    return value

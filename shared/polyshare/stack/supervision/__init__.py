@@ -1,0 +1,1 @@
+"""Starts the stack's processes, gives them ports, and keeps them running."""

@@ -1,0 +1,1 @@
+"""The checks of a verification. `asset` runs them in their order."""

@@ -1,0 +1,76 @@
+"""Assets from format 1: their former record, and the folders that were fetched in that format.
+
+Such a folder has no proof. Its files are verified against the new record, which must name the folder's address.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from polyshare.core.api import Address, AssetDocument, Id
+from polyshare.core.domain import decoding
+from polyshare.core.domain.metadata import Metadata
+from polyshare.core.domain.migrated import FIELDS, FORMER_ADDRESS, FORMER_TIME
+from polyshare.errors import Invalid, Mismatch, PolyshareError, Undecided
+from polyshare.verify.checks.lookup import DocumentSource
+
+
+class _Relative(msgspec.Struct):
+    content_root: str | None  # only format 1 has this field
+
+
+class FormerDocument(msgspec.Struct):
+    """The fields of a polyshare.json of format 1 that are compared with the new record."""
+
+    id: Id
+    address: Address
+    kind: str
+    organisation: str
+    name: str | None
+    version: int | None
+    registrant: str
+    metadata: dict[str, Any]
+    lineage: list[_Relative]
+
+
+def migration(document: AssetDocument) -> str | None:
+    """The former address and registration time in words; None unless the asset was migrated."""
+    try:
+        sealed = Metadata.from_json(document.metadata).values()
+    except Invalid:
+        return None
+    if FORMER_ADDRESS not in sealed:
+        return None
+    return f"from {sealed[FORMER_ADDRESS]}, registered {sealed.get(FORMER_TIME)}, according to the registry"
+
+
+def read_former(data: bytes) -> FormerDocument | None:
+    """A polyshare.json, if it has format 1."""
+    try:
+        former = decoding.decode(data, FormerDocument)
+    except msgspec.MsgspecError:
+        return None
+    return former if former.lineage else None
+
+
+def current_document(former: FormerDocument, client: DocumentSource | None) -> AssetDocument:
+    """The asset's document from the upgraded registry. Raises Undecided without it, Mismatch or Invalid."""
+    needs = "these files were fetched in format 1, so their new record is needed"
+    if client is None:
+        raise Undecided(f"{needs}: ask the upgraded registry, or pass --proof with a file from polyshare prove")
+    try:
+        document = client.document(former.id)
+    except PolyshareError as error:
+        raise Undecided(f"{needs}: {error.message}") from error
+    sealed = Metadata.from_json(document.metadata).values()
+    names = "kind", "organisation", "name", "version", "registrant"
+    wrong = [name for name in names if getattr(former, name) != getattr(document, name)]
+    if sealed.get(FORMER_ADDRESS) != former.address.lower():
+        wrong.append("address")
+    if Metadata.from_json(former.metadata).values() != {name: sealed[name] for name in sealed.keys() - FIELDS}:
+        wrong.append("metadata")
+    if wrong:
+        raise Mismatch(f"these fields of the folder's document differ from the migrated record: {', '.join(wrong)}")
+    return document
