@@ -99,7 +99,8 @@ def _one_by_one(running: Chain, ports: Ports) -> None:
     client = Web3(IPCProvider(running.folder.path / "node.sock", timeout=10))
     account = Account.from_key(running.folder.writer_key.read_text().strip())
     registry = client.eth.contract(
-        address=client.to_checksum_address(running.trust_root.registry), abi=artifacts.load(artifacts.REGISTRY).abi
+        address=client.to_checksum_address(running.trust_root.registry),
+        abi=artifacts.load_artifact(artifacts.REGISTRY).abi,
     )
     journal = running.folder.journal
     with ports.catalogue.reading() as connection:

@@ -39,7 +39,7 @@ WINDOW = 20.0  # seconds; longer than the pause between two counts of the files
 
 
 def run() -> list[Row]:
-    environment.prepare(environment.resolve("uv:sklearn"), CACHE)
+    environment.prepare_environment(environment.resolve_environment("uv:sklearn"), CACHE)
     with tempfile.TemporaryDirectory() as folder, serving() as platform, _two_cores(), daemon(Path(folder)) as process:
         runner = LocalRunner(Path(folder))
         _seconds(platform, runner)  # warms the caches
@@ -83,7 +83,7 @@ def _supervision(platform: Platform, runner: LocalRunner, parent: psutil.Process
 
 def _submit(platform: Platform, runner: LocalRunner, program: str) -> Job:
     channels = {"train": {"d": b"1"}, "code": {"train.py": program.encode()}}
-    job = platform.add(Action.TRAIN, channels, environment=environment.resolve("uv:sklearn"), wall=500)
+    job = platform.add(Action.TRAIN, channels, environment=environment.resolve_environment("uv:sklearn"), wall=500)
     runner.submit(job)
     return job
 

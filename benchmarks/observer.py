@@ -18,7 +18,7 @@ from harness.paths import CACHE, ROOT
 from polyshare.core.domain.job_request import CONTRACT_REVISION
 from polyshare.runner.jobs import contract
 from polyshare.runner.sandbox import environment
-from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.choose import choose_sandbox
 from polyshare.runner.sandbox.limits import Limits
 
 SECONDS = 60
@@ -55,7 +55,7 @@ def _compare(name, core):
 
 def _cpu_seconds(name, core, epochs, *, observe):
     image, program = PROGRAMS[name]
-    prepared = environment.prepare(environment.resolve(image), CACHE)
+    prepared = environment.prepare_environment(environment.resolve_environment(image), CACHE)
     with tempfile.TemporaryDirectory() as folder:
         job = contract.JobFolders(Path(folder, "job"))
         job.make()
@@ -64,7 +64,7 @@ def _cpu_seconds(name, core, epochs, *, observe):
         shutil.copytree(ROOT / "examples/digits/train", job.channel("train"))
         invocation = contract.Invocation({}, None, CONTRACT_REVISION, [TABLE, "--epochs", str(epochs)], observe)
         training = contract.training(prepared, job, invocation, ["train"], Limits(), job.work / "log")
-        finished = choose(image).run(replace(training, cores=(core,)))
+        finished = choose_sandbox(image).run(replace(training, cores=(core,)))
         assert finished.status == "done", finished.reason
         assert not observe or '"takes": "raw"' in (job.model / "polyshare-observed/models.json").read_text()
     return finished.cpu_seconds

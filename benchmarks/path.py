@@ -19,7 +19,7 @@ from benchmarks.measure import Row, cost, median, row
 from benchmarks.stack import stack
 from harness.paths import CACHE, ROOT
 from polyshare.client import Client
-from polyshare.runner.sandbox.environment import prepare, resolve
+from polyshare.runner.sandbox.environment import prepare_environment, resolve_environment
 from polyshare.runner.sandbox.run import ENVIRONMENT
 
 ROUNDS = 3
@@ -66,7 +66,10 @@ def run() -> list[Row]:
 
 def _prepare() -> Path:
     """The Python interpreter with scikit-learn and its converter."""
-    prepared = [prepare(resolve(name), CACHE) for name in ("uv:sklearn", "uv:gate", "uv:translator-sklearn")]
+    prepared = [
+        prepare_environment(resolve_environment(name), CACHE)
+        for name in ("uv:sklearn", "uv:gate", "uv:translator-sklearn")
+    ]
     return next(m.host for m in prepared[-1].mounts if m.inside == ENVIRONMENT) / "bin" / "python"
 
 

@@ -19,7 +19,7 @@ from benchmarks.measure import cost
 from harness.paths import ROOT
 from harness.worlds.http_world import ISSUER
 from polyshare.client import Client, Profile
-from polyshare.stack.embedded.up import down, up_detached
+from polyshare.stack.embedded.up import stop_stack, up_detached
 from polyshare.stack.folder.keyring import Keyring
 from polyshare.stack.folder.layout import Layout, read_json
 
@@ -84,7 +84,7 @@ def stack(environments: Path | None = None) -> Iterator[Stack]:
         up_detached(layout, None)
         yield Stack(layout, Profile.read(os.environ))
     finally:
-        down(layout)
+        stop_stack(layout)
         for name, value in before.items():
             os.environ.pop(name, None)
             if value is not None:

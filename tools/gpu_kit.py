@@ -99,7 +99,7 @@ def install_environments(kit: Path, folders: list[Path]) -> None:
     from polyshare.runner.sandbox.definitions import LOCK, environment_folder
 
     for name in _ENVIRONMENTS:
-        home = environment.home_of(environment.resolve(f"uv:{name}"), kit / "environments")
+        home = environment.home_of(environment.resolve_environment(f"uv:{name}"), kit / "environments")
         if home.exists():
             continue
         home.parent.mkdir(exist_ok=True)

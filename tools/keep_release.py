@@ -16,8 +16,10 @@ def main() -> None:
     released = json.loads(sources.RELEASED.read_bytes())
     if version in released:
         raise SystemExit(f"{version} is released already: set the new version in pyproject.toml")
-    released[version] = [definitions.pin(f"uv:{name}") for name in definitions.names()]
-    write_archive({one: sources.shipped(one) or {} for references in released.values() for one in references})
+    released[version] = [definitions.pin_environment(f"uv:{name}") for name in definitions.environment_names()]
+    write_archive(
+        {one: sources.shipped_definition(one) or {} for references in released.values() for one in references}
+    )
     sources.RELEASED.write_text(json.dumps(released, indent=2) + "\n")
 
 

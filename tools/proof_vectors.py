@@ -15,7 +15,7 @@ from harness.proofs.vectors import with_history, write_vector
 from harness.worlds.ledger_world import chain
 from harness.worlds.proven_world import ProvenWorld
 from polyshare.registry.ledger.log import Witness
-from polyshare.stack.ledger.witness import WitnessSigner, serve
+from polyshare.stack.ledger.witness import WitnessSigner, serve_witness
 
 
 def main() -> None:
@@ -25,7 +25,7 @@ def main() -> None:
             "log", world, replace(running.trust_root, finality=running.folder.log.trust()), with_history(world)
         )
         signer = WitnessSigner(Path(name) / "witness", "witness.example", [running.folder.log.key])
-        server = serve(signer, "127.0.0.1", 0)
+        server = serve_witness(signer, "127.0.0.1", 0)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         running.folder.log.set_witnesses([Witness(f"http://127.0.0.1:{server.server_port}", signer.key)])
         root = replace(running.trust_root, finality=running.folder.log.trust())

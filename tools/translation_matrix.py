@@ -153,7 +153,7 @@ def _is_stale(result: Result) -> bool:
 @functools.cache
 def _is_current(reference: str) -> bool:
     try:
-        return environment.resolve(reference) == reference
+        return environment.resolve_environment(reference) == reference
     except NotFound:
         return False
 

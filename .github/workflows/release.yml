@@ -30,7 +30,7 @@ jobs:
         run: test "$GITHUB_REF_NAME" = "v$(.venv/bin/python -c 'from importlib.metadata import version; print(version("polyshare"))')"
       - name: List the job environments
         run: |
-          environments=$(.venv/bin/python -c 'from polyshare.runner.sandbox.definitions import names; print(*(f"uv:{name}" for name in names()))')
+          environments=$(.venv/bin/python -c 'from polyshare.runner.sandbox.definitions import environment_names; print(*(f"uv:{name}" for name in environment_names()))')
           echo "ENVIRONMENTS=$environments" >> "$GITHUB_ENV"
       - name: Log in
         env:

@@ -88,7 +88,7 @@ def get(call: Call) -> Answer:
 def abi(call: Call) -> Answer:
     """The ABI of the registry's contract, as `registry`, and of the contracts of each kind of asset."""
     names = {"registry": artifacts.REGISTRY} | {kind.label: name for kind, name in artifacts.DEFINITIONS.items()}
-    return Answer(200, {label: artifacts.load(name).abi for label, name in names.items()})
+    return Answer(200, {label: artifacts.load_artifact(name).abi for label, name in names.items()})
 
 
 def ledger(call: Call[object]) -> Answer:

@@ -30,7 +30,7 @@ from polyshare.core.domain.metadata import Metadata, keccak256
 from polyshare.core.domain.tree import Tree
 from polyshare.core.domain.trust_root import Log, Validators
 from polyshare.verify.ledger.headers import Header
-from polyshare.verify.ledger.notes import WITNESS, Checkpoint, Note, VerifierKey, sign, verifier_key
+from polyshare.verify.ledger.notes import WITNESS, Checkpoint, Note, VerifierKey, sign_note, verifier_key
 from polyshare.verify.ledger.record import (
     ATTESTATIONS,
     RESULT,
@@ -38,7 +38,7 @@ from polyshare.verify.ledger.record import (
     SUCCESSOR,
     asset_address,
     clone_code,
-    trust_root,
+    read_trust_root,
     trust_root_document,
 )
 
@@ -88,7 +88,7 @@ def case(name: str, index: int = 0) -> Case:
     found = copy.deepcopy(_vector("log" if name == "lab" else name))
     made = Case(found["trust"], found["documents"][index], found["files"][index])
     if name == "lab":
-        contracts = trust_root({**made.trust, "log": None})
+        contracts = read_trust_root({**made.trust, "log": None})
         pinned = Validators(10, frozenset(one.address for one in HONEST))
         made.trust = trust_root_document(replace(contracts, finality=pinned))
         made.use(block=sealed(made.header.state_root, HONEST[:3]), log=None)
@@ -264,7 +264,7 @@ def _(found: Case) -> None:
 def _(found: Case) -> None:
     record = bytearray.fromhex(found.document["record"])
     record[1] ^= 1
-    root = trust_root(found.trust)
+    root = read_trust_root(found.trust)
     found.document["record"] = record.hex()
     found.document["id"] = str(uuid.UUID(bytes=bytes(record[1:17])))
     found.document["address"] = "0x" + asset_address(root, 2, bytes(record)).hex()
@@ -331,7 +331,7 @@ def _(found: Case) -> None:
 
 def _state(found: Case, **changed: bytes) -> tuple[bytes, list[bytes]]:
     """The state root and the nodes of a ledger on which everything in the document is true."""
-    root = trust_root(found.trust)
+    root = read_trust_root(found.trust)
     nodes: dict[bytes, bytes] = {}
     kind = next(kind for kind in Kind if kind.label == found.document["kind"])
     code = clone_code(root.definitions[kind], bytes.fromhex(found.document["record"]))
@@ -561,7 +561,7 @@ def _own_log(found: Case, name: str) -> None:
     tree = Tree([header])
     text = Checkpoint(name, 1, tree.root).text
     found.use(nodes=nodes, block=SealedHeader(header))
-    found.proof["log"] = {"checkpoint": str(Note(text, (sign(text, key, secret.sign),))), "index": 0, "hashes": []}
+    found.proof["log"] = {"checkpoint": str(Note(text, (sign_note(text, key, secret.sign),))), "index": 0, "hashes": []}
 
 
 @attack("an attacker's log")
@@ -626,7 +626,7 @@ def _(found: Case) -> None:
     note, witness = _note(found), VerifierKey(found.trust["log"]["witnesses"][0])
     forged = Ed25519PrivateKey.from_private_bytes(bytes(32))
     key = verifier_key(witness.name, forged.public_key().public_bytes_raw(), WITNESS)
-    signatures = note.signatures[0], sign(note.text, key, forged.sign, time=1_800_000_000)
+    signatures = note.signatures[0], sign_note(note.text, key, forged.sign, time=1_800_000_000)
     found.proof["log"]["checkpoint"] = str(Note(note.text, signatures))
 
 
@@ -635,6 +635,6 @@ def _(found: Case) -> None:
     witness = VerifierKey(found.trust["log"]["witnesses"][0])
     twin = verifier_key("twin", witness.key[1:], WITNESS)
     finality = Log(found.trust["log"]["key"], (witness.text, twin.text), 2)
-    found.trust = trust_root_document(replace(trust_root(found.trust), finality=finality))
+    found.trust = trust_root_document(replace(read_trust_root(found.trust), finality=finality))
     note = _note(found)
     found.proof["log"]["checkpoint"] = str(Note(note.text, (*note.signatures, ("twin", note.signatures[1][1]))))

@@ -74,7 +74,7 @@ class Sidecar:
         for mount in (*host.system_mounts(), *self._environment.mounts):
             options += ["--ro-bind", str(mount.host), mount.inside]
         options += ["--remount-ro", "/", "--remount-ro", "/dev"]
-        command = [str(bubblewrap.find()), *options, "--", *self._prefix, *self._container["command"]]
+        command = [str(bubblewrap.find_bubblewrap()), *options, "--", *self._prefix, *self._container["command"]]
         return subprocess.Popen(command, env={"PATH": os.path.dirname(self._environment.python)})
 
 

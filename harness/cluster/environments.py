@@ -12,8 +12,8 @@ from polyshare.runner.sandbox import environment
 
 def push(cluster: Cluster, name: str) -> str:
     """Push `<prefix><name>:<digest>` on top of the base image, and return its name."""
-    reference = environment.resolve(f"uv:{name}")
-    prepared = environment.prepare(reference, CACHE)
+    reference = environment.resolve_environment(f"uv:{name}")
+    prepared = environment.prepare_environment(reference, CACHE)
     assert prepared.programs is not None
     packages = next(Path(prepared.programs.parent, "venv", "lib").glob("python*")) / "site-packages"
     image = f"{cluster.images}{name}:{environment.digest_of(reference).hex()[:32]}"

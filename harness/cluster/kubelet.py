@@ -12,7 +12,7 @@ from typing import Any
 
 from harness.cluster.kube_stub import Kube
 from polyshare.runner.sandbox import environment
-from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.choose import choose_sandbox
 from polyshare.runner.sandbox.run import Mount, Run
 
 
@@ -51,7 +51,7 @@ def _wait_for_room(kube: Kube, name: str) -> None:
 def _run(kube: Kube, job: dict[str, Any], claim: Path, cache: Path, images: dict[str, str]) -> None:
     name = job["metadata"]["name"]
     (container,) = job["spec"]["template"]["spec"]["containers"]
-    prepared = environment.prepare(images[container["image"]], cache)
+    prepared = environment.prepare_environment(images[container["image"]], cache)
     mounts = tuple(
         Mount(claim / mount["subPath"], mount["mountPath"], not mount["readOnly"])
         for mount in container["volumeMounts"]
@@ -62,7 +62,7 @@ def _run(kube: Kube, job: dict[str, Any], claim: Path, cache: Path, images: dict
     log.parent.mkdir(parents=True)
     run = Run(prepared, tuple(container["command"]), mounts, environ, log=log)
     started = time.time()
-    finished = choose("uv:").run(replace(run, limits=replace(run.limits, wall_seconds=300)))
+    finished = choose_sandbox("uv:").run(replace(run, limits=replace(run.limits, wall_seconds=300)))
     kube.logs[name, "run"] = log.read_bytes()
     terminated = {"exitCode": finished.exit_code, "startedAt": _time(started), "finishedAt": _time(time.time())}
     kube.objects["pods", name] = {

@@ -9,7 +9,7 @@ from polyshare.core.api import LedgerProof, LogProof, SealedHeader
 from polyshare.core.domain import rlp
 from polyshare.core.domain.metadata import keccak256
 from polyshare.core.domain.tree import Tree
-from polyshare.verify.ledger.notes import Checkpoint, Note, VerifierKey, sign, verifier_key
+from polyshare.verify.ledger.notes import Checkpoint, Note, VerifierKey, sign_note, verifier_key
 from polyshare.verify.ledger.trie import EMPTY
 
 _SECRET = keccak256(b"the fake ledger's log")
@@ -97,5 +97,5 @@ def _logged(header: bytes) -> LogProof:
 
     key, tree = log_key(), Tree([b"an earlier header", header])
     text = Checkpoint(key.name, tree.size, tree.root).text
-    signature = sign(text, key, Ed25519PrivateKey.from_private_bytes(_SECRET).sign)
+    signature = sign_note(text, key, Ed25519PrivateKey.from_private_bytes(_SECRET).sign)
     return LogProof(str(Note(text, (signature,))), 1, tree.prove(1))

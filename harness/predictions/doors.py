@@ -64,7 +64,7 @@ class Doors:
     def run(self, name, content):
         with tempfile.TemporaryDirectory() as scratch, refusing():
             given, output = InputPath("", write(Path(scratch), {name: content}) / name), Path(scratch, "out.csv")
-            unsandboxed.run(self.folder / "model.onnx", [given], Target(PROVIDERS["cpu"]), output=output)
+            unsandboxed.run_unsandboxed(self.folder / "model.onnx", [given], Target(PROVIDERS["cpu"]), output=output)
             return pd.read_csv(output)["logits"].to_numpy()
 
     def serve(self, name, content):

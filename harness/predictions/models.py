@@ -18,7 +18,7 @@ WORDS = ["[PAD]", "[UNK]", "[CLS]", "[SEP]", "[MASK]", "dull", "fine", "10", "/"
 
 def certify(folder, inputs=None, **fields):
     """Write a certificate with these fields. The others are those of a stored one."""
-    stored = certificate.decode((VECTORS / "translation-format-2" / "certificate.json").read_bytes())
+    stored = certificate.decode_certificate((VECTORS / "translation-format-2" / "certificate.json").read_bytes())
     document = msgspec.to_builtins(stored) | {"schema": "polyshare/agreement/3", "outputs": [], **fields}
     document["inputs"] |= {"signature": [], "encoding": [], "target": None, "answered": {}, **(inputs or {})}
     (folder / "certificate.json").write_text(json.dumps(document))

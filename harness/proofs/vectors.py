@@ -14,7 +14,7 @@ from harness.paths import ROOT
 from harness.worlds.proven_world import ProvenWorld, attestation
 from polyshare.core.api import AssetDocument
 from polyshare.core.domain.trust_root import TrustRoot
-from polyshare.verify.ledger.record import trust_root, trust_root_document
+from polyshare.verify.ledger.record import read_trust_root, trust_root_document
 
 FOLDER = ROOT / "tests" / "vectors" / "proofs"
 
@@ -31,7 +31,7 @@ class Vector:
     def read(cls, path: Path) -> Vector:
         found = json.loads(path.read_bytes())
         documents = [msgspec.convert(one, AssetDocument) for one in found["documents"]]
-        return cls(trust_root(found["trust"]), documents, found["files"])
+        return cls(read_trust_root(found["trust"]), documents, found["files"])
 
 
 def with_history(world: ProvenWorld) -> list[AssetDocument]:

@@ -15,7 +15,7 @@ from typing import Any
 from harness.attackers.attacks import ATTACKS, Case, attacked, case
 from harness.paths import ROOT
 from polyshare.verify import Outcome, Report, verify
-from polyshare.verify.ledger.record import trust_root
+from polyshare.verify.ledger.record import read_trust_root
 
 FILE = ROOT / "tests" / "vectors" / "verdicts.json"
 PAGE = ROOT / "shared" / "polyshare" / "verify" / "javascript" / "verify.html"
@@ -28,7 +28,7 @@ def judge(found: Case, folder: Path, **options: Any) -> Report:
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
         (folder / path).write_text(text)
     (folder / "polyshare.json").write_text(json.dumps(found.document))
-    return verify(folder, trust_root(found.trust), **options)
+    return verify(folder, read_trust_root(found.trust), **options)
 
 
 def in_javascript(cases: list[dict[str, Any]]) -> list[dict[str, Any]]:

@@ -38,7 +38,7 @@ def check(translated: Any, folder: Path, rows: Any) -> Any:
     from polyshare.runner.translation import certificate
     from polyshare.toolkit.inference.predictor import Predictor
 
-    document = certificate.decode(translated.certificate.read_bytes())
+    document = certificate.decode_certificate(translated.certificate.read_bytes())
     answers = Predictor(translated.model, document.rules()).predict(rows).outputs
     for name, own in json.loads((folder / "answers.json").read_text()).items():
         if name == "label":

@@ -13,7 +13,7 @@ from harness.paths import CACHE, ROOT, TRANSLATION
 from harness.translation import declared
 from harness.translation.models import real_data
 from polyshare.runner.sandbox import environment
-from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.choose import choose_sandbox
 from polyshare.runner.sandbox.limits import Limits
 from polyshare.runner.sandbox.run import NO_TELEMETRY, PROGRAMS, Finished, Mount, Prepared, Run, never
 from polyshare.runner.translation import model_search, pipeline
@@ -25,7 +25,7 @@ LIMITS = Limits(wall_seconds=240)
 
 
 def prepare(reference: str) -> Prepared:
-    return environment.prepare(environment.resolve(reference), CACHE)
+    return environment.prepare_environment(environment.resolve_environment(reference), CACHE)
 
 
 def python(reference: str) -> Path:
@@ -52,7 +52,7 @@ def train(name: str, folder: Path) -> Path:
 
 
 def _in_sandbox(run: Run, ended: Callable[[], bool] = never) -> Finished:
-    return choose(run.environment.reference).run(run, cancelled=ended)
+    return choose_sandbox(run.environment.reference).run(run, cancelled=ended)
 
 
 @dataclass
@@ -66,7 +66,7 @@ class Workshop:
     converted: Path | None = None  # an earlier conversion to reuse
     limits: Limits = LIMITS
     beside: bool = True
-    find: Callable[..., model_search.NativeModel] = model_search.find
+    find: Callable[..., model_search.NativeModel] = model_search.find_model
     prepare: Callable[[str], Prepared] = prepare
     execute: Execute = _in_sandbox
 

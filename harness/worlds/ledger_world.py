@@ -24,7 +24,7 @@ from polyshare.registry.catalogue.database import Catalogue
 from polyshare.registry.catalogue.tables import assets, outbox, stages, writes
 from polyshare.registry.context import Ports
 from polyshare.registry.ledger.contract import read_address
-from polyshare.registry.ledger.deploy import deploy
+from polyshare.registry.ledger.deploy import deploy_contracts
 from polyshare.registry.ledger.keys import Key, make_key
 from polyshare.registry.ledger.node_folder import NodeFolder
 from polyshare.registry.ledger.writer import ChainLedger
@@ -82,7 +82,7 @@ def qbft(path: Path) -> Iterator[Deployed]:
     """A new registry with new keys on the existing network, where gas is free."""
     owner, writer = make_key(path / "owner.key"), make_key(path / "writer.key")
     with Nodes(QBFT) as rpc:
-        yield Deployed(rpc, owner, writer, deploy(rpc, owner, [writer.address]))
+        yield Deployed(rpc, owner, writer, deploy_contracts(rpc, owner, [writer.address]))
 
 
 @dataclass
@@ -118,7 +118,7 @@ def chain(path: Path) -> Iterator[Chain]:
     owner, writer = make_key(folder.owner_key), make_key(folder.writer_key)
     running = Chain(rpc, owner, writer, TrustRoot(0, b"", {}), folder, process)
     try:
-        running.trust_root = deploy(rpc, owner, [writer.address], journal=folder.journal)
+        running.trust_root = deploy_contracts(rpc, owner, [writer.address], journal=folder.journal)
         yield running
     finally:
         running.kill()

@@ -34,7 +34,7 @@ from polyshare.core.domain.metadata import Metadata
 from polyshare.core.domain.signature import training_root
 from polyshare.registry.ports import AttestationEntry, Ledger, Register, Result, Revocation
 from polyshare.verify import ProofSource, Report, verify
-from polyshare.verify.checks.attestations import digest
+from polyshare.verify.checks.attestations import attestation_digest
 from polyshare.verify.ledger.record import Record, asset_address, revocation_digest
 
 ENVIRONMENT = "uv:sklearn@sha256:" + "ab" * 32
@@ -100,7 +100,7 @@ class ProvenWorld:
 
     def attested(self, document: AssetDocument, *made: Attestation) -> AssetDocument:
         """The document with attestations, which are on the ledger."""
-        self.write([AttestationEntry(uuid.UUID(document.id).bytes, digest(one)) for one in made])
+        self.write([AttestationEntry(uuid.UUID(document.id).bytes, attestation_digest(one)) for one in made])
         return msgspec.structs.replace(document, attestations=[*document.attestations, *made])
 
     def supersede(self, document: AssetDocument) -> AssetDocument:

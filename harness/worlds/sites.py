@@ -12,7 +12,7 @@ from harness.worlds.scored_models import add_rows, evaluate, translation
 from harness.worlds.vouched_registry import vouched_registry
 from harness.worlds.world import ADMIN, ALICE, rebuilt
 from polyshare.client import Client
-from polyshare.verify.ledger.record import trust_root
+from polyshare.verify.ledger.record import read_trust_root
 
 PRODUCTION = "acme/late@production"
 DOCUMENT = "polyshare-delivery.json"
@@ -21,7 +21,7 @@ DOCUMENT = "polyshare-delivery.json"
 class Site:
     def __init__(self, server, profile, trust_file):
         self.server, self.world, self.profile = server, server.world, profile
-        self.root = trust_root(profile.ledger)
+        self.root = read_trust_root(profile.ledger)
         self.trust_file = trust_file
         trust_file.write_text(json.dumps(profile.ledger))
 

@@ -27,14 +27,14 @@ environments=$($python - "$prefix/env-" "$@" <<'END'
 import sys
 from polyshare.runner.jobs.argo.images import EnvironmentImage
 from polyshare.runner.sandbox.definitions import translator_of
-from polyshare.runner.sandbox.environment import resolve
+from polyshare.runner.sandbox.environment import resolve_environment
 from polyshare.runner.translation.translators import GATE
 
 wanted = sys.argv[2:] or ["uv:sklearn", "uv:torch"]
 found = [translator_of(name.removeprefix("uv:")) for name in wanted]
 translators = [f"uv:{name}" for name in found if name]
 for name in dict.fromkeys([*wanted, *translators, "uv:translator-onnx", GATE]):
-    print(f"{name}={EnvironmentImage.of(resolve(name), sys.argv[1])}")
+    print(f"{name}={EnvironmentImage.of(resolve_environment(name), sys.argv[1])}")
 END
 )
 

@@ -23,9 +23,8 @@ from polyshare.errors import (
 )
 
 if TYPE_CHECKING:
-    from polyshare.client import Client
-    from polyshare.client.sdk.asynchronous import AsyncClient
-    from polyshare.client.serving.model import Model, load
+    from polyshare.client import AsyncClient, Client
+    from polyshare.client.serving import Model, load
 
 __all__ = [
     "AsyncClient",
@@ -47,9 +46,9 @@ __all__ = [
 ]
 _MODULES = {
     "Client": "client",
-    "AsyncClient": "client.sdk.asynchronous",
-    "Model": "client.serving.model",
-    "load": "client.serving.model",
+    "AsyncClient": "client",
+    "Model": "client.serving",
+    "load": "client.serving",
 }
 
 

@@ -13,9 +13,7 @@ import sys
 from dataclasses import replace
 
 from polyshare.errors import Conflict, PolyshareError
-from polyshare.registry.catalogue.migrate import check, upgrade
-from polyshare.registry.catalogue.network_policy import wait_for_network_policy
-from polyshare.registry.catalogue.tables import REVISION
+from polyshare.registry.catalogue import REVISION, check_revision, upgrade, wait_for_network_policy
 from polyshare.registry.settings import BACKED_UP, Settings
 
 
@@ -46,7 +44,7 @@ def main(arguments: list[str]) -> int:
 
 
 def _upgrade(database: str) -> str:
-    _require_backup(check(database))
+    _require_backup(check_revision(database))
     before, after = upgrade(database)
     return f"revision {after}" if before == after else f"revision {before or 'none'} -> {after}"
 
@@ -65,8 +63,7 @@ def _require_backup(revision: str | None) -> None:
 
 def _rebuild(database: str) -> str:
     from polyshare.registry.bootstrap import build
-    from polyshare.registry.operations.recovery.outdated import is_outdated
-    from polyshare.registry.operations.recovery.rebuild import empty_catalogue, rebuild
+    from polyshare.registry.operations import empty_catalogue, is_outdated, rebuild
 
     upgrade(database)
     ports = build(replace(Settings.read({**os.environ, "POLYSHARE_DATABASE": database}), database=database))

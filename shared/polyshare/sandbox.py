@@ -3,10 +3,10 @@
 import sys
 
 from polyshare.errors import Unavailable
-from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox import choose_sandbox
 
 if __name__ == "__main__":
     try:
-        choose("uv:", trusted=True)
+        choose_sandbox("uv:", trusted=True)
     except Unavailable as error:
         sys.exit(error.message.replace(":  ", ":\n\n  "))

@@ -9,7 +9,7 @@ import httpx
 import pytest
 
 from harness.machines.machine import Machine
-from polyshare.client.trust.join import accept
+from polyshare.client.trust.join import accept_invitation
 from polyshare.errors import Invalid, Mismatch
 from polyshare.registry.store.keys import StaticCredentials
 from polyshare.registry.store.sign import UrlSigner
@@ -28,7 +28,7 @@ def test_colleagues_join_a_registry_with_an_address(tmp_path: Path) -> None:
         machine.polyshare("dataset", "add", "data.csv", "--name", "shared")
         link = machine.json("invite", "alice")["link"]
         with pytest.raises(Mismatch, match="is not the registry of this invitation"):
-            accept(link[:-1] + ("0" if link[-1] != "0" else "1"))
+            accept_invitation(link[:-1] + ("0" if link[-1] != "0" else "1"))
         machine.environ["POLYSHARE_CONFIG"] = str(tmp_path / "alice.json")
         machine.polyshare("join", typed=link)
         assert "already used" in machine.polyshare("join", typed=link, expect=1).stderr
@@ -58,4 +58,4 @@ def check_objects_are_tame(key: dict[str, str]) -> None:
 @pytest.mark.parametrize("link", ["", "https://models.example.org/page/", "http://models.example.org/page/#a.b"])
 def test_other_links_are_refused(link: str) -> None:
     with pytest.raises(Invalid, match="not a link of polyshare invite"):
-        accept(link)
+        accept_invitation(link)

@@ -13,10 +13,10 @@ from harness.machines.machine import Machine, wait_until
 from polyshare.core.disk.progress import Silent
 from polyshare.errors import Conflict
 from polyshare.registry.operations.recovery.check import CheckTally
-from polyshare.stack.backup.folder import locked
-from polyshare.stack.backup.inspect import inspect, open_backup
+from polyshare.stack.backup.folder import locked_backup
+from polyshare.stack.backup.inspect import inspect_backup, open_backup
 from polyshare.stack.backup.journal import read_entries
-from polyshare.stack.ledger.witness import WitnessSigner, serve
+from polyshare.stack.ledger.witness import WitnessSigner, serve_witness
 from polyshare.verify.ledger.notes import VerifierKey
 
 pytestmark = pytest.mark.slow
@@ -66,7 +66,7 @@ def back_up_until(machine, change):
 
 
 def intact_assets(folder):
-    backup, damage = inspect(open_backup(folder), CheckTally(), Silent())
+    backup, damage = inspect_backup(open_backup(folder), CheckTally(), Silent())
     assert damage == []
     return {asset for asset, entry in read_entries(backup).items() if not entry.is_erased}
 
@@ -139,7 +139,7 @@ def test_backup_replaces_no_other_and_damage_is_named(machine, stack):
     assert contents(folder) == before
     (home / "mine/objects").mkdir(parents=True)
     assert "not part of a backup" in machine.polyshare("backup", "mine", "--force", expect=1).stderr
-    with locked(folder, writing=False), pytest.raises(Conflict), locked(folder, writing=True):
+    with locked_backup(folder, writing=False), pytest.raises(Conflict), locked_backup(folder, writing=True):
         pass
 
     (blob,) = (path for path in (home / "older/objects/blobs").rglob("*") if path.is_file())
@@ -173,7 +173,7 @@ def test_way_forward_after_a_restore_that_lost_records(machine):
     def sign(key):
         """The same witness, started again for this log."""
         signer = WitnessSigner(home / "witness", "partner", [VerifierKey(key)])
-        server = serve(signer, "127.0.0.1", 0)
+        server = serve_witness(signer, "127.0.0.1", 0)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         machine.polyshare("witness", "add", f"http://127.0.0.1:{server.server_port}", signer.key.text)
         return server

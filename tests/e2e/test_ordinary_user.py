@@ -45,7 +45,7 @@ exec "$@"
 @pytest.fixture(scope="module")
 def user() -> Iterator[Machine]:
     """A user with an empty home folder and read access to root's prepared environments."""
-    environment.prepare(environment.resolve("uv:sklearn"), CACHE)
+    environment.prepare_environment(environment.resolve_environment("uv:sklearn"), CACHE)
     home = Path(tempfile.mkdtemp(prefix="polyshare-user-"))
     (home / "python").mkdir()
     (home / "code").mkdir()

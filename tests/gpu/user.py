@@ -58,7 +58,9 @@ def printed(log):
 
 
 def venv_of(reference):
-    return environment.prepare(environment.resolve(reference), ENVIRONMENTS).programs.with_name("venv")
+    return environment.prepare_environment(environment.resolve_environment(reference), ENVIRONMENTS).programs.with_name(
+        "venv"
+    )
 
 
 def write_parts(folder, count):

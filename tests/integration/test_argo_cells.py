@@ -30,7 +30,7 @@ def perform(platform, job, folder, *references):
     job = for_cells(job, *references)
     (folder / "job").write_text(json.dumps(asdict(job)))
     environ = {"POLYSHARE_JOB": folder / "job", "POLYSHARE_CLUSTER": json.dumps({"image": "steps", "images": "r/"})}
-    environments = {reference: environment.prepare(reference, CACHE) for reference in references}
+    environments = {reference: environment.prepare_environment(reference, CACHE) for reference in references}
     with sidecars(job, folder, environments), httpx.Client(trust_env=False) as client:
         in_cells.perform(environ, client, folder)
     completion = platform.completions[job.id]
@@ -41,7 +41,7 @@ def perform(platform, job, folder, *references):
 
 def test_a_model_is_trained_translated_and_evaluated(slow, platform, tmp_path):
     trainer, translator, gate = (
-        environment.resolve(f"uv:{name}") for name in ("sklearn", "translator-sklearn", "gate")
+        environment.resolve_environment(f"uv:{name}") for name in ("sklearn", "translator-sklearn", "gate")
     )
     training = platform.add("train", {"train": ROWS}, environment=trainer, wall=300)
     model = perform(platform, training, tmp_path / "train", trainer)
@@ -68,7 +68,7 @@ def test_a_model_is_trained_translated_and_evaluated(slow, platform, tmp_path):
 @pytest.mark.parametrize("framework", ["torch", "tensorflow", "jax"])
 def test_a_network_is_trained_and_translated(platform, tmp_path, framework):
     trainer, translator, gate = (
-        environment.resolve(f"uv:{name}") for name in (framework, f"translator-{framework}", "gate")
+        environment.resolve_environment(f"uv:{name}") for name in (framework, f"translator-{framework}", "gate")
     )
     training = platform.add("train", {"train": ROWS}, environment=trainer, wall=600)
     channels = {"model": perform(platform, training, tmp_path / "train", trainer), "test": ROWS}

@@ -563,7 +563,12 @@ def test_a_run_waits_for_the_image_of_an_earlier_release_without_limit(kube: Kub
 
 
 def test_a_run_fails_without_its_image_and_names_the_command_that_adds_it(kube: Kube, tmp_path: Path) -> None:
-    run(kube, waiting("ErrImagePull", "denied", str(EnvironmentImage.of(environment.resolve("uv:gate"), "here/env-"))))
+    run(
+        kube,
+        waiting(
+            "ErrImagePull", "denied", str(EnvironmentImage.of(environment.resolve_environment("uv:gate"), "here/env-"))
+        ),
+    )
     reason = watch(kube, tmp_path).finished.reason
     assert reason.endswith("lacks uv:gate, an operator adds it with `infra/images/build.sh uv:gate here/env-`")
 
@@ -703,10 +708,12 @@ def test_each_run_of_a_translation_is_a_job_with_only_its_own_folders(
 ) -> None:
     rows = b"a,b,kind\n" + b"".join(b"%d,%d,%d\n" % (i, i * i % 7, i % 2) for i in range(60))
     (tmp_path / "training").mkdir()
-    training = platform.add("train", {"train": {"d.csv": rows}}, environment=environment.resolve("uv:sklearn"))
+    training = platform.add(
+        "train", {"train": {"d.csv": rows}}, environment=environment.resolve_environment("uv:sklearn")
+    )
     with httpx.Client(trust_env=False) as client:
         steps.perform(training, client, steps.Place(tmp_path / "training", CACHE))
-    pinned = {name: environment.resolve(f"uv:{name}") for name in ("translator-sklearn", "gate")}
+    pinned = {name: environment.resolve_environment(f"uv:{name}") for name in ("translator-sklearn", "gate")}
     images = {f"r/{name}:{reference[-64:-32]}": reference for name, reference in pinned.items()}
     job = platform.add(
         "translate",
@@ -734,7 +741,7 @@ def test_each_run_of_a_translation_is_a_job_with_only_its_own_folders(
 
 
 def test_the_model_and_a_scoring_program_get_closed_pods_with_only_their_own_files(kube, platform, tmp_path):
-    gate, own = environment.resolve("uv:gate"), environment.resolve("uv:sklearn")
+    gate, own = environment.resolve_environment("uv:gate"), environment.resolve_environment("uv:sklearn")
     scorer = {"hash": "0" * 64, "program": "score.py", "parameters": {}, "model_inputs": "parcels.csv"}
     scorer |= {"higher_is_better": [], "lower_is_better": ["cost"]}
     options = {"parameters": {}, "by": None, "least_rows": 1, "blind": False}
@@ -758,7 +765,7 @@ def test_the_model_and_a_scoring_program_get_closed_pods_with_only_their_own_fil
 
 def test_training_installs_its_packages_in_its_own_pod(kube: Kube, platform: Platform, tmp_path: Path) -> None:
     code = {"train.py": b"import greeting\nopen('/opt/ml/model/m', 'w').write(greeting.VERSION)"}
-    pinned = environment.resolve("uv:sklearn")
+    pinned = environment.resolve_environment("uv:sklearn")
     job = platform.add(
         "train", {"code": code, "python-packages": wheels.channel(tmp_path)}, environment=pinned, contract=2
     )
@@ -785,7 +792,7 @@ def test_the_log_survives_its_rotation_and_a_lost_step(kube, platform, tmp_path)
 
 def test_a_lost_run_passes_on_its_working_folder(kube, platform, tmp_path):
     channels = {"train": {"d": b"1"}, "code": {"train.py": b""}}
-    job = platform.add("train", channels, environment=environment.resolve("uv:sklearn"), contract=4)
+    job = platform.add("train", channels, environment=environment.resolve_environment("uv:sklearn"), contract=4)
     workflow = Workflow(kube, job, tmp_path, images="here/")
     workflow.start()
     (tmp_path / "claim/work/code/last.pt").write_bytes(b"7")

@@ -62,7 +62,7 @@ def test_imported_folder_keeps_its_columns_unless_its_model_was_changed(machine)
         assert moved.equals(client.load("local/species@1").predict(rows).to_pandas())
 
     for described in ({"target": "species"}, {"columns": list("abcdefghi")}):
-        found = model_search.find(machine.home / "onnx", described=described)
+        found = model_search.find_model(machine.home / "onnx", described=described)
         assert (found.file, bool(found.certified)) == ("model.onnx", "target" in described)
 
     shutil.copytree(machine.home / "onnx", machine.home / "changed", ignore=shutil.ignore_patterns("polyshare.json"))

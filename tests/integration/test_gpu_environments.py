@@ -7,7 +7,7 @@ import pytest
 from harness.paths import CACHE
 from polyshare.runner.jobs import contract
 from polyshare.runner.sandbox import environment
-from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.choose import choose_sandbox
 from polyshare.runner.sandbox.limits import Limits
 
 pytestmark = pytest.mark.exhaustive
@@ -23,14 +23,14 @@ print("loaded:", status.value == 1)  # the representation of absl::OkStatus
 
 
 def log_of_training(name, folder, program=None):
-    prepared = environment.prepare(environment.resolve(f"uv:{name}"), CACHE)
+    prepared = environment.prepare_environment(environment.resolve_environment(f"uv:{name}"), CACHE)
     layout = contract.JobFolders(folder)
     layout.make()
     limits = Limits(gpus=1, memory_bytes=4 << 30, wall_seconds=300)
     run = contract.training(prepared, layout, contract.Invocation(), [], limits, folder / "log")
     if program:
         run = replace(run, command=("python", "-c", program))
-    choose("uv:").run(run)
+    choose_sandbox("uv:").run(run)
     return run.log.read_text()
 
 

@@ -15,7 +15,7 @@ import pytest
 from harness.paths import CACHE
 from harness.translation.workshop import Workshop, handmade_translator, prepare
 from polyshare.errors import Invalid, Mismatch
-from polyshare.runner.hardware.conform import Conformance, conform
+from polyshare.runner.hardware.conform import Conformance, check_conformance
 from polyshare.runner.hardware.providers import PROVIDERS, Target
 from polyshare.runner.hardware.workbench import NotRun
 from polyshare.runner.sandbox.run import Prepared
@@ -72,11 +72,11 @@ def rows(translate: Callable[[str], Path]) -> Path:
 
 
 def conformed(folder: Path, target: Target, test: Path | None) -> Conformance:
-    return conform(folder, target, data=test, cache=CACHE)
+    return check_conformance(folder, target, data=test, cache=CACHE)
 
 
 def known(folder: Path) -> certificate.Certificate:
-    return certificate.decode((folder / "certificate.json").read_bytes())
+    return certificate.decode_certificate((folder / "certificate.json").read_bytes())
 
 
 def copied(translation: Path, folder: Path, changed: certificate.Certificate) -> Path:
@@ -164,4 +164,4 @@ def test_certificate_of_format_1_names_a_large_model_by_its_parts(straight: Path
     known["onnx"]["digest"] = f"sha256-2:{sha256(parts).hexdigest()}"
     (tmp_path / "model.onnx").write_bytes(model)
     (tmp_path / "certificate.json").write_text(json.dumps(known))
-    assert conform(tmp_path, CPU, data=None, cache=CACHE).outcome == "MATCH"
+    assert check_conformance(tmp_path, CPU, data=None, cache=CACHE).outcome == "MATCH"

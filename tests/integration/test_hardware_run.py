@@ -16,10 +16,10 @@ from polyshare.cli import main
 from polyshare.errors import Invalid, Unavailable
 from polyshare.runner.hardware.providers import PROVIDERS, Target, named
 from polyshare.runner.hardware.run import InputPath, RunResult
-from polyshare.runner.hardware.run import run as run_model
+from polyshare.runner.hardware.run import run_onnx as run_model
 from polyshare.runner.hardware.workbench import NotRun, Workbench
 from polyshare.runner.sandbox import definitions
-from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.choose import choose_sandbox
 from polyshare.runner.sandbox.gpus import gpu_devices
 from polyshare.runner.sandbox.limits import Limits
 from polyshare.runner.sandbox.run import Run
@@ -153,7 +153,9 @@ def test_sandbox_exposes_only_requested_devices(tmp_path: Path) -> None:
     program = f"import os; print(os.path.exists({str(device)!r}), sorted(os.listdir('/dev'))[:3])"
     for devices, shown in (((), "False"), ((device,), "True")):
         log = tmp_path / f"{shown}.log"
-        finished = choose("uv:").run(Run(prepare("uv:gate"), ("python", "-c", program), log=log, devices=devices))
+        finished = choose_sandbox("uv:").run(
+            Run(prepare("uv:gate"), ("python", "-c", program), log=log, devices=devices)
+        )
         assert finished.status == "done", log.read_text()
         assert log.read_text().startswith(shown)
 

@@ -14,7 +14,7 @@ from harness.worlds.ledger_world import Chain, chain
 from polyshare.cli import main
 from polyshare.client import Client
 from polyshare.verify.ledger.read import check_trust_root
-from polyshare.verify.ledger.record import trust_root
+from polyshare.verify.ledger.record import read_trust_root
 
 
 @pytest.fixture(scope="module")
@@ -88,7 +88,7 @@ def test_deployment_is_previewed_executed_and_then_found(operator: Operator, anv
     assert (done["done"], len(done["steps"]), done["out"]) == (True, 10, str(operator.root))
     document = json.loads(operator.root.read_text())
     assert document == done["trust_root"]
-    check_trust_root(anvil.rpc.url, trust_root(document))
+    check_trust_root(anvil.rpc.url, read_trust_root(document))
     height = anvil.rpc.height()
     assert operator.json(*command, "--yes") == {**done, "steps": []}
     operator.root.unlink()  # it is found by its key

@@ -161,11 +161,11 @@ def test_node_listens_only_on_its_private_socket(running: Chain) -> None:
 
 
 def test_node_keeps_its_namespace_if_bubblewrap_fails_now_and_then(running, tmp_path, monkeypatch):
-    real = bubblewrap.find()
+    real = bubblewrap.find_bubblewrap()
     fails_each_other_time = tmp_path / "bwrap"
     fails_each_other_time.write_text(f'#!/bin/sh\nmkdir "$0.failed" && exit 1\nrmdir "$0.failed"\nexec {real} "$@"\n')
     fails_each_other_time.chmod(0o755)
-    monkeypatch.setattr(bubblewrap, "find", lambda: fails_each_other_time)
+    monkeypatch.setattr(bubblewrap, "find_bubblewrap", lambda: fails_each_other_time)
     running.kill()
     running.restart()
     assert "--unshare-net" in running.process.args

@@ -38,7 +38,7 @@ def test_tag_of_another_version_is_refused():
 def test_every_environment_is_released(tmp_path):
     _run("List the job environments", ROOT, GITHUB_ENV=str(tmp_path / "variables"))
     listed = (tmp_path / "variables").read_text().removeprefix("ENVIRONMENTS=").split()
-    assert listed == [f"uv:{name}" for name in definitions.names()]
+    assert listed == [f"uv:{name}" for name in definitions.environment_names()]
 
 
 def test_digests_reach_the_summary_and_the_release(tmp_path):
@@ -62,7 +62,7 @@ def test_digests_reach_the_summary_and_the_release(tmp_path):
 @pytest.mark.parametrize(("system", "release"), [("ubuntu", "24.04"), ("debian", "13")])
 def test_base_is_not_made_from_the_packages_of_another_system(system, release, tmp_path):
     (tmp_path / "os-release").write_text(f'ID={system}\nVERSION_ID="{release}"\n')
-    as_system = [bubblewrap.find(), "--dev-bind", "/", "/"]
+    as_system = [bubblewrap.find_bubblewrap(), "--dev-bind", "/", "/"]
     as_system += ["--ro-bind", tmp_path / "os-release", os.path.realpath("/etc/os-release")]
     script = ROOT / "infra/images/debian-root.sh"
     done = subprocess.run([*as_system, script, tmp_path / "root"], capture_output=True, text=True)

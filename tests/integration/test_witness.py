@@ -20,7 +20,7 @@ from polyshare.core.api import LedgerProof, SealedHeader
 from polyshare.core.domain.trust_root import Log, TrustRoot
 from polyshare.errors import Undecided
 from polyshare.registry.ledger.log import HeaderLog, Standing, Witness
-from polyshare.stack.ledger.witness import WitnessSigner, serve
+from polyshare.stack.ledger.witness import WitnessSigner, serve_witness
 from polyshare.verify.checks.proof import check_block
 from polyshare.verify.ledger.notes import VerifierKey, check_checkpoint
 
@@ -34,7 +34,7 @@ def start(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Start]:
 
     def ours(log: VerifierKey) -> Witness:
         signer = WitnessSigner(tmp_path / "witness", "witness.example/w1", [log])
-        server = serve(signer, "127.0.0.1", 0)
+        server = serve_witness(signer, "127.0.0.1", 0)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         stops.append(server.shutdown)
         return Witness(f"http://127.0.0.1:{server.server_port}", signer.key)
@@ -143,7 +143,7 @@ def test_requests_that_are_not_checkpoints_are_refused(tmp_path: Path) -> None:
         b"old 1\n\n" + note.replace("polyshare/", "other/").encode(): 404,
     }.items():
         assert signer.add_checkpoint(body)[0] == status, body
-    server = serve(signer, "127.0.0.1", 0)
+    server = serve_witness(signer, "127.0.0.1", 0)
     threading.Thread(target=server.serve_forever, daemon=True).start()
     url = f"http://127.0.0.1:{server.server_port}"
     assert httpx.post(url + "/add-checkpoint", content=b"x" * 70_000).status_code == 413
@@ -161,7 +161,7 @@ def test_idle_log_is_dated_by_its_witness_without_growing(tmp_path: Path) -> Non
         assert proof.log.index == 0
         return check_block(proof, TrustRoot(1, bytes(20), {}, finality or log.trust())).time
 
-    with running(serve(signer, "127.0.0.1", 0)) as url:
+    with running(serve_witness(signer, "127.0.0.1", 0)) as url:
         log.set_witnesses([Witness(url, signer.key)])
         assert now <= vouched_at(now) < now + 5
         signed.unlink()

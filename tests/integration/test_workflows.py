@@ -71,6 +71,6 @@ def test_each_template_defines_its_parameters_and_has_a_queue(name: str) -> None
     parameters = {one["name"]: one["value"] for one in TEMPLATES[name]["arguments"]["parameters"]}
     assert set(re.findall(r"workflow\.parameters\.([\w-]+)", str(TEMPLATES[name]))) <= parameters.keys()
     limits = yaml.safe_load((FOLDER / "queues.yaml").read_text())
-    assert limits["metadata"]["name"] == queues.LIMITS
+    assert limits["metadata"]["name"] == queues.QUEUE_LIMITS
     job = Job("j", 1, Action(name.removeprefix("polyshare-")), "", "", 0)
     assert {parameters["semaphore"], queues.queue_of(job, "")} <= limits["data"].keys()

@@ -266,8 +266,10 @@ def test_revocations_of_a_lineage_are_found_and_an_equal_proof_is_made_once(chai
     chain.write(dataset)
     chain.write(model)
     assert chain.ledger.revoked_in_lineage(address) == []
-    prove = prover.prove
-    monkeypatch.setattr(prover, "prove", lambda *arguments, **options: made.append(1) or prove(*arguments, **options))
+    prove = prover.prove_on_node
+    monkeypatch.setattr(
+        prover, "prove_on_node", lambda *arguments, **options: made.append(1) or prove(*arguments, **options)
+    )
     proofs = [chain.ledger.prove(address) for _ in range(5)]
     assert len(made) <= len({proof.block.header for proof in proofs}) + 1  # a block can arrive during a request
     chain.write(chain.assets.revocation(dataset))

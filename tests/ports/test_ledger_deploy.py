@@ -13,7 +13,7 @@ from harness.servers.http_server import free_port
 from harness.worlds.ledger_world import CHAINS, Assets, Chain, Deployed, chain, qbft, read_contract_of
 from polyshare.errors import Conflict, Forbidden, Misconfigured, Mismatch, TooLarge, Unavailable
 from polyshare.registry.ledger.contract import call_data, created_address, is_writer, send_raw, wait_for_receipt
-from polyshare.registry.ledger.deploy import DeploymentStep, allow, deploy, plan, send
+from polyshare.registry.ledger.deploy import DeploymentStep, allow, deploy_contracts, plan_deployment, send_deployment
 from polyshare.registry.ledger.journal import Journal
 from polyshare.registry.ledger.keys import make_key
 from polyshare.registry.ledger.node_folder import NodeFolder
@@ -62,21 +62,21 @@ def test_interrupted_deployment_resumes_with_the_same_addresses(tmp_path: Path) 
     process = node.start(folder)
     try:
         with Rpc(folder.url) as rpc:
-            planned = plan(rpc, owner.address, [writer.address])
+            planned = plan_deployment(rpc, owner.address, [writer.address])
         assert len(planned.steps) == 10  # a registry, four definitions, four kinds, a writer
         cuts = 0
         while True:
             try:
                 with CutOff(folder.url, after=1) as rpc:
-                    root = deploy(rpc, owner, [writer.address], journal=Journal(tmp_path / "journal"))
+                    root = deploy_contracts(rpc, owner, [writer.address], journal=Journal(tmp_path / "journal"))
                 break
             except Unavailable:
                 cuts += 1
         assert cuts == 9
         assert root == planned.trust_root
         with CutOff(folder.url, after=0) as rpc:
-            assert deploy(rpc, owner, [writer.address]) == root
-            assert plan(rpc, owner.address, [writer.address]).steps == ()
+            assert deploy_contracts(rpc, owner, [writer.address]) == root
+            assert plan_deployment(rpc, owner.address, [writer.address]).steps == ()
             assert is_writer(rpc, root.registry, writer.address)
             assert not is_writer(rpc, root.registry, owner.address)
         check_trust_root(folder.url, root)
@@ -89,11 +89,11 @@ def test_deployment_finds_its_steps_among_other_transactions(anvil: Chain) -> No
     key = make_key(anvil.folder.path / "busy.key")
     idle = DeploymentStep("nothing", key.address, b"")
     for _ in range(9):
-        send(anvil.rpc, key, 1337, idle)
+        send_deployment(anvil.rpc, key, 1337, idle)
         with pytest.raises(Unavailable), CutOff(anvil.rpc.url, after=1) as rpc:
-            deploy(rpc, key, [key.address])
-    send(anvil.rpc, key, 1337, idle)
-    root = deploy(anvil.rpc, key, [key.address])
+            deploy_contracts(rpc, key, [key.address])
+    send_deployment(anvil.rpc, key, 1337, idle)
+    root = deploy_contracts(anvil.rpc, key, [key.address])
     assert int(anvil.rpc.call("eth_getTransactionCount", hexadecimal(key.address), "latest"), 16) == 20
     check_trust_root(anvil.rpc.url, root)
 
@@ -102,11 +102,11 @@ def test_step_sent_with_another_signature_is_not_repeated(anvil: Chain) -> None:
     """A KMS signs the same bytes differently each time."""
     key = make_key(anvil.folder.path / "other.key")
     anvil.rpc.call("evm_setAutomine", False)
-    first = plan(anvil.rpc, key.address, []).steps[0]
+    first = plan_deployment(anvil.rpc, key.address, []).steps[0]
     more = sign_transaction(key, chain_id=1337, nonce=0, gas=3_000_000, to=None, data=first.data)
     anvil.rpc.call("eth_sendRawTransaction", hexadecimal(more.raw))
     anvil.rpc.call("evm_setIntervalMining", 1)
-    root = deploy(anvil.rpc, key, [])
+    root = deploy_contracts(anvil.rpc, key, [])
     assert root.registry == created_address(key.address, 0)
     assert int(anvil.rpc.call("eth_getTransactionCount", hexadecimal(key.address), "latest"), 16) == 9
 
@@ -114,35 +114,35 @@ def test_step_sent_with_another_signature_is_not_repeated(anvil: Chain) -> None:
 def test_existing_deployment_is_found_by_its_trust_root(running: Deployed, tmp_path: Path) -> None:
     stranger = make_key(tmp_path / "stranger.key")
     root = running.trust_root
-    assert deploy(running.rpc, stranger, [running.writer.address], known=root) == root
+    assert deploy_contracts(running.rpc, stranger, [running.writer.address], known=root) == root
     with pytest.raises(Forbidden, match="is owned by"):
-        plan(running.rpc, stranger.address, [stranger.address], known=root)
+        plan_deployment(running.rpc, stranger.address, [stranger.address], known=root)
 
 
 def test_wrong_registry_code_or_chain_is_reported(running: Deployed) -> None:
     root, owner = running.trust_root, running.owner.address
     with pytest.raises(Mismatch, match=r"no code at 0x7272.*AssetRegistry should be"):
-        plan(running.rpc, owner, [], known=replace(root, registry=b"r" * 20))
+        plan_deployment(running.rpc, owner, [], known=replace(root, registry=b"r" * 20))
     with pytest.raises(Mismatch, match=r"other code at .*AssetRegistry should be"):
-        plan(running.rpc, owner, [], known=replace(root, registry=root.definitions[1]))
+        plan_deployment(running.rpc, owner, [], known=replace(root, registry=root.definitions[1]))
     with pytest.raises(Mismatch, match="is on chain 1337, the trust root on 5"):
-        plan(running.rpc, owner, [], known=replace(root, chain_id=5))
+        plan_deployment(running.rpc, owner, [], known=replace(root, chain_id=5))
 
 
 def test_key_with_too_many_transactions_is_reported(anvil: Chain) -> None:
     anvil.rpc.call("anvil_setNonce", hexadecimal(anvil.owner.address), "0x1000")
     with pytest.raises(Conflict, match="has sent 4096 transactions"):
-        plan(anvil.rpc, anvil.owner.address, [])
-    assert plan(anvil.rpc, anvil.owner.address, [], known=anvil.trust_root).steps == ()
+        plan_deployment(anvil.rpc, anvil.owner.address, [])
+    assert plan_deployment(anvil.rpc, anvil.owner.address, [], known=anvil.trust_root).steps == ()
 
 
 def test_unmined_deployment_step_is_reported(anvil: Chain) -> None:
     anvil.pause()
     key = make_key(anvil.folder.path / "new.key")
     with pytest.raises(Unavailable, match="did not mine “create the registry"):
-        deploy(anvil.rpc, key, [], patience=0.5)
+        deploy_contracts(anvil.rpc, key, [], patience=0.5)
     anvil.mine()
-    deploy(anvil.rpc, key, [])
+    deploy_contracts(anvil.rpc, key, [])
 
 
 # --- rights ----------------------------------------------------------------------------------------------------------
@@ -150,7 +150,7 @@ def test_unmined_deployment_step_is_reported(anvil: Chain) -> None:
 
 def take(running: Deployed, key: object, steps: list[DeploymentStep]) -> None:
     for step in steps:
-        send(running.rpc, key, running.trust_root.chain_id, step)  # type: ignore[arg-type]
+        send_deployment(running.rpc, key, running.trust_root.chain_id, step)  # type: ignore[arg-type]
 
 
 def test_allowing_and_forbidding_writers_is_idempotent(running: Deployed, tmp_path: Path) -> None:
@@ -190,7 +190,7 @@ def test_ownership_is_transferred_in_two_steps(running: Deployed, tmp_path: Path
 
 def test_reverted_step_is_reported(running: Deployed) -> None:
     with pytest.raises(Conflict, match="did not succeed"):
-        send(running.rpc, running.writer, 1337, allow(running.trust_root.registry, running.writer.address))
+        send_deployment(running.rpc, running.writer, 1337, allow(running.trust_root.registry, running.writer.address))
 
 
 # --- trust root and writers ------------------------------------------------------------------------------------------
@@ -306,14 +306,16 @@ def logs(deployed: Deployed, first: int, last: str = "latest") -> Any:
 
 def test_auditors_read_logs(running: Deployed) -> None:
     before = running.rpc.height()
-    send(running.rpc, running.owner, running.trust_root.chain_id, allow(running.trust_root.registry, b"w" * 20, False))
+    send_deployment(
+        running.rpc, running.owner, running.trust_root.chain_id, allow(running.trust_root.registry, b"w" * 20, False)
+    )
     assert len(logs(running, before + 1, hex(before + 1000))["result"]) == 1
 
 
 def test_logs_are_complete_or_refused(anvil: Chain) -> None:
     registry = anvil.trust_root.registry
     for _ in range(20):
-        send(anvil.rpc, anvil.owner, 1337, allow(registry, b"w" * 20), journal=anvil.folder.journal)
+        send_deployment(anvil.rpc, anvil.owner, 1337, allow(registry, b"w" * 20), journal=anvil.folder.journal)
     node.stop(anvil.process, anvil.folder)
     anvil.restart()
     assert len(logs(anvil, 0)["result"]) == 26
@@ -359,7 +361,7 @@ class LimitedLogs(Rpc):
 def test_writers_are_found_on_a_node_that_limits_the_range_of_logs(anvil: Chain) -> None:
     registry, late = anvil.trust_root.registry, b"w" * 20
     anvil.rpc.call("anvil_mine", 300)
-    send(anvil.rpc, anvil.owner, 1337, allow(registry, late))
+    send_deployment(anvil.rpc, anvil.owner, 1337, allow(registry, late))
     for limit in (5000, 200, 100):
         with LimitedLogs(anvil.rpc.url, limit) as rpc:
             assert read_rights(rpc, registry).writers == tuple(sorted([anvil.writer.address, late]))

@@ -24,7 +24,7 @@ from harness.worlds.ledger_world import Assets, Chain, chain
 from polyshare.cli import main
 from polyshare.core.domain.metadata import keccak256
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.registry.ledger.deploy import deploy
+from polyshare.registry.ledger.deploy import deploy_contracts
 from polyshare.registry.ledger.keys import ORDER
 from polyshare.registry.ledger.kms import KmsSigner
 from polyshare.registry.ledger.signing import find_signer, sign_transaction
@@ -93,7 +93,7 @@ def test_chain_accepts_transactions_signed_by_kms(running: Chain, monkeypatch: p
     arn = make_kms_key()
     signer = KmsSigner(arn.rpartition("/")[2])  # with a key id, the region comes from the environment
     assert signer.address == KmsSigner(arn).address
-    deploy(running.rpc, running.owner, [signer.address])
+    deploy_contracts(running.rpc, running.owner, [signer.address])
     ledger, assets = ChainLedger(running.rpc, running.trust_root, signer), Assets(running.trust_root)
     for nonce in range(6):
         entry = assets.record()

@@ -14,7 +14,7 @@ from harness.worlds.ledger_world import CHAINS, Assets, Deployed, SettableClock,
 from polyshare.errors import Misconfigured
 from polyshare.registry.catalogue.database import Catalogue
 from polyshare.registry.catalogue.tables import transactions
-from polyshare.registry.ledger.deploy import deploy, send
+from polyshare.registry.ledger.deploy import deploy_contracts, send_deployment
 from polyshare.registry.ledger.keys import make_key
 from polyshare.registry.ledger.rights import allowing
 from polyshare.registry.ledger.writer import ChainLedger
@@ -41,7 +41,7 @@ def test_writer_key_rotation_keeps_pending_transactions(
     deployed: Deployed, catalogue: Catalogue, tmp_path: Path
 ) -> None:
     old, new = make_key(tmp_path / "old.key"), make_key(tmp_path / "new.key")
-    deploy(deployed.rpc, deployed.owner, [old.address, new.address], known=deployed.trust_root)
+    deploy_contracts(deployed.rpc, deployed.owner, [old.address, new.address], known=deployed.trust_root)
     before, after = (ChainLedger(deployed.rpc, deployed.trust_root, key) for key in (old, new))
     first = Family(before)
     first.fill(catalogue)
@@ -62,7 +62,7 @@ def test_new_writer_key_repeats_transactions_of_a_forbidden_key(
     deployed: Deployed, catalogue: Catalogue, tmp_path: Path, alone: bool
 ) -> None:
     old, new = make_key(tmp_path / "old.key"), make_key(tmp_path / "new.key")
-    deploy(deployed.rpc, deployed.owner, [old.address, new.address], known=deployed.trust_root)
+    deploy_contracts(deployed.rpc, deployed.owner, [old.address, new.address], known=deployed.trust_root)
     before, after = (ChainLedger(deployed.rpc, deployed.trust_root, key) for key in (old, new))
     assets = Assets(deployed.trust_root)
     entries = [assets.record() for _ in range(1 if alone else 4)]
@@ -78,7 +78,7 @@ def test_new_writer_key_repeats_transactions_of_a_forbidden_key(
 
         def send(self, raw: bytes) -> None:
             for step in allowing(deployed.rpc, root.registry, deployed.owner.address, [old.address], False):
-                send(deployed.rpc, deployed.owner, root.chain_id, step)
+                send_deployment(deployed.rpc, deployed.owner, root.chain_id, step)
             before.send(raw)
 
     root = deployed.trust_root

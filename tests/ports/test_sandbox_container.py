@@ -28,7 +28,7 @@ SCRIPT = "/opt/ml/input/run.sh"
 def image() -> str:
     """An image with busybox whose entry point is a mounted script; built once."""
     try:
-        engine = container.probe().engine
+        engine = container.probe_engine().engine
     except Unavailable as error:
         pytest.skip(error.message)
     busybox = shutil.which("busybox")
@@ -49,7 +49,7 @@ def image() -> str:
 
 
 def prepared(tmp_path: Path) -> Prepared:
-    return environment.prepare(environment.resolve(image()), tmp_path)
+    return environment.prepare_environment(environment.resolve_environment(image()), tmp_path)
 
 
 def run(tmp_path: Path, script: str, limits: Limits = LIMITS) -> tuple[Finished, str]:
@@ -60,26 +60,26 @@ def run(tmp_path: Path, script: str, limits: Limits = LIMITS) -> tuple[Finished,
     (given / "run.sh").write_text("b=/bin/busybox\n" + script)
     mounts = (Mount(model, "/opt/ml/model", True), Mount(given, "/opt/ml/input"))
     log = tmp_path / "run.log"
-    finished = container.probe("test").run(Run(ready, ("train",), mounts, {"SM_HP_X": "a b"}, limits, log))
+    finished = container.probe_engine("test").run(Run(ready, ("train",), mounts, {"SM_HP_X": "a b"}, limits, log))
     return finished, log.read_text(errors="replace")
 
 
 def test_image_tag_is_resolved_to_a_digest(tmp_path: Path) -> None:
-    pinned = environment.resolve(image())
+    pinned = environment.resolve_environment(image())
     assert pinned.startswith("oci:localhost/polyshare-test@sha256:")
-    assert environment.resolve(pinned) == pinned
-    assert environment.prepare(pinned, tmp_path).image
+    assert environment.resolve_environment(pinned) == pinned
+    assert environment.prepare_environment(pinned, tmp_path).image
 
 
 def test_unknown_image_tag_is_rejected() -> None:
     image()
     with pytest.raises(NotFound, match="can't be resolved"):
-        environment.resolve("oci:localhost/polyshare-nothing:9")
+        environment.resolve_environment("oci:localhost/polyshare-nothing:9")
 
 
 def test_image_without_digest_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(Invalid, match="not pinned"):
-        environment.prepare("oci:localhost/polyshare-test:1", tmp_path)
+        environment.prepare_environment("oci:localhost/polyshare-test:1", tmp_path)
 
 
 def test_entry_point_gets_the_documented_arguments_mounts_and_variables(tmp_path: Path) -> None:
@@ -137,7 +137,7 @@ def test_run_over_a_limit_is_stopped_with_a_reason(tmp_path: Path, script: str, 
 def test_endless_run_is_stopped_and_its_container_removed(tmp_path: Path) -> None:
     finished, _ = run(tmp_path, "trap '' 1 2 3 15; while true; do $b sleep 1; done", Limits(wall_seconds=2))
     assert finished.status == "time"
-    engine = container.probe().engine
+    engine = container.probe_engine().engine
     left = subprocess.run([*engine[:1], "ps", "-aq", "--filter", "label=polyshare.job=test"], capture_output=True)
     assert left.stdout == b""
 
@@ -154,8 +154,8 @@ assert not os.path.exists("{tmp_path}/secret") and not os.path.exists("/etc/shad
 assert all(os.statvfs(folder).f_flag & os.ST_RDONLY for folder in ("/", "/usr", sklearn.__path__[0]))
 subprocess.run("echo works > /tmp/file && cat /tmp/file", shell=True)
 """
-    ready, log = environment.prepare(environment.resolve("uv:sklearn"), CACHE), tmp_path / "log"
-    finished = container.probe("test").run(Run(ready, ("python", "-c", program), log=log))
+    ready, log = environment.prepare_environment(environment.resolve_environment("uv:sklearn"), CACHE), tmp_path / "log"
+    finished = container.probe_engine("test").run(Run(ready, ("python", "-c", program), log=log))
     assert (finished.status, log.read_text()) == ("done", "works\n")
 
 
@@ -163,17 +163,17 @@ subprocess.run("echo works > /tmp/file && cat /tmp/file", shell=True)
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can hide bubblewrap from a process")
 def test_demo_runs_in_the_engine_where_bubblewrap_fails() -> None:
     image()
-    hide = f'mount --bind /bin/false {bubblewrap.find()} && exec "$@"'
+    hide = f'mount --bind /bin/false {bubblewrap.find_bubblewrap()} && exec "$@"'
     demo = ROOT / "examples/demo.sh", ROOT / "examples/quickstart.sh"
     done = subprocess.run(["unshare", "--mount", "sh", "-c", hide, "sh", *demo], capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert f"jobs run in {container.probe().engine[0]}" in done.stderr
+    assert f"jobs run in {container.probe_engine().engine[0]}" in done.stderr
     assert "identical" in done.stdout
 
 
 def test_new_runner_removes_containers_of_a_killed_runner(tmp_path: Path) -> None:
     image()
-    engine = container.probe().engine
+    engine = container.probe_engine().engine
     (tmp_path / "run.sh").write_text("/bin/busybox sleep 60")
     command = [*engine, "run", "-d", "--network=none", "--ulimit", "nofile=1024:1024", "--ulimit", "nproc=4096:4096"]
     command += ["--label", "polyshare.job=killed", "-v", f"{tmp_path}:/opt/ml/input:ro", "localhost/polyshare-test:1"]

@@ -14,7 +14,7 @@ from harness.attackers.sandbox_attacks import bare
 from harness.machines.machine import wait_until
 from harness.paths import ROOT
 from harness.samples.folders import write
-from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.choose import choose_sandbox
 from polyshare.runner.sandbox.isolation import bubblewrap, landlock
 from polyshare.runner.sandbox.isolation.process import PlainProcess
 from polyshare.runner.sandbox.limits import Limits
@@ -169,7 +169,7 @@ def test_without_landlock_writing_past_a_mount_fails_the_run(tmp_path):
 
 def test_bubblewrap_stays_the_choice_where_it_works(monkeypatch):
     monkeypatch.setenv("POLYSHARE_TRUST_ALL_CODE", "1")
-    assert choose("uv:", trusted=True) == bubblewrap.probe()
+    assert choose_sandbox("uv:", trusted=True) == bubblewrap.probe()
 
 
 def test_installation_below_tmp_keeps_its_path(tmp_path):

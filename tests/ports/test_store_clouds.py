@@ -19,7 +19,7 @@ from polyshare.errors import Misconfigured, Unavailable
 from polyshare.registry.ports import Bucket
 from polyshare.registry.store.azure import AzureStore
 from polyshare.registry.store.google import GoogleStore
-from polyshare.registry.store.probe import probe
+from polyshare.registry.store.probe import probe_store
 
 pytestmark = pytest.mark.slow
 BUCKETS = {bucket: f"test-{bucket}" for bucket in Bucket}
@@ -41,7 +41,7 @@ def refusal(status, code):
 def test_probe_passes_and_keeps_nothing(emulator):
     store = emulator.with_buckets(new_name())
     store.create_buckets()
-    assert probe(store).startswith("the registry checks uploads")
+    assert probe_store(store).startswith("the registry checks uploads")
     assert not store.all_keys(Bucket.BLOBS, "")
 
 
@@ -57,7 +57,7 @@ def test_folders_of_spark_are_not_listed_in_the_inbox(azurite):
 
 def test_missing_bucket_is_named(emulator):
     with pytest.raises(Misconfigured, match=r"lacks one of the .* absent-blobs, absent-journal, absent-inbox"):
-        probe(emulator.service("absent"))
+        probe_store(emulator.service("absent"))
 
 
 def test_missing_role_is_named(emulator):
@@ -68,7 +68,7 @@ def test_missing_role_is_named(emulator):
         return None if request.command in ("GET", "HEAD") else refusal(403, "AuthorizationPermissionMismatch")
 
     with emulator.behind(reader) as reading, pytest.raises(Misconfigured, match=role[emulator.kind]):
-        probe(reading.service(name))
+        probe_store(reading.service(name))
 
 
 def test_throttling_is_retried(emulator):
@@ -94,7 +94,7 @@ def test_azure_soft_delete_is_named_with_its_remedy(azurite):
     with azurite.behind(keeping) as behind:
         store = behind.with_buckets(new_name())
         with pytest.raises(Misconfigured, match=f"soft delete .* {ACCOUNT} --enable-delete-retention false"):
-            probe(store)
+            probe_store(store)
         assert store.recoverable_until(Bucket.BLOBS, "x") == pytest.approx(time.time() + 7 * 86_400, abs=60)
 
 
@@ -108,7 +108,7 @@ def test_google_soft_delete_is_named_with_its_remedy(fake_gcs):
     with fake_gcs.behind(keeping) as behind:
         store = behind.with_buckets(name)
         with pytest.raises(Misconfigured, match=f"buckets update gs://{name}-journal --clear-soft-delete"):
-            probe(store)
+            probe_store(store)
 
 
 def test_many_parts_are_joined_in_order(emulator):
@@ -187,7 +187,7 @@ def test_azure_identity_signs_with_a_delegation_key(tmp_path, monkeypatch):
         endpoint = f"{running.origin.replace('http:', 'https:')}/{ACCOUNT}"
         store = AzureStore(StoreUrl.parse(f"az://{ACCOUNT}/test?endpoint={endpoint}"), BUCKETS, Identity())
         store.create_buckets()
-        probe(store)
+        probe_store(store)
         assert "skoid=me" in store.sign_get(Bucket.BLOBS, "x", seconds=60).url
 
 

@@ -17,7 +17,7 @@ from polyshare.errors import Misconfigured
 from polyshare.registry.ports import Bucket
 from polyshare.registry.store.__main__ import main
 from polyshare.registry.store.keys import StaticCredentials
-from polyshare.registry.store.probe import as_store, probe
+from polyshare.registry.store.probe import as_store, probe_store
 from polyshare.registry.store.s3 import S3Store
 
 CHECKSUM = "x-amz-checksum-sha256"
@@ -45,7 +45,7 @@ def store_at(url: str) -> S3Store:
 def test_seaweedfs_and_minio_pass_and_keep_nothing(seaweedfs: SeaweedFS, on_minio: S3Store) -> None:
     on_minio.create_buckets()  # they exist, and the role has no other rights
     for store in (seaweedfs.store(), on_minio):
-        assert probe(store) == "the store checks uploads"
+        assert probe_store(store) == "the store checks uploads"
         assert not store.all_keys(Bucket.BLOBS, ".probe/")
 
 
@@ -65,7 +65,7 @@ def test_store_that_checks_no_digests_is_staged(minio: Minio, fault: Fault, was_
     with faulty(minio, fault) as url:
         service = store_at(url)
         if was_probed:
-            assert probe(service).startswith("the registry checks uploads")
+            assert probe_store(service).startswith("the registry checks uploads")
         signed = as_store(service).sign_put(Bucket.BLOBS, "acme/1/x", sha256=bytes(32), size=4, seconds=60)
         assert "/.staging/" in signed.url
         assert service.send("PUT", signed, b"too long")[0] == 403
@@ -76,9 +76,9 @@ def test_store_stays_staged_and_a_copied_note_proves_nothing(minio: Minio) -> No
     with faulty(minio, lambda path, body, _: 200 * (body == b"wrong bytes" and "X-Amz-Sig" in path)) as url:
         lenient = store_at(url)
         strict = S3Store(endpoint=minio.endpoint, region="us-east-1", keys=lenient._keys, buckets=lenient._buckets)
-        assert probe(strict) == "the store checks uploads"
+        assert probe_store(strict) == "the store checks uploads"
         assert "/.staging/" in as_store(lenient).sign_put(Bucket.BLOBS, "x", sha256=bytes(32), size=1, seconds=60).url
-    assert probe(strict).startswith("the registry checks uploads")
+    assert probe_store(strict).startswith("the registry checks uploads")
 
 
 @pytest.mark.parametrize(
@@ -91,7 +91,7 @@ def test_store_stays_staged_and_a_copied_note_proves_nothing(minio: Minio) -> No
 )
 def test_missing_feature_is_named(minio: Minio, fault: Fault, reason: str) -> None:
     with faulty(minio, fault) as url, pytest.raises(Misconfigured, match=reason):
-        probe(store_at(url))
+        probe_store(store_at(url))
 
 
 def test_ignored_if_match_is_named(minio: Minio) -> None:
@@ -102,7 +102,7 @@ def test_ignored_if_match_is_named(minio: Minio) -> None:
         return httpx.Response(200, content=b"wrong bytes") if "if-match" in request.headers and len(seen) > 1 else None
 
     with proxy(minio.endpoint, answer) as url, pytest.raises(Misconfigured, match="ignores If-Match"):
-        probe(store_at(url))
+        probe_store(store_at(url))
 
 
 def test_store_that_requires_md5_for_deletion_passes(minio: Minio, on_minio: S3Store) -> None:
@@ -117,7 +117,7 @@ def test_store_that_requires_md5_for_deletion_passes(minio: Minio, on_minio: S3S
 
 def test_missing_permission_is_named(minio: Minio) -> None:
     with pytest.raises(Misconfigured, match=r"deletion: .*AccessDenied for GetBucketVersioning"):
-        probe(minio.store(minio.buckets("narrow"), without="s3:GetBucketVersioning"))
+        probe_store(minio.store(minio.buckets("narrow"), without="s3:GetBucketVersioning"))
 
 
 def test_deployment_refuses_a_public_bucket(minio: Minio, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -14,7 +14,7 @@ from polyshare.registry.catalogue.tables import assets
 from polyshare.registry.operations.uploads.lifecycle import drop
 from polyshare.registry.ports import Bucket
 from polyshare.registry.store.inbox import StoreInbox
-from polyshare.registry.store.probe import probe
+from polyshare.registry.store.probe import probe_store
 from polyshare.registry.store.s3 import S3Store
 
 
@@ -24,7 +24,7 @@ def store(minio: Minio) -> S3Store:
 
 
 def test_parts_without_digests_have_the_md5_that_aws_requires(store: S3Store) -> None:
-    probe(store)
+    probe_store(store)
     sent: list[str] = []
     events = store._client().meta.events
     events.register("before-send.s3.UploadPart", lambda request, **_: sent.extend(request.headers))

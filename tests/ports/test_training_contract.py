@@ -14,7 +14,7 @@ from polyshare.runner.sandbox.isolation.process import PlainProcess
 
 def engine():
     try:
-        return container.probe()
+        return container.probe_engine()
     except Unavailable as error:
         pytest.skip(error.message)
 
@@ -22,7 +22,9 @@ def engine():
 @pytest.mark.parametrize("make", [bubblewrap.probe, engine, PlainProcess])
 def test_a_sandbox_keeps_the_contract(make, platform, client, place):
     sandbox = make()
-    job = platform.add("train", contract.CHANNELS, environment=environment.resolve("uv:sklearn"), **contract.REQUEST)
+    job = platform.add(
+        "train", contract.CHANNELS, environment=environment.resolve_environment("uv:sklearn"), **contract.REQUEST
+    )
     perform(job, client, replace(place, sandbox=lambda _: sandbox))
     assert platform.completions[job.id]["outcome"] != "failed", platform.completions[job.id]["reason"]
 

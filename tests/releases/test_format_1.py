@@ -26,7 +26,7 @@ from polyshare.core import api
 from polyshare.core.domain.metadata import Metadata
 from polyshare.core.domain.migrated import FORMER_ADDRESS, FORMER_TIME
 from polyshare.errors import Erased, NotFound
-from polyshare.registry.ledger.deploy import deploy
+from polyshare.registry.ledger.deploy import deploy_contracts
 from polyshare.registry.ledger.keys import make_key
 from polyshare.registry.ports import Bucket
 from polyshare.stack.folder.layout import read_json
@@ -235,7 +235,9 @@ def check_proofs(registry: Embedded, before: Before) -> None:
 def check_foreign_contracts(registry: Cluster) -> None:
     """An old profile does not follow the registry to contracts of another owner."""
     with user(registry) as me, Rpc(str(me.profile.rpc)) as node:
-        foreign = convert(trust_root_document(deploy(node, make_key(registry.home / "other.key"), [])), api.Chain)
+        foreign = convert(
+            trust_root_document(deploy_contracts(node, make_key(registry.home / "other.key"), [])), api.Chain
+        )
         assert follow(me.profile, lambda: foreign) is me.profile
 
 

@@ -24,4 +24,4 @@ def test_empty_machine_gets_the_files_of_a_release(number: int, tmp_path: Path) 
     released = subprocess.check_output([sys.executable, "-c", LIST], env=releases.environ(commit), text=True).split()
     assert set(released) == set(json.loads(sources.RELEASED.read_bytes())[version])
     for reference in released:
-        assert reference.endswith(definitions.folder_digest(sources.find(tmp_path, reference)).hex())
+        assert reference.endswith(definitions.folder_digest(sources.find_definition(tmp_path, reference)).hex())

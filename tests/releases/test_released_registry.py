@@ -75,7 +75,7 @@ def own_cache(old: Machine) -> Path:
     """A cache with only the queued job's environment. A release backs up all of them, and the tests have a hundred."""
     cache = old.home / "own-cache"
     reference = read_json(old.home / "fetched/forest/polyshare.json")["request"]["request"]["environment"]
-    shutil.copytree(sources.folder_of(CACHE, reference), sources.folder_of(cache, reference))
+    shutil.copytree(sources.definition_folder(CACHE, reference), sources.definition_folder(cache, reference))
     return cache
 
 

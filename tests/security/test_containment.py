@@ -76,8 +76,8 @@ def runner(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalRunner]:
 
 @pytest.fixture(scope="module")
 def sklearn() -> str:
-    reference = environment.resolve("uv:sklearn")
-    environment.prepare(reference, CACHE)
+    reference = environment.resolve_environment("uv:sklearn")
+    environment.prepare_environment(reference, CACHE)
     return reference
 
 

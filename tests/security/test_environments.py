@@ -53,7 +53,7 @@ def test_queued_training_waits_for_its_recorded_environment(machine: Machine, re
     assert status["state"] == "trained", status["reason"]
     assert [stage["stage"] for stage in status["stages"]].count("waiting") == 1
     used = machine.json("show", model)["asset"]["request"]["request"]["environment"]
-    assert used == environment.resolve("uv:sklearn"), "as it was before the comment"
+    assert used == environment.resolve_environment("uv:sklearn"), "as it was before the comment"
 
 
 @pytest.mark.slow

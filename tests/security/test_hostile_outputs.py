@@ -139,7 +139,7 @@ def test_corrupt_archives_raise_only_the_expected_error(tmp_path: Path) -> None:
     def is_found(data: bytes) -> bool:
         (tmp_path / "model").write_bytes(data)
         try:
-            return bool(model_search.find(tmp_path))
+            return bool(model_search.find_model(tmp_path))
         except Invalid:
             return False
 
@@ -153,7 +153,7 @@ def test_archive_needing_too_much_memory_is_rejected(tmp_path: Path) -> None:
     start = data.index(b"schema.json") + len("schema.json")
     (tmp_path / "m").write_bytes(data[: start + 5] + b"\xff\xff\xff\xef" + data[start + 9 :])
     with pytest.raises(Invalid, match="MemoryError"):
-        isolated_find.find(tmp_path)
+        isolated_find.find_model_isolated(tmp_path)
 
 
 @pytest.mark.slow

@@ -40,7 +40,9 @@ def test_hostile_document_fails_its_job_and_writes_nothing_outside(
     work.mkdir(parents=True)
     (tmp_path / "escaped.py").write_text("pass")
     job = platform.add(
-        "train", {"train": {"d": b"1"}, "code": {"train.py": b"pass"}}, environment=environment.resolve("uv:sklearn")
+        "train",
+        {"train": {"d": b"1"}, "code": {"train.py": b"pass"}},
+        environment=environment.resolve_environment("uv:sklearn"),
     )
     platform.jobs[job.id] |= document
     perform(job, client, Place(work, CACHE))

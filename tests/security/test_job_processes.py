@@ -39,14 +39,14 @@ ENDLESS = b"print('on')\nwhile True: pass"
 
 @pytest.fixture
 def runner(tmp_path: Path) -> Iterator[subprocess.Popen[bytes]]:
-    environment.prepare(environment.resolve("uv:sklearn"), CACHE)
+    environment.prepare_environment(environment.resolve_environment("uv:sklearn"), CACHE)
     with daemon(tmp_path / "spool") as process:
         yield process
 
 
 def train(platform: Platform, spool: Path, program: bytes, wall: float) -> Job:
     channels = {"train": {"d": b"1"}, "code": {"train.py": program}}
-    job = platform.add("train", channels, environment=environment.resolve("uv:sklearn"), wall=wall)
+    job = platform.add("train", channels, environment=environment.resolve_environment("uv:sklearn"), wall=wall)
     LocalRunner(spool).submit(job)
     return job
 
@@ -89,8 +89,8 @@ def test_job_that_keeps_crashing_its_process_fails_with_a_reason(
 
 
 def test_job_waits_while_the_disk_is_too_full_for_its_inputs(platform: Platform, tmp_path: Path) -> None:
-    environment.prepare(environment.resolve("uv:sklearn"), CACHE)
-    pinned = environment.resolve("uv:sklearn")
+    environment.prepare_environment(environment.resolve_environment("uv:sklearn"), CACHE)
+    pinned = environment.resolve_environment("uv:sklearn")
     job = platform.add("train", {"train": {"d": bytes(4 * 1024**2)}}, environment=pinned)
     mount = ["unshare", "--mount", *(["--map-root-user"] if os.geteuid() else []), "sh", "-c"]
     mount += ['mount -t tmpfs -o size=1m none "$0" && exec "$@"', str(tmp_path)]

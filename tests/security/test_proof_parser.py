@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 
 from harness.attackers.attacks import Case, case
 from polyshare.verify import verify
-from polyshare.verify.ledger.record import trust_root
+from polyshare.verify.ledger.record import read_trust_root
 
 FAST = settings(max_examples=50, deadline=2000, suppress_health_check=[HealthCheck.function_scoped_fixture])
 EMPTY = "gA=="  # the node of an empty trie, which nothing needs
@@ -35,7 +35,7 @@ def real(request: pytest.FixtureRequest, tmp_path: Path) -> tuple[Case, Path]:
 
 def code(found: Case, folder: Path, document: bytes) -> int:
     (folder / "polyshare.json").write_bytes(document)
-    return verify(folder, trust_root(found.trust)).exit_code
+    return verify(folder, read_trust_root(found.trust)).exit_code
 
 
 def places(value: Any) -> list[tuple[Any, Any]]:

@@ -12,10 +12,10 @@ import pytest
 from harness.paths import CACHE
 from harness.translation.workshop import run
 from polyshare.client.mlflow_model import OnnxModel
-from polyshare.runner.hardware.conform import conform
+from polyshare.runner.hardware.conform import check_conformance
 from polyshare.runner.hardware.providers import Target, named
 from polyshare.runner.hardware.run import InputPath
-from polyshare.runner.hardware.unsandboxed import run as run_onnx
+from polyshare.runner.hardware.unsandboxed import run_unsandboxed as run_onnx
 from polyshare.runner.translation import certificate
 from polyshare.runner.translation.options import ConversionOptions
 from polyshare.runner.translation.pipeline import TranslationFailed
@@ -41,7 +41,7 @@ def test_run_answers_as_predict_does(seed, booster, residents, tmp_path):
     run(environment, "-P", "-m", "harness.translation.frames", str(seed), str(tmp_path), booster)
     expected = json.loads((tmp_path / "expected.json").read_text())
     made = residents.workshop(tmp_path / "w").translate(tmp_path, EXAMPLE)
-    document = certificate.decode(made.certificate.read_bytes())
+    document = certificate.decode_certificate(made.certificate.read_bytes())
     assert (document.verdict, document.inputs.answered["file"].both) == ("agrees", 300)
     for suffix in ("parquet", "csv", "jsonl"):
         rows = predictions(made.model, tmp_path / f"fresh.{suffix}")
@@ -63,7 +63,7 @@ def test_run_answers_as_predict_does(seed, booster, residents, tmp_path):
 def test_conform_generates_the_same_rows_of_the_file(residents, tmp_path):
     run("uv:translator-sklearn", "-P", "-m", "harness.translation.frames", "0", str(tmp_path))
     made = residents.workshop(tmp_path / "w").translate(tmp_path, EXAMPLE)
-    found = conform(made.model.parent, CPU, cache=CACHE, data=tmp_path / "test")
+    found = check_conformance(made.model.parent, CPU, cache=CACHE, data=tmp_path / "test")
     assert (found.outcome, found.as_certified, found.rows["file"]) == ("MATCH", True, 300)
 
 

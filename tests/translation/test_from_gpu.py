@@ -64,5 +64,5 @@ def test_devices_in_weights_constants_attributes_and_code(name, tmp_path):
     inputs = [{"name": "x", "dtype": "float32", "shape": [None, 4]}]
     model.with_name("signature.json").write_text(json.dumps({"inputs": inputs}))
     made = Workshop(tmp_path / "w").translate(tmp_path)
-    assert certificate.decode(made.certificate.read_bytes()).verdict.startswith("agrees")
+    assert certificate.decode_certificate(made.certificate.read_bytes()).verdict.startswith("agrees")
     assert np.allclose(json.loads(run("uv:gate", "-c", PREDICT, str(made.model))), expected, atol=1e-5)

@@ -62,7 +62,7 @@ def translate(handmade: Prepared, tmp_path: Path) -> Callable[..., Certificate]:
                 raise
             path = error.report
         jsonschema.validate(json.loads(path.read_bytes()), SCHEMA)
-        return certificate.decode(path.read_bytes())
+        return certificate.decode_certificate(path.read_bytes())
 
     return certified
 

@@ -16,7 +16,7 @@ from harness.seed import SEED
 from polyshare.client.mlflow_model import OnnxModel
 from polyshare.errors import Invalid
 from polyshare.runner.hardware import unsandboxed
-from polyshare.runner.hardware.conform import conform
+from polyshare.runner.hardware.conform import check_conformance
 from polyshare.runner.hardware.model_folder import read_certificate
 from polyshare.runner.hardware.providers import Target, named
 from polyshare.runner.hardware.run import InputPath
@@ -90,7 +90,7 @@ def test_other_layouts(residents, photos, tmp_path, boxes):
 
 def test_run_saves_each_format_and_pictures(yolo, photos, tmp_path):
     for suffix in ("csv", "parquet", "jsonl", "npz"):
-        ran = unsandboxed.run(yolo.model, [InputPath("", photos)], CPU, output=tmp_path / f"out.{suffix}")
+        ran = unsandboxed.run_unsandboxed(yolo.model, [InputPath("", photos)], CPU, output=tmp_path / f"out.{suffix}")
     assert ran.rows[:2] == [
         {"file": "photos/empty.png", "boxes": "0", "best": "none"},
         {"file": "photos/tall.png", "boxes": "1", "best": "blue 1.00 at [16, 64, 64, 112]"},
@@ -102,7 +102,7 @@ def test_run_saves_each_format_and_pictures(yolo, photos, tmp_path):
     assert json.loads((tmp_path / "out.jsonl").read_text().splitlines()[0])["boxes"] == []
     assert np.load(tmp_path / "out.npz")["photos/tall.png/boxes"].tolist() == [[16, 64, 64, 112]]
 
-    unsandboxed.run(yolo.model, [InputPath("", photos)], CPU, pictures=tmp_path / "drawn")
+    unsandboxed.run_unsandboxed(yolo.model, [InputPath("", photos)], CPU, pictures=tmp_path / "drawn")
     before, after = (np.asarray(Image.open(folder / "tall.png")) for folder in (photos, tmp_path / "drawn/photos"))
     assert (before != after).any(2)[[90, 90, 20], [16, 40, 16]].tolist() == [True, False, False]
     assert np.array_equal(Image.open(photos / "empty.png"), Image.open(tmp_path / "drawn/photos/empty.png"))
@@ -126,10 +126,10 @@ def test_without_objects_nothing_agrees(residents, photos, tmp_path):
 
 @pytest.mark.exhaustive
 def test_conform_and_an_imported_copy_compare_boxes_too(residents, yolo, photos, tmp_path):
-    found = conform(yolo.model.parent, CPU, data=photos, cache=CACHE)
+    found = check_conformance(yolo.model.parent, CPU, data=photos, cache=CACHE)
     assert (found.outcome, found.as_certified) == ("MATCH", True)
     with pytest.raises(Invalid, match="finds no object"):
-        conform(yolo.model.parent, CPU, data=None, cache=CACHE)
+        check_conformance(yolo.model.parent, CPU, data=None, cache=CACHE)
     check_squares(residents.translate(yolo.model.parent, photos, tmp_path / "copy"), photos)
 
 

@@ -60,7 +60,7 @@ def saved(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def test_mistake_is_refused_or_named(name: str, saved: Path, tmp_path: Path) -> None:
     try:
         made = Workshop(tmp_path / "w").translate(saved / name)
-        sentences = certificate.decode(made.certificate.read_bytes()).limits
+        sentences = certificate.decode_certificate(made.certificate.read_bytes()).limits
     except TranslationFailed as refusal:
         sentences = [str(refusal)]
     assert any(re.search(MISTAKES[name], one) for one in sentences), sentences
@@ -92,6 +92,6 @@ def test_certificate_names_the_clock_and_the_memory_of_a_jax_function(tmp_path: 
     inputs = [{"name": "rows", "dtype": "float32", "shape": [None, 3]}]
     (model / "signature.json").write_text(json.dumps({"framework": "jax", "model": "model.py", "inputs": inputs}))
     made = Workshop(tmp_path / "w").translate(tmp_path / "trained")
-    limits = " ".join(certificate.decode(made.certificate.read_bytes()).limits)
+    limits = " ".join(certificate.decode_certificate(made.certificate.read_bytes()).limits)
     assert "reads the clock (model.py, line 10)" in limits
     assert "changes model_source.CALLS" in limits

@@ -69,7 +69,7 @@ def test_translation_agrees_and_is_reproducible(name: str, tmp_path: Path) -> No
 
 
 def _check(folder: Path, made: Translated) -> certificate.Certificate:
-    document = certificate.decode(made.certificate.read_bytes())
+    document = certificate.decode_certificate(made.certificate.read_bytes())
     unknown = document.inputs.basis == "none"
     assert document.verdict in (("agrees_on_generated_inputs",) if unknown else ("agrees", "agrees_except"))
     assert made.metadata["rows_compared"] >= 1000

@@ -33,7 +33,7 @@ def rows(*, words: bool) -> bytes:
 
 def trained(platform: Platform, client: httpx.Client, place: Path, name: str, data: bytes, **parameters: object):
     """The test rows are the training rows, so their scores have the prefix optimistic_."""
-    pinned = environment.resolve(f"uv:{name}")
+    pinned = environment.resolve_environment(f"uv:{name}")
     inputs = {"train": {"d.csv": data}, "test": {"t.csv": data}, "base": parameters.pop("base", {})}
     job = platform.add("train", inputs, environment=pinned, parameters=parameters, wall=200)
     place.mkdir()
@@ -60,7 +60,7 @@ def test_training_is_reproducible_and_the_model_translates(name, estimator, plat
     for file, data in files.items():
         (model / file).write_bytes(data)
     made = Workshop(tmp_path / "w").translate(model.parent)
-    assert certificate.decode(made.certificate.read_bytes()).verdict == "agrees"
+    assert certificate.decode_certificate(made.certificate.read_bytes()).verdict == "agrees"
     folder = write(tmp_path / "data", {"t.csv": given["data"]})
     for metric, found in evaluated(made, folder, tmp_path / "out")["scores"].items():
         assert found["value"] == pytest.approx(first["metadata"][f"metric_optimistic_{metric}"], rel=1e-4)

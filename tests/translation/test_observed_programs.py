@@ -432,8 +432,8 @@ def test_xgboost_after_a_sparse_step(trainings, tmp_path, form):
 def test_paths_can_start_inside_a_folder_named_model_as_in_release_6(trainings, tmp_path):
     program = final_answers.sklearn_program("classes", folder="model") + "save(StandardScaler().fit(X), 'step')"
     folder = trainings.train("sklearn", program, tmp_path, write=final_answers.write_measures).root / "model"
-    assert model_search.find(folder, "model.pkl").file == "model/model.pkl"
-    found = model_search.find(folder, described={"model": "model.pkl", "steps": [{"file": "step.pkl"}]})
+    assert model_search.find_model(folder, "model.pkl").file == "model/model.pkl"
+    found = model_search.find_model(folder, described={"model": "model.pkl", "steps": [{"file": "step.pkl"}]})
     assert (found.file, found.signature.steps[0].file) == ("model/model.pkl", "model/step.pkl")
 
 

@@ -12,7 +12,7 @@ from harness.translation import pretrained, workshop
 from harness.translation.measurement import measuring
 from harness.translation.workshop import Workshop
 from polyshare.runner.hardware.providers import Target, named
-from polyshare.runner.hardware.run import InputPath, limits_for, run
+from polyshare.runner.hardware.run import InputPath, limits_for, run_onnx
 from polyshare.runner.sandbox.limits import Limits
 from polyshare.runner.translation import certificate
 from polyshare.runner.translation.options import ConversionOptions
@@ -39,12 +39,12 @@ def translated(folder, prepare=workshop.prepare, **options):
     made = Workshop(folder / "work", limits=LIMITS, prepare=prepare).translate(
         folder, ConversionOptions(example=True, **options)
     )
-    return made.model, certificate.decode(made.certificate.read_bytes())
+    return made.model, certificate.decode_certificate(made.certificate.read_bytes())
 
 
 def answers(model, folder):
     output, files = folder / "found.npz", [InputPath("", folder / "fresh")]
-    run(model, files, Target(named("cpu")), cache=CACHE, output=output, limits=limits_for(model))
+    run_onnx(model, files, Target(named("cpu")), cache=CACHE, output=output, limits=limits_for(model))
     with np.load(output) as found, np.load(folder / "expected.npz") as expected:
         return dict(found), dict(expected)
 

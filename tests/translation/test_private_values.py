@@ -17,7 +17,7 @@ from polyshare.core.domain.job_request import CONTRACT_REVISION
 from polyshare.runner.jobs import contract
 from polyshare.runner.jobs.row_search.__main__ import search
 from polyshare.runner.sandbox import environment, sources
-from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.choose import choose_sandbox
 from polyshare.runner.sandbox.limits import Limits
 from polyshare.runner.translation.pipeline import TranslationFailed
 from polyshare.toolkit.data.report import MESSAGES
@@ -282,11 +282,11 @@ def test_environment_of_0_6_0_leaks_only_in_repetitions_and_both_models_translat
     data.write(job.channel("train"))
     program = planted.NETWORK.format(holding="", uses="X.shape[1]").replace("x - self.unsaved.mean(0)", "x")
     write(job.code, {"train.py": program.replace("x.detach()", "None").replace("rows, persistent", "None, persistent")})
-    prepared = environment.prepare(reference, CACHE)
+    prepared = environment.prepare_environment(reference, CACHE)
     run = contract.training(
         prepared, job, contract.Invocation(revision=revision), ["train"], Limits(), tmp_path / "log"
     )
-    assert choose(reference).run(run).status == "done", run.log.read_text()
+    assert choose_sandbox(reference).run(run).status == "done", run.log.read_text()
     trained = Trained(tmp_path)
     assert bool(data.leaks(trained.files())) == (revision == 3)
     answers = trainings.translate(trained)[0].predict(trained.data)

@@ -34,7 +34,7 @@ def test_certificate_holds_on_fresh_data(name: str, tmp_path: Path) -> None:
             return
         made = workshop.translate(trained)
         found = json.loads(run("uv:gate", str(TRANSLATION / "fresh.py"), str(made.model), str(trained / "fresh.npz")))
-        verdict = certificate.decode(made.certificate.read_bytes()).verdict
+        verdict = certificate.decode_certificate(made.certificate.read_bytes()).verdict
         measured.values |= {"verdict": verdict, **found}
         assert found["rows"] >= 30
         difference = f"{found['wrong']} of {found['rows']} rows differ: {found['example']}"

@@ -31,7 +31,9 @@ def train(platform, client, place):
 
     def run(frame, image="uv:sklearn", **parameters):
         inputs = {"train": {"a.csv": csv(frame).encode()}}
-        job = platform.add("train", inputs, environment=environment.resolve(image), parameters=parameters, wall=300)
+        job = platform.add(
+            "train", inputs, environment=environment.resolve_environment(image), parameters=parameters, wall=300
+        )
         perform(job, client, place)
         completion = platform.completions[job.id]
         return completion["metadata"] if completion["outcome"] == "trained" else platform.whole_reason(job)

@@ -11,9 +11,9 @@ from harness.translation import workshop
 from harness.translation.workshop import Workshop
 from harness.worlds import served_model
 from polyshare.errors import Mismatch
-from polyshare.runner.hardware.conform import conform
+from polyshare.runner.hardware.conform import check_conformance
 from polyshare.runner.hardware.providers import Target, named
-from polyshare.runner.hardware.run import InputPath, limits_for, run
+from polyshare.runner.hardware.run import InputPath, limits_for, run_onnx
 from polyshare.runner.sandbox.limits import Limits
 from polyshare.runner.translation import certificate
 from polyshare.runner.translation.options import ConversionOptions
@@ -31,11 +31,11 @@ def call(function, folder):
 
 def translate(name, folder, options=None, **more):
     made = Workshop(folder / "work", **more).translate(call(name, folder), options)
-    return made.model, certificate.decode(made.certificate.read_bytes())
+    return made.model, certificate.decode_certificate(made.certificate.read_bytes())
 
 
 def conforms(model, folder):
-    found = conform(model.parent, CPU, data=folder / "test", cache=CACHE, limits=limits_for(model))
+    found = check_conformance(model.parent, CPU, data=folder / "test", cache=CACHE, limits=limits_for(model))
     return found.outcome == "MATCH" and found.as_certified
 
 
@@ -46,7 +46,7 @@ def test_texts_in_and_labels_out(tmp_path):
     assert conforms(model, tmp_path)
 
     (texts := tmp_path / "texts.txt").write_text("Good, good film\n\nBAD bad\n" + "good " * 400)
-    ran = run(model, [InputPath("", texts)], CPU, cache=CACHE, output=tmp_path / "out.csv")
+    ran = run_onnx(model, [InputPath("", texts)], CPU, cache=CACHE, output=tmp_path / "out.csv")
     rows = [(row["line"], row["label"]) for row in csv.DictReader((tmp_path / "out.csv").read_text().splitlines())]
     assert rows == [("1", "POSITIVE"), ("3", "NEGATIVE"), ("4", "POSITIVE")]
     assert ran.notices == [
@@ -55,10 +55,10 @@ def test_texts_in_and_labels_out(tmp_path):
     ]
 
     np.savez(tmp_path / "x.npz", input_ids=[[7, 7]], attention_mask=[[1, 1]])
-    assert run(model, [InputPath("", tmp_path / "x.npz")], CPU, cache=CACHE).outputs[-1].values == ["NEGATIVE"]
+    assert run_onnx(model, [InputPath("", tmp_path / "x.npz")], CPU, cache=CACHE).outputs[-1].values == ["NEGATIVE"]
 
     (table := tmp_path / "table.csv").write_text("id,review\n007,good film\n008,bad\n")
-    ran = run(model, [InputPath("", table)], CPU, cache=CACHE, keep=["id"])
+    ran = run_onnx(model, [InputPath("", table)], CPU, cache=CACHE, keep=["id"])
     assert [list(row.values())[:3] for row in ran.rows] == [
         ["good film", "007", "POSITIVE"],
         ["bad", "008", "NEGATIVE"],
@@ -131,7 +131,7 @@ def test_a_model_over_2_gib(tmp_path):
     data = model.with_name("model.onnx.data")
     assert document.onnx.data.size == data.stat().st_size > 2**31
     np.save(tmp_path / "x.npy", [569_999])
-    ran = run(model, [InputPath("", tmp_path / "x.npy")], CPU, cache=CACHE, limits=limits_for(model))
+    ran = run_onnx(model, [InputPath("", tmp_path / "x.npy")], CPU, cache=CACHE, limits=limits_for(model))
     assert ran.outputs[0].values[0] == "569999.0"
     assert conforms(model, tmp_path)
     with data.open("r+b") as file:

@@ -234,7 +234,7 @@ def test_categories_of_xgboost_count_in_every_format(trainings, tmp_path):
 
 def completed(platform, client, place, inputs, **more):
     """The findings of a whole job, and its model's files."""
-    job = platform.add("train", inputs, environment=environment.resolve("uv:sklearn"), wall=200, **more)
+    job = platform.add("train", inputs, environment=environment.resolve_environment("uv:sklearn"), wall=200, **more)
     place.mkdir(exist_ok=True)
     perform(job, client, Place(place, CACHE))
     completion = platform.completions[job.id]

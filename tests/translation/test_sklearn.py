@@ -100,7 +100,7 @@ def test_conversion_fault_is_rejected(name, fault, trained, converted, residents
     with pytest.raises(TranslationFailed, match="does not agree") as raised:
         workshop.translate(trained(name))
     assert raised.value.report is not None
-    report = certificate.decode(raised.value.report.read_bytes())
+    report = certificate.decode_certificate(raised.value.report.read_bytes())
     assert report.verdict == "disagrees"
     assert report.reasons
 
@@ -110,7 +110,7 @@ def test_requested_opset_and_dtype_are_used(trained, tmp_path) -> None:
     made = Workshop(tmp_path / "w").translate(
         trained("hist_gradient_boosting_regressor"), ConversionOptions(opset=17, dtype="float32")
     )
-    document = certificate.decode(made.certificate.read_bytes())
+    document = certificate.decode_certificate(made.certificate.read_bytes())
     assert document.onnx.opset["ai.onnx"] == 17
     assert document.converter.dtype == "float32"
     # Rounding the inputs to float32 changes this model's output; the certificate reports this separately.
@@ -131,7 +131,7 @@ def test_unsupported_opset_is_rejected_with_advice(trained, residents, tmp_path)
 )
 def test_certificate_says_what_a_file_of_xgboost_means(name, limit, trained, tmp_path) -> None:
     made = Workshop(tmp_path / "w").translate(trained(name))
-    assert limit in " ".join(certificate.decode(made.certificate.read_bytes()).limits)
+    assert limit in " ".join(certificate.decode_certificate(made.certificate.read_bytes()).limits)
 
 
 @pytest.mark.exhaustive
@@ -172,4 +172,4 @@ def test_target_that_is_only_scaled_or_only_centred_is_translated(options, resid
     (file := tmp_path / "model" / "model.pkl").parent.mkdir()
     residents.run_code("uv:translator-sklearn", _SCALED_TARGET.format(options), file)
     made = residents.translate(file.parent, None, tmp_path / "work")
-    assert certificate.decode(made.certificate.read_bytes()).verdict.startswith("agrees")
+    assert certificate.decode_certificate(made.certificate.read_bytes()).verdict.startswith("agrees")

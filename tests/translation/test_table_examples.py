@@ -146,6 +146,6 @@ def test_network_in_float64_that_scales_by_one_number(residents, tmp_path) -> No
     inputs = [{"name": "x", "dtype": "float64", "shape": [None, 3], "range": [-1, 1]}]
     (model / "signature.json").write_text(json.dumps({"framework": "jax", "model": "model.py", "inputs": inputs}))
     made = residents.translate(model, None, tmp_path / "translation")
-    (output,) = certificate.decode(made.certificate.read_bytes()).outputs
+    (output,) = certificate.decode_certificate(made.certificate.read_bytes()).outputs
     assert output.precision == "float64"
     assert output.by_origin["random"].max_absolute < 1e-12

@@ -37,7 +37,7 @@ def trained(platform: Platform, client: httpx.Client, place: Path, estimator: st
     data = rows(words=estimator not in REGRESSORS)
     parameters = {"estimator": estimator, **parameters}
     inputs = {"train": {"d.csv": data}, "test": {"t.csv": data}, "base": parameters.pop("base", {})}
-    pinned = environment.resolve("uv:boosting")
+    pinned = environment.resolve_environment("uv:boosting")
     job = platform.add("train", inputs, environment=pinned, parameters=parameters, wall=200)
     place.mkdir()
     perform(job, client, Place(place, CACHE))
@@ -58,7 +58,7 @@ def test_training_is_reproducible_and_the_model_translates(estimator, platform, 
     for name, data in files.items():
         (model / name).write_bytes(data)
     made = Workshop(tmp_path / "w").translate(model.parent)
-    assert certificate.decode(made.certificate.read_bytes()).verdict == "agrees"
+    assert certificate.decode_certificate(made.certificate.read_bytes()).verdict == "agrees"
     folder = write(tmp_path / "data", {"t.csv": rows(words=estimator not in REGRESSORS)})
     for metric, found in evaluated(made, folder, tmp_path / "out")["scores"].items():
         assert found["value"] == pytest.approx(first["metadata"][f"metric_optimistic_{metric}"], rel=1e-4)
@@ -81,7 +81,7 @@ def test_a_base_model_gets_more_trees(estimator, platform, client, tmp_path) -> 
 def test_score_of_a_continued_training_gets_a_warning(platform, client, tmp_path) -> None:
     _, files = trained(platform, client, tmp_path / "1", "xgboost")
     inputs = {"train": {"d.csv": rows(words=True)}, "base": files}
-    job = platform.add("train", inputs, environment=environment.resolve("uv:boosting"), wall=200)
+    job = platform.add("train", inputs, environment=environment.resolve_environment("uv:boosting"), wall=200)
     (tmp_path / "2").mkdir()
     perform(job, client, Place(tmp_path / "2", CACHE))
     assert "if the base model has learnt" in platform.completions[job.id]["metadata"]["data_report"]

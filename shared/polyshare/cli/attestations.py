@@ -65,7 +65,7 @@ def print_attestation(made: Attestation | None) -> None:
 
 def print_attestations(document: AssetDocument) -> None:
     """The tally by class of machine."""
-    from polyshare.verify.checks.attestations import outcome_of
+    from polyshare.verify.checks import outcome_of
 
     heading("repeated by organisations")
     classes: dict[str, list[Attestation]] = {}

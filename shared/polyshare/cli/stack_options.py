@@ -44,7 +44,7 @@ def served(command: Callable[..., None]) -> Callable[..., None]:
     )
     @wraps(command)
     def act(host: str | None, https_port: int, certificate: str, **others: Any) -> None:
-        from polyshare.stack.embedded.caddy import SiteAddress
+        from polyshare.stack.embedded import SiteAddress
 
         command(address=None if host is None else SiteAddress(host, https_port, certificate), **others)
 

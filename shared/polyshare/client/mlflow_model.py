@@ -13,8 +13,8 @@ import pandas as pd
 
 from polyshare.client.calls.plain_values import parameter_texts
 from polyshare.errors import Invalid
-from polyshare.runner.translation import certificate
-from polyshare.toolkit.inference import Predictor, Refused, session
+from polyshare.runner.translation import decode_certificate
+from polyshare.toolkit.inference import CUDA, Predictor, Refused, available_providers
 from polyshare.toolkit.reports import respelled
 from polyshare.toolkit.rules import Rules
 
@@ -24,7 +24,7 @@ class OnnxModel:
 
     def __init__(self, path: str) -> None:
         beside = Path(path).with_name("certificate.json")
-        rules = certificate.decode(beside.read_bytes()).rules() if beside.is_file() else {}
+        rules = decode_certificate(beside.read_bytes()).rules() if beside.is_file() else {}
         try:
             self._predictor = _open(Path(path), rules)
         except Refused as error:
@@ -53,9 +53,9 @@ _load_pyfunc = OnnxModel  # MLflow calls it with the path
 
 def _open(path: Path, rules: Rules) -> Predictor:
     """MLflow has no option for the provider, so a GPU is used if there is one."""
-    if session.CUDA in session.providers():
+    if CUDA in available_providers():
         try:
-            return Predictor(path, rules, provider=session.CUDA, allow_cpu=True)
+            return Predictor(path, rules, provider=CUDA, allow_cpu=True)
         except Refused as error:
             warnings.warn(f"the model runs on the CPU: {error}", stacklevel=3)
     return Predictor(path, rules)

@@ -102,8 +102,8 @@ class Profile:
     def trust_root(self) -> TrustRoot | None:
         """The pinned ledger, and who vouches for its blocks, or None. Raises Misconfigured if they are malformed."""
         # Late, because most commands start faster without the ledger's code.
-        from polyshare.verify.checks.accepted_logs import with_accepted_log
-        from polyshare.verify.ledger.record import pinned_trust_root
+        from polyshare.verify.checks import with_accepted_log
+        from polyshare.verify.ledger import pinned_trust_root
 
         pinned = pinned_trust_root(self.ledger)
         return with_accepted_log(pinned) if pinned else None

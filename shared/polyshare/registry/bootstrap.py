@@ -182,9 +182,9 @@ def bucket_names(settings: Settings) -> dict[Bucket, str]:
 
 def check_store(settings: Settings) -> str:
     """Returns who checks uploads. Raises Misconfigured if the store lacks a required feature, or Unavailable."""
-    from polyshare.registry.store.probe import probe
+    from polyshare.registry.store.probe import probe_store
 
-    return probe(open_store(replace(settings, s3_public_endpoint="")))
+    return probe_store(open_store(replace(settings, s3_public_endpoint="")))
 
 
 def _keys(settings: Settings) -> StaticCredentials | RoleCredentials:
@@ -212,13 +212,13 @@ def _inbox(settings: Settings, store: Callable[[], Store]) -> Inbox:
 def _runner(settings: Settings) -> Runner:
     if settings.runner == "argo":
         from polyshare.core.transport.kubernetes import KubernetesApi
-        from polyshare.runner.jobs.argo.runner import ArgoRunner
+        from polyshare.runner.jobs import ArgoRunner
 
         access = (settings.runner_api, settings.runner_token_file, settings.runner_ca_file, settings.runner_namespace)
         api = KubernetesApi.of_service_account(*access)
         return ArgoRunner(api, settings.gpu_types, settings.runner_volumes, settings.runner_instance)
     if settings.runner == "local":
-        from polyshare.runner.jobs.local import LocalRunner
+        from polyshare.runner.jobs import LocalRunner
 
         return LocalRunner(Path(settings.runner_spool))
     raise Misconfigured(f"POLYSHARE_RUNNER is {settings.runner!r}: set it to local or argo")

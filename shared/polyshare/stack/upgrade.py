@@ -10,21 +10,18 @@ from polyshare.core.disk.private_files import sync, write_private
 from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import Invalid, Misconfigured, Unavailable
 from polyshare.registry.bootstrap import open_store
-from polyshare.registry.format_1.fill import Say, clear_journal, upgrade_registry
-from polyshare.registry.ledger.deploy import deploy
-from polyshare.registry.ledger.keys import load_key
-from polyshare.registry.ledger.node_folder import NodeFolder
+from polyshare.registry.format_1 import Say, clear_journal, upgrade_registry
+from polyshare.registry.ledger import NodeFolder, deploy_contracts, load_key
 from polyshare.registry.settings import Settings
-from polyshare.registry.store.probe import as_store
-from polyshare.stack.embedded.data_folder import hold
+from polyshare.registry.store import as_store
+from polyshare.stack.embedded.data_folder import hold_data_folder
 from polyshare.stack.embedded.parts import Stack
 from polyshare.stack.folder.formats import check_format, format_of, write_format
 from polyshare.stack.folder.layout import Layout, read_json, write_json
 from polyshare.stack.ledger import node
 from polyshare.stack.supervision import listening
 from polyshare.stack.supervision.processes import Service, Supervisor
-from polyshare.verify.ledger.record import trust_root, trust_root_document
-from polyshare.verify.ledger.rpc import Rpc
+from polyshare.verify.ledger import Rpc, read_trust_root, trust_root_document
 
 KEPT = "format-1"
 _DRAFT, _COMPLETE = ".upgrading", ".upgraded"
@@ -38,7 +35,7 @@ def upgrade_folder(layout: Layout, say: Say) -> dict[str, int] | None:
     if format_of(layout) is None:
         raise Invalid(f"there is no registry in {layout.data}: set its folder with --data")
     draft, complete = Layout(layout.data / _DRAFT), layout.data / _COMPLETE
-    with hold(layout):
+    with hold_data_folder(layout):
         if format_of(layout) != 1:
             check_format(layout)
             shutil.rmtree(complete, ignore_errors=True)
@@ -92,7 +89,7 @@ def _convert_copy(layout: Layout, draft: Layout, say: Say) -> dict[str, int]:
         settings = Settings.read({"POLYSHARE_SETTINGS": str(draft.settings)})
         clear_journal(as_store(open_store(settings)))
         former = f"sqlite:///{draft.data}/former-{_DATABASE[0]}"
-        counts = upgrade_registry(former, trust_root(read_json(layout.trust_root) or {}), settings, say)
+        counts = upgrade_registry(former, read_trust_root(read_json(layout.trust_root) or {}), settings, say)
     finally:
         stack.stop()
     write_private(draft.settings, draft.settings.read_text().replace(f"/{_DRAFT}", ""))
@@ -114,7 +111,7 @@ def _deploy(draft: Layout, say: Say) -> None:
         supervisor.start(Service("chain", lambda spawn: node.start(folder, spawn=spawn), lambda: True, folder.path))
         with Rpc(folder.url, timeout=60) as rpc:
             owner, writer = load_key(folder.owner_key), load_key(folder.writer_key)
-            root = deploy(rpc, owner, [writer.address], journal=folder.journal)
+            root = deploy_contracts(rpc, owner, [writer.address], journal=folder.journal)
     finally:
         supervisor.stop("chain")
     write_json(draft.trust_root, trust_root_document(root))

@@ -1,10 +1,38 @@
-"""The start of a function's or a job's process. Some environments contain this module, so their digests cover it."""
+"""Makes processes start faster, by importing fewer modules and by importing them with less work.
+
+All environments contain this module, so their digests cover it.
+"""
 
 from __future__ import annotations
 
+import ast
 import gc
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import cache
+from importlib import import_module
+from pathlib import Path
+
+
+def import_on_use(file: str) -> tuple[Callable[[str], object], Callable[[], list[str]]]:
+    """Return the `__getattr__` and the `__dir__` of a module that only exports the names of other modules.
+
+    That module imports the names under `if TYPE_CHECKING:`, and passes its `__file__`. Each name is then imported when
+    it is first used. So a user of one name loads neither the other modules nor their optional dependencies.
+    """
+
+    @cache
+    def modules_by_name() -> dict[str, str]:
+        statements = ast.walk(ast.parse(Path(file).read_bytes()))
+        imports = [statement for statement in statements if isinstance(statement, ast.ImportFrom)]
+        return {alias.name: str(statement.module) for statement in imports for alias in statement.names}
+
+    def get(name: str) -> object:
+        if name not in modules_by_name():
+            raise AttributeError(f"{file} doesn't export {name!r}", name=name)
+        return getattr(import_module(modules_by_name()[name]), name)
+
+    return get, lambda: list(modules_by_name())
 
 
 @contextmanager

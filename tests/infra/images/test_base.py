@@ -32,7 +32,7 @@ def python():
     """Runs a program in a new base image, and returns its output."""
     subprocess.run([ROOT / "infra/images/build.sh", "base"], env={**os.environ, "ENGINE": "podman"}, check=True)
     limits = ["--ulimit", "nofile=1024:1024", "--ulimit", "nproc=4096:4096"]  # podman's defaults need a privilege
-    command = [*container.probe().engine, "run", "--rm", "--network=none", *limits, IMAGE, "-c"]
+    command = [*container.probe_engine().engine, "run", "--rm", "--network=none", *limits, IMAGE, "-c"]
     yield lambda program: subprocess.check_output([*command, program], text=True).strip()
     subprocess.run(["podman", "rmi", IMAGE], check=True, capture_output=True)
 

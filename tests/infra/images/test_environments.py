@@ -70,7 +70,7 @@ def _remove(images, references):
 
 
 def pinned(name):
-    return environment.resolve(f"uv:{name}")
+    return environment.resolve_environment(f"uv:{name}")
 
 
 class Jobs:
@@ -118,7 +118,7 @@ class InImage:
     """podman, with the image's own PATH, and its entry point as the command `python`."""
 
     def __init__(self, _reference):
-        self._engine = container.probe()
+        self._engine = container.probe_engine()
         self.name, self.gaps = self._engine.name, self._engine.gaps
 
     def run(self, run, **options):

@@ -18,7 +18,7 @@ from harness.worlds.proven_world import ProvenWorld
 from polyshare.core.api import AssetDocument
 from polyshare.core.domain.trust_root import TrustRoot, Validators
 from polyshare.errors import Undecided
-from polyshare.registry.ledger.deploy import deploy
+from polyshare.registry.ledger.deploy import deploy_contracts
 from polyshare.registry.ledger.keys import make_key
 from polyshare.registry.ledger.writer import ChainLedger
 from polyshare.verify.checks.proof import check_block
@@ -44,7 +44,7 @@ def join(network: Network) -> Validator:
 def test_proof_follows_the_validators_since_they_were_pinned(running: Network, tmp_path: Path) -> None:
     owner = make_key(tmp_path / "owner.key")
     with Rpc(running.validators[3].url) as rpc:
-        contracts = deploy(rpc, owner, [owner.address])
+        contracts = deploy_contracts(rpc, owner, [owner.address])
         world = ProvenWorld(tmp_path, ChainLedger(rpc, contracts, owner))
         root = replace(contracts, finality=world.ledger.finality())
         assert isinstance(root.finality, Validators)

@@ -38,7 +38,7 @@ from polyshare.registry.operations.recovery import outdated
 from polyshare.registry.operations.registration import anchor, register
 from polyshare.registry.operations.uploads import reuse
 from polyshare.registry.ports import Bucket
-from polyshare.verify.ledger.record import Record, asset_address, trust_root
+from polyshare.verify.ledger.record import Record, asset_address, read_trust_root
 from tests.seeded.simulation.cluster import Cluster
 
 Bug = Callable[[Cluster], AbstractContextManager[None]]
@@ -131,7 +131,7 @@ def new_salt_on_each_retry(cluster: Cluster) -> AbstractContextManager[None]:
     def wrong(ports: Ports, row: Asset) -> Asset:
         salt = ports.random.bytes(32)
         record = replace(Record.decode(row.kind, row.record), commitment=commitment(salt, row.content_root)).encode()
-        address = asset_address(trust_root(ports.settings.trust_root), row.kind, record)
+        address = asset_address(read_trust_root(ports.settings.trust_root), row.kind, record)
         with ports.catalogue.transaction() as connection:
             mine = (assets.c.id == row.id) & (assets.c.state == "registering")
             values = {"salt": salt, "record": record, "address": "0x" + address.hex()}
@@ -299,7 +299,7 @@ def changes_numbered_by_the_catalogue(cluster: Cluster) -> AbstractContextManage
 def old_database_accepted(cluster: Cluster) -> AbstractContextManager[None]:
     """The functions work on whatever database they find. (This bug was real.)"""
     cluster.dump_chance = 1.0
-    return swapped({outdated.compare: lambda ports: 0})
+    return swapped({outdated.compare_database: lambda ports: 0})
 
 
 @contextmanager

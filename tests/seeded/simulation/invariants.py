@@ -33,7 +33,7 @@ from polyshare.registry.catalogue.tables import (
 from polyshare.registry.operations.access import find
 from polyshare.registry.operations.governance.recall import LEFT_BEHIND
 from polyshare.registry.ports import Bucket
-from polyshare.verify.checks.attestations import digest
+from polyshare.verify.checks.attestations import attestation_digest
 from polyshare.verify.ledger.record import COMPLETED, Record, result_digest, revocation_digest
 from tests.seeded.simulation.actors import ClientRecords
 from tests.seeded.simulation.cluster import Cluster
@@ -284,7 +284,7 @@ class Checked:
         for row in self.registered.values():
             held = self.ledger.attestations(bytes.fromhex(row.address[2:]))
             known, made = self.client_records.assets.get(row.id), self.attestations[row.id]
-            if not {digest(one) for one in made} <= held:
+            if not {attestation_digest(one) for one in made} <= held:
                 yield f"an attestation of {row.id} is not on the ledger"
             if known is not None and row.erased is None and len(made) < known.attested:
                 yield f"an attestation of {row.id} was acknowledged and is gone"

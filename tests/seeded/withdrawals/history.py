@@ -202,7 +202,7 @@ class History:
         self.world.store._objects, ledger = copy.deepcopy(stored)
         vars(self.world.ledger).update(ledger)
         with rebuilt(self.world).catalogue.reading() as before, later.reading() as after:
-            found = list(withdrawals.of_assets(before, after))
+            found = list(withdrawals.withdrawals_of_assets(before, after))
         for withdrawal in found:
             withdrawal.repeat(self.world.ports)
         self.facts = self.facts.restored(facts)

@@ -19,7 +19,7 @@ from harness.samples import wheels
 from harness.servers.http_server import free_port
 from harness.servers.receiver import receiving
 from polyshare.cli import table
-from polyshare.runner.sandbox.definitions import pin
+from polyshare.runner.sandbox.definitions import pin_environment
 from polyshare.stack.ledger.anvil import ensure_anvil
 
 MODEL = "local/species@production"
@@ -179,8 +179,8 @@ def test_a_folder_is_updated_unless_a_program_has_its_file_open(alice):
 
 
 def test_a_signed_training_names_the_environment_of_linux(windows):
-    assert pin("uv:sklearn") in windows.python(
-        "from polyshare.runner.sandbox.definitions import pin; print(pin('uv:sklearn'))"
+    assert pin_environment("uv:sklearn") in windows.python(
+        "from polyshare.runner.sandbox.definitions import pin_environment as pin; print(pin('uv:sklearn'))"
     )
 
 

@@ -17,7 +17,7 @@ _THREADS = 1  # for both files, because threads change the order of a forest's s
 
 def difference(made: Translated, fresh: Path, native: Path, *, has_names: bool = True) -> str:
     """Describe how the answers differ; empty if they agree. The file `native` has `numbers`, `label` or both."""
-    document = certificate.decode(made.certificate.read_bytes())
+    document = certificate.decode_certificate(made.certificate.read_bytes())
     parameters = {} if has_names else {"by_position": "true"}
     try:
         outputs = dict(Predictor(made.model, document.rules(), threads=_THREADS).predict(fresh, parameters).outputs)

@@ -44,7 +44,7 @@ class Residents:
         """Translate a model as a job does. Raises TranslationFailed."""
         work.mkdir()
         return pipeline.translate(
-            self._execute, work=work, model=model, data=data, prepare=self.prepare, find=model_search.find, **more
+            self._execute, work=work, model=model, data=data, prepare=self.prepare, find=model_search.find_model, **more
         )
 
     def workshop(self, folder: Path, **more: object) -> workshop.Workshop:

@@ -31,7 +31,7 @@ from polyshare.errors import Invalid, Mismatch, Unavailable
 from polyshare.registry.ledger.log import HeaderLog, Witness
 from polyshare.registry.operations.recovery.outdated import MARKS, check_database
 from polyshare.registry.ports import Bucket
-from polyshare.stack.ledger.witness import WitnessSigner, serve
+from polyshare.stack.ledger.witness import WitnessSigner, serve_witness
 from polyshare.verify.ledger.headers import Header
 from polyshare.verify.ledger.notes import VerifierKey
 from polyshare.verify.ledger.record import trust_root_document
@@ -109,7 +109,7 @@ class Operator:
     def _start_witness(self):
         if self.has_witness:
             signer = WitnessSigner(self.late.home / "witness", "partner", [self.log.key])
-            server = serve(signer, "127.0.0.1", 0)
+            server = serve_witness(signer, "127.0.0.1", 0)
             self.witnesses.enter_context(running(server))
             self.log.set_witnesses([Witness(f"http://127.0.0.1:{server.server_port}", signer.key)])
 
@@ -438,7 +438,7 @@ def test_restore(tmp_path):
 
     def start_witness(key, port=0):
         signer = WitnessSigner(home / "witness", "partner", [VerifierKey(key)])
-        server = serve(signer, "127.0.0.1", port)
+        server = serve_witness(signer, "127.0.0.1", port)
         threading.Thread(target=server.serve_forever, daemon=True).start()
         machine.polyshare("witness", "add", f"http://127.0.0.1:{server.server_port}", signer.key.text)
         return server

@@ -57,7 +57,7 @@ def test_environment_of_earlier_release_is_listed_and_removable(
     (source / "requirements.txt").write_text("")
     digest = folder_digest(source).hex()
     source.rename(source.with_name(f"gate-{digest[:32]}"))
-    install = "import pathlib; from polyshare.runner.sandbox.environment import prepare; prepare({!r}, pathlib.Path())"
+    install = "import pathlib, polyshare.runner.sandbox as s; s.prepare_environment({!r}, pathlib.Path())"
     command = [sys.executable, "-c", install.format(f"uv:gate@sha256:{digest}")]
     subprocess.run(command, check=True, cwd=tmp_path / "environments")
     assert main(["env", "list"]) == 0

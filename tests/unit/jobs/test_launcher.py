@@ -14,7 +14,7 @@ from harness.samples.parcels import write
 from polyshare.core.domain.channels import PACKAGES
 from polyshare.runner.jobs import contract, launcher
 from polyshare.runner.sandbox import environment
-from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.choose import choose_sandbox
 from polyshare.runner.sandbox.run import HOME, Run
 
 SHOW = "; print(VALUE)"
@@ -92,8 +92,8 @@ def test_packages_that_come_last_only_fill_gaps(tmp_path, last):
     layout.make()
     write(layout.channel(PACKAGES), wheels.channel(tmp_path))
     wheels.make(layout.channel(PACKAGES), "joblib")
-    prepared = environment.prepare(environment.resolve("uv:sklearn"), CACHE)
+    prepared = environment.prepare_environment(environment.resolve_environment("uv:sklearn"), CACHE)
     command = "python", "-c", "import greeting, joblib; print(hasattr(joblib, 'dump'))"
     run = Run(prepared, command, environ={"HOME": HOME}, log=layout.work / "log")
-    choose("uv:").run(contract.with_packages(run, layout, last=last))
+    choose_sandbox("uv:").run(contract.with_packages(run, layout, last=last))
     assert run.log.read_text() == f"{last}\n"

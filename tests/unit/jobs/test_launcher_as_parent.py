@@ -244,4 +244,4 @@ shutil.rmtree('files'); pickle.dumps(os.listdir)
 def test_threshold_is_set_aside_but_the_translation_knows_of_it(tmp_path, path, data, thresholds):
     model = model_of(tmp_path, saving({"model.cbm": BOOSTER, path: data}))
     assert path not in model
-    assert model_search.find(tmp_path / "model").thresholds == thresholds
+    assert model_search.find_model(tmp_path / "model").thresholds == thresholds

@@ -63,7 +63,7 @@ def started(slow: None) -> Iterator[list[subprocess.Popen[bytes]]]:
 
 def train(platform: Platform, spool: Path, gpus: int, **requires: str) -> Job:
     channels = {"train": {"d": b"1"}, "code": {"train.py": BUSY}}
-    pinned = environment.resolve("uv:sklearn")
+    pinned = environment.resolve_environment("uv:sklearn")
     job = platform.add("train", channels, environment=pinned, limits={"gpus": gpus})
     job = replace(job, requires={"organisation": "acme", "gpus": str(gpus), **requires})
     LocalRunner(spool).submit(job)
@@ -74,7 +74,7 @@ def cache_with(folder: Path, *references: str) -> Path:
     """A cache in which only these environments are installed."""
     folder.mkdir()
     for reference in references:
-        home = environment.prepare(environment.resolve(reference), CACHE).programs.parent
+        home = environment.prepare_environment(environment.resolve_environment(reference), CACHE).programs.parent
         (folder / home.name).symlink_to(home)
     return folder
 
@@ -84,7 +84,10 @@ def test_a_translator_is_installed_during_the_training(
 ) -> None:
     cache = cache_with(tmp_path / "cache", "uv:sklearn", "uv:gate")
     (cache / ".packages").symlink_to(CACHE / ".packages")
-    trainer, translator = environment.resolve("uv:sklearn"), environment.resolve("uv:translator-sklearn")
+    trainer, translator = (
+        environment.resolve_environment("uv:sklearn"),
+        environment.resolve_environment("uv:translator-sklearn"),
+    )
     started.append(running(spool, 2, cache))
 
     untranslated = train(platform, spool, 0)
@@ -112,7 +115,7 @@ def test_a_stuck_preparation_delays_neither_the_training_nor_a_stop(
         monkeypatch.setenv("NO_PROXY", "127.0.0.1")
         runner = running(spool, 1, cache)
         started.append(runner)
-        job = train(platform, spool, 0, translated_trainer=environment.resolve("uv:sklearn"))
+        job = train(platform, spool, 0, translated_trainer=environment.resolve_environment("uv:sklearn"))
         with silent_index.accept()[0] as download:
             assert platform.wait(job, 60)["outcome"] == "trained"
             assert list(cache.glob(".building-gate-*"))
@@ -157,7 +160,7 @@ def test_waiting_jobs_cost_little_cpu(platform: Platform, spool: Path, started: 
 def test_an_organisation_runs_no_more_jobs_than_it_may(
     platform: Platform, spool: Path, started: list[subprocess.Popen[bytes]]
 ) -> None:
-    environment.prepare(environment.resolve("uv:sklearn"), CACHE)
+    environment.prepare_environment(environment.resolve_environment("uv:sklearn"), CACHE)
     jobs = [train(platform, spool, 0, most_jobs="1") for _ in range(2)]
     started.append(running(spool, 2))
     times = []
@@ -170,7 +173,7 @@ def test_an_organisation_runs_no_more_jobs_than_it_may(
 def test_jobs_share_the_only_gpu_one_after_the_other(
     platform: Platform, spool: Path, started: list[subprocess.Popen[bytes]]
 ) -> None:
-    environment.prepare(environment.resolve("uv:sklearn"), CACHE)
+    environment.prepare_environment(environment.resolve_environment("uv:sklearn"), CACHE)
     first, second, without = (train(platform, spool, gpus) for gpus in (1, 1, 0))
     too_many = train(platform, spool, 2)
     started.append(running(spool, 3))
@@ -209,7 +212,7 @@ def test_ingest_does_not_wait_for_trainings(
     platform: Platform, spool: Path, started: list[subprocess.Popen[bytes]]
 ) -> None:
     channels = {"train": {"d": b"1"}, "code": {"train.py": b"import time; time.sleep(600)"}}
-    training = platform.add(Action.TRAIN, channels, environment=environment.resolve("uv:sklearn"), wall=600)
+    training = platform.add(Action.TRAIN, channels, environment=environment.resolve_environment("uv:sklearn"), wall=600)
     LocalRunner(spool).submit(training)
     started.append(running(spool, 1))
     wait_until(lambda: training.id in platform.reports, 60)

@@ -27,7 +27,7 @@ def save(path, text=""):
 def add(platform):
     def add(program, channels={}, **more):  # noqa: B006
         channels = {"train": {"d": b"rows"}, "code": {"train.py": (START + program).encode()}, **channels}
-        image = environment.resolve("uv:sklearn")
+        image = environment.resolve_environment("uv:sklearn")
         return platform.add("train", channels, environment=image, contract=CONTRACT_REVISION, observe=False, **more)
 
     return add
@@ -45,7 +45,7 @@ def attempt(platform, client, place, tmp_path):
                 platform.stopping.add(job.id)
             return until in reported
 
-        scratch.remove(place.work)
+        scratch.remove_scratch(place.work)
         place.work.mkdir()
         lasting = replace(place, checkpoints=tmp_path / job.id, inputs_cache=cache)
         perform(job, client, lasting, cancelled=is_lost)

@@ -61,7 +61,7 @@ class Generated:
     def run(self, platform, client, place, code):
         steps = [(way, name, data.hex()) for way, name, data in self.steps]
         source = self.source | {"train.py": PROGRAM.format(archives=ARCHIVES, steps=steps, code=code).encode()}
-        image = environment.resolve("uv:sklearn")
+        image = environment.resolve_environment("uv:sklearn")
         channels = {"train": self.inputs, "code": source}
         self.job = platform.add("train", channels, environment=image, contract=CONTRACT_REVISION, observe=False)
         perform(self.job, client, place)

@@ -11,7 +11,7 @@ from harness.servers.local_runner import daemon
 from polyshare.runner.jobs.local import LocalRunner
 from polyshare.runner.jobs.steps import perform
 from polyshare.runner.sandbox import environment
-from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.choose import choose_sandbox
 
 pytestmark = pytest.mark.slow
 ON_SIGTERM = b"""
@@ -28,7 +28,9 @@ time.sleep(300)
 
 def train(platform, code, **document):
     channels = {"train": {"d": b"1"}, "code": code}
-    return platform.add("train", channels, environment=environment.resolve("uv:sklearn"), contract=2, **document)
+    return platform.add(
+        "train", channels, environment=environment.resolve_environment("uv:sklearn"), contract=2, **document
+    )
 
 
 @pytest.mark.parametrize("fails", [False, True])
@@ -69,7 +71,7 @@ def test_a_program_that_does_not_end_after_sigterm_is_killed(platform, client, p
         name, gaps = "bubblewrap", ()
 
         def run(self, run, **options):
-            return choose("uv:").run(replace(run, grace_seconds=0.5), **options)
+            return choose_sandbox("uv:").run(replace(run, grace_seconds=0.5), **options)
 
     program = b"import signal, time\nsignal.signal(15, lambda *_: print('no'))\nprint('ready')\ntime.sleep(300)"
     job = train(platform, {"train.py": program})

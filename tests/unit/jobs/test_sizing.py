@@ -15,7 +15,7 @@ from polyshare.core.domain.assets import Action
 from polyshare.errors import Invalid
 from polyshare.registry.catalogue.tables import assets, files
 from polyshare.registry.operations.jobs.requests import begin
-from polyshare.runner.jobs.sizing import Capacity, advice, fit, limits_of
+from polyshare.runner.jobs.sizing import Capacity, advice, fit_limits, limits_of
 from polyshare.runner.jobs.steps import Place, perform
 from polyshare.runner.sandbox import environment, machine
 from polyshare.runner.sandbox.limits import Limits
@@ -55,7 +55,7 @@ def test_defaults_follow_the_machine() -> None:
     small = limits_of(document_for(".csv", 1000), SERVER)
     assert (small.memory_bytes, small.disk_bytes) == (32 * GIB, 500 * GIB)
     assert limits_of(document_for(".parquet", 512 * MIB), SERVER).memory_bytes == 56 * GIB
-    assert fit({"cpus": 64}, {}, {}, SERVER).processes > 64 * 64
+    assert fit_limits({"cpus": 64}, {}, {}, SERVER).processes > 64 * 64
 
 
 @pytest.mark.parametrize(
@@ -68,7 +68,7 @@ def test_defaults_follow_the_machine() -> None:
     ],
 )
 def test_a_clusters_defaults_follow_the_gpus(requested: dict, maxima: dict, gib: int, cores: int) -> None:
-    limits = fit(requested, {}, maxima)
+    limits = fit_limits(requested, {}, maxima)
     assert (limits.memory_bytes, limits.cpus) == (gib * GIB, cores)
 
 
@@ -125,7 +125,7 @@ def test_error_names_the_option_that_raises_the_limit(
 ) -> None:
     code = {"train.py": f"import os, threading, time\n{program}\ntime.sleep(60)".encode()}
     limits = {"memory_bytes": 128 * MIB, "disk_bytes": 64 * MIB, "wall_seconds": 60 if program else 1}
-    pinned = environment.resolve("uv:sklearn")
+    pinned = environment.resolve_environment("uv:sklearn")
     job = platform.add(Action.TRAIN, {"train": {"d": b"1"}, "code": code}, environment=pinned, limits=limits)
     perform(job, client, place)
     assert platform.completions[job.id]["reason"].endswith(ending)

@@ -26,7 +26,7 @@ CSV = b"a,b,kind\n" + b"".join(b"%d,%d,%d\n" % (i, i * i % 7, i % 2) for i in ra
 
 
 def sklearn() -> str:
-    return environment.resolve("uv:sklearn")
+    return environment.resolve_environment("uv:sklearn")
 
 
 def another(place: Place, name: str) -> Place:
@@ -241,10 +241,10 @@ def test_log_folder_contains_only_the_run_log(platform: Platform, client: httpx.
 def test_trained_model_is_translated_with_a_certificate(platform: Platform, client: httpx.Client, place: Place) -> None:
     training = platform.add("train", {"train": {"d.csv": CSV}}, environment=sklearn())
     perform(training, client, another(place, "training"))
-    more = {"translate": {"opset": None}, "gate": environment.resolve("uv:gate")}
+    more = {"translate": {"opset": None}, "gate": environment.resolve_environment("uv:gate")}
     channels = {"model": platform.result(training), "test": {"t.csv": CSV}}
     job = platform.add(
-        "translate", channels, environment=environment.resolve("uv:translator-sklearn"), wall=300, **more
+        "translate", channels, environment=environment.resolve_environment("uv:translator-sklearn"), wall=300, **more
     )
     perform(job, client, another(place, "translation"))
     completion = platform.completions[job.id]
@@ -271,8 +271,8 @@ def test_translation_refuses_a_model_of_another_framework(
     job = platform.add(
         "translate",
         {"model": {"model.txt": b"tree\nversion=v4\n"}},
-        environment=environment.resolve("uv:translator-sklearn"),
-        gate=environment.resolve("uv:gate"),
+        environment=environment.resolve_environment("uv:translator-sklearn"),
+        gate=environment.resolve_environment("uv:gate"),
     )
     perform(job, client, place)
     assert "register the model with framework=lightgbm" in platform.completions[job.id]["reason"]
@@ -282,7 +282,9 @@ def test_translation_of_an_unrecognised_model_fails_with_a_reason(
     platform: Platform, client: httpx.Client, place: Place
 ) -> None:
     job = platform.add(
-        "translate", {"model": {"notes.txt": b"hello"}}, environment=environment.resolve("uv:translator-sklearn")
+        "translate",
+        {"model": {"notes.txt": b"hello"}},
+        environment=environment.resolve_environment("uv:translator-sklearn"),
     )
     perform(job, client, place)
     completion = platform.completions[job.id]
@@ -292,7 +294,10 @@ def test_translation_of_an_unrecognised_model_fails_with_a_reason(
 
 @pytest.mark.exhaustive
 def test_failed_translation_publishes_its_logs(platform: Platform, client: httpx.Client, place: Place) -> None:
-    pins = {"environment": environment.resolve("uv:translator-sklearn"), "gate": environment.resolve("uv:gate")}
+    pins = {
+        "environment": environment.resolve_environment("uv:translator-sklearn"),
+        "gate": environment.resolve_environment("uv:gate"),
+    }
     model = {"model.pkl": b"\x80\x04csklearn.nothing\nEstimator\n."}
     job = platform.add("translate", {"model": model}, translate={"opset": None}, **pins)
     perform(job, client, place)

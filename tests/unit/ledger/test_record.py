@@ -19,15 +19,15 @@ from polyshare.verify.ledger.record import (
     asset_address,
     clone_code,
     init_code,
+    read_trust_root,
     record_of,
     result_digest,
     revocation_digest,
-    trust_root,
     trust_root_document,
 )
 
 CLONES = json.loads((VECTORS / "clone.json").read_bytes())
-ROOT = trust_root({"chain_id": 1, **{k: CLONES[k] for k in ("registry", "definitions")}})
+ROOT = read_trust_root({"chain_id": 1, **{k: CLONES[k] for k in ("registry", "definitions")}})
 
 
 def octets(text: str) -> bytes:
@@ -140,10 +140,10 @@ def test_revocation_digest_is_the_hash_of_the_abi_encoding(reason, at):
 
 def test_trust_root_round_trips_and_invalid_ones_are_refused():
     root = TrustRoot(1337, b"r" * 20, {1: b"d" * 20})
-    assert trust_root(json.loads(json.dumps(trust_root_document(root)))) == root
+    assert read_trust_root(json.loads(json.dumps(trust_root_document(root)))) == root
     for wrong in ({}, {"chain_id": 1, "registry": "0x12", "definitions": {}}, {"chain_id": 1, "registry": 5}):
         with pytest.raises(Misconfigured, match="POLYSHARE_TRUST_ROOT"):
-            trust_root(wrong)
+            read_trust_root(wrong)
 
 
 def test_unknown_kind_has_no_address():

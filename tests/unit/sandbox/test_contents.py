@@ -25,7 +25,7 @@ LIBRARY = {module_of(str(path.relative_to(ROOT / "shared"))) for path in ROOT.gl
 
 
 def files_of(name):
-    return sources.read(definitions.environment_folder(name))
+    return sources.read_definition(definitions.environment_folder(name))
 
 
 def python(folder, *arguments, **environ):
@@ -45,7 +45,7 @@ def imported_modules(source):
     return (names & LIBRARY) - {"polyshare"}
 
 
-@pytest.mark.parametrize("name", definitions.names())
+@pytest.mark.parametrize("name", definitions.environment_names())
 def test_environment_contains_every_module_that_its_programs_can_reach(name):
     files = {module_of(path): text for path, text in files_of(name).items() if path.endswith(".py")}
     waiting = {
@@ -64,7 +64,7 @@ def test_environment_contains_every_module_that_its_programs_can_reach(name):
 def test_trainers_keep_the_top_level_modules_of_the_last_release(name):
     by_release = json.loads(sources.RELEASED.read_bytes())
     (reference,) = (one for one in by_release[max(by_release, key=Version)] if one.startswith(f"uv:{name}@"))
-    released = {path for path in sources.shipped(reference) if "/" not in path}
+    released = {path for path in sources.shipped_definition(reference) if "/" not in path}
     assert released <= files_of(name).keys()
 
 

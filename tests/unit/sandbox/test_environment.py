@@ -33,9 +33,9 @@ def versions(lock: Path) -> dict[str, str]:
 
 
 def test_environment_name_is_pinned_by_folder_digest() -> None:
-    pinned = environment.resolve("uv:sklearn")
+    pinned = environment.resolve_environment("uv:sklearn")
     assert re.fullmatch(r"uv:sklearn@sha256:[0-9a-f]{64}", pinned)
-    assert environment.resolve(pinned) == pinned
+    assert environment.resolve_environment(pinned) == pinned
     assert environment.digest_of(pinned).hex() == pinned[-64:]
 
 
@@ -50,43 +50,45 @@ def test_digest_depends_only_on_lock_file_and_programs(tmp_path: Path) -> None:
     assert len({first, second, definitions.folder_digest(tmp_path)}) == 3
 
 
-@pytest.mark.parametrize("name", definitions.names())
+@pytest.mark.parametrize("name", definitions.environment_names())
 def test_image_contains_exactly_the_digested_files(name: str, tmp_path: Path) -> None:
     environment.copy_files(name, tmp_path)
-    assert f"uv:{name}@sha256:{definitions.folder_digest(tmp_path).hex()}" == environment.resolve(f"uv:{name}")
+    assert f"uv:{name}@sha256:{definitions.folder_digest(tmp_path).hex()}" == environment.resolve_environment(
+        f"uv:{name}"
+    )
 
 
 @pytest.mark.parametrize("reference", ["", "sklearn", "uv:", "pip:x", "uv:a\nb"])
 def test_invalid_references_are_refused_with_the_expected_form(reference: str) -> None:
     with pytest.raises(Invalid, match=r"uv:<name>"):
-        environment.resolve(reference)
+        environment.resolve_environment(reference)
 
 
 @pytest.mark.parametrize("name", ["nothing", "../trainer-sklearn", "Sklearn", "."])
 def test_unknown_name_error_lists_known_environments(name: str) -> None:
     with pytest.raises(NotFound, match="uv:sklearn"):
-        environment.resolve(f"uv:{name}")
+        environment.resolve_environment(f"uv:{name}")
 
 
 def test_unknown_digest_is_refused() -> None:
     other = "uv:sklearn@sha256:" + "0" * 64
     with pytest.raises(NotFound, match="it has uv:sklearn"):
-        environment.resolve(other)
+        environment.resolve_environment(other)
     with pytest.raises(Unavailable, match="of another release, and its files are not on this machine"):
-        environment.prepare(other, CACHE)
+        environment.prepare_environment(other, CACHE)
 
 
 @pytest.mark.parametrize("name", ["uv:sklearn", "uv:../../x@", "oci:--volume=/:/host@", "oci:x y@"])
 def test_unpinned_or_invalid_references_are_not_prepared(name: str, tmp_path: Path) -> None:
     with pytest.raises(Invalid, match="not pinned"):
-        environment.prepare(f"{name}sha256:{'0' * 64}" if name.endswith("@") else name, tmp_path)
+        environment.prepare_environment(f"{name}sha256:{'0' * 64}" if name.endswith("@") else name, tmp_path)
     assert os.listdir(tmp_path) == []
 
 
 def test_environment_sources_are_kept_for_later_releases(tmp_path: Path) -> None:
     environment.keep_sources(tmp_path)
     kept = {f"uv:{path.name[:-33]}@sha256:{definitions.folder_digest(path).hex()}" for path in tmp_path.glob("*/*")}
-    assert kept == {environment.resolve(f"uv:{name}") for name in definitions.names()}
+    assert kept == {environment.resolve_environment(f"uv:{name}") for name in definitions.environment_names()}
 
 
 def test_environment_of_another_release_runs_from_unmodified_sources(tmp_path: Path) -> None:
@@ -97,17 +99,19 @@ def test_environment_of_another_release_runs_from_unmodified_sources(tmp_path: P
     digest = definitions.folder_digest(small).hex()
     reference, cache = f"uv:small@sha256:{digest}", tmp_path / "cache"
     with pytest.raises(Unavailable, match=f"small-{digest[:32]} from a machine that has it"):
-        environment.prepare(reference, cache)
+        environment.prepare_environment(reference, cache)
     kept = shutil.copytree(small, cache / sources.FOLDER / f"small-{digest[:32]}")
     (kept / "train.py").write_text("another")
     with pytest.raises(Unavailable, match="small"):
-        environment.prepare(reference, cache)
+        environment.prepare_environment(reference, cache)
     shutil.copy(small / "train.py", kept)
-    prepared = environment.prepare(reference, cache)
+    prepared = environment.prepare_environment(reference, cache)
     assert prepared.programs is not None
     assert definitions.folder_digest(prepared.programs).hex() == digest
     shutil.rmtree(kept)
-    assert environment.prepare(reference, cache) == prepared, "an installed environment does not need its sources"
+    assert environment.prepare_environment(reference, cache) == prepared, (
+        "an installed environment does not need its sources"
+    )
 
 
 def test_missing_wheel_error_names_a_supported_python(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -203,10 +207,10 @@ def test_environment_is_discarded_if_the_disk_is_full(tmp_path: Path, monkeypatc
 
 
 def test_prepared_environment_lists_its_wheels_and_is_reused() -> None:
-    reference = environment.resolve("uv:sklearn")
-    first = environment.prepare(reference, CACHE)
+    reference = environment.resolve_environment("uv:sklearn")
+    first = environment.prepare_environment(reference, CACHE)
     messages: list[str] = []
-    assert environment.prepare(reference, CACHE, messages.append) == first
+    assert environment.prepare_environment(reference, CACHE, messages.append) == first
     assert messages == []
     installed = {wheel.name: wheel.version for wheel in first.wheels}
     assert (
@@ -243,9 +247,11 @@ def test_an_environment_for_gpus_differs_only_in_its_build_with_cuda(name: str, 
     on_cpu[package] = on_cpu.pop(f"{package}-cpu")
     assert {one: version for one, version in on_gpu.items() if not one.startswith("nvidia-")} == on_cpu
 
-    cpu_files, gpu_files = (sources.read(definitions.environment_folder(one)) for one in (name, f"{name}-gpu"))
+    cpu_files, gpu_files = (
+        sources.read_definition(definitions.environment_folder(one)) for one in (name, f"{name}-gpu")
+    )
     assert {path for path in cpu_files if gpu_files.get(path) != cpu_files[path]} == {"requirements.txt", "train.py"}
-    advice = EnvironmentImage.of(environment.resolve(f"uv:{name}-gpu"), "here/env-").how_to_add()
+    advice = EnvironmentImage.of(environment.resolve_environment(f"uv:{name}-gpu"), "here/env-").how_to_add()
     assert f"build.sh uv:translator-{name} here/env-" in advice
 
 

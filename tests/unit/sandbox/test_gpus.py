@@ -73,7 +73,7 @@ def test_tensorflow_finds_cusolver_also_beside_rocm(booted: Path, image: str | N
     (booted / "opt/rocm").mkdir(parents=True)
     layout = contract.JobFolders(booted / "job")
     layout.make()
-    prepared = Prepared(environment.resolve("uv:tensorflow-gpu"), image=image)
+    prepared = Prepared(environment.resolve_environment("uv:tensorflow-gpu"), image=image)
     run = contract.training(prepared, layout, contract.Invocation(), [], Limits(gpus=1), booted / "log")
     _, cusolver = gpus.granted(run, gpus.gpus(booted), booted).environ["LD_LIBRARY_PATH"].split(":")
     assert cusolver.startswith(packages)
@@ -94,21 +94,21 @@ def test_environments_find_the_driver_of_gke(tmp_path: Path, image: str, path: s
 def test_an_old_gpu_is_found_beside_a_new_one(booted: Path, capability: str, old: list[str]) -> None:
     rows = f"00000000:17:00.0, Tesla T4, 7.5\n00000000:65:00.0, Other, {capability}"
     write(booted / "bin/nvidia-smi", f"#!/bin/sh\necho '{rows}'\n")
-    cards = gpus.cards(booted)
+    cards = gpus.gpu_cards(booted)
     assert [card.model for card in cards] == ["Tesla T4", "Other"]
     assert [device.name for device in cuda.old_devices(cards)] == old
     assert not cuda.are_all_old(cards)
 
 
 def test_no_gpu_is_old_if_nvidia_smi_fails(booted: Path) -> None:
-    assert not cuda.are_all_old(gpus.cards(booted))
+    assert not cuda.are_all_old(gpus.gpu_cards(booted))
 
 
 @pytest.mark.parametrize(("second", "old"), [("6.1", ["dxg"]), ("8.9", [])])
 def test_the_device_of_wsl_is_old_only_if_all_gpus_are(tmp_path: Path, second: str, old: list[str]) -> None:
     rows = f"00000000:01:00.0, NVIDIA GeForce GTX 1080, 6.1\n00000000:0A:00.0, Other, {second}"
     write(tmp_path / "usr/lib/wsl/lib/nvidia-smi", f"#!/bin/sh\necho '{rows}'\n")
-    assert [device.name for device in cuda.old_devices(gpus.cards(tmp_path))] == old
+    assert [device.name for device in cuda.old_devices(gpus.gpu_cards(tmp_path))] == old
 
 
 def test_the_environments_that_need_turing_are_those_with_cudnn() -> None:

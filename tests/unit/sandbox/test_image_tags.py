@@ -61,9 +61,9 @@ def host() -> Iterator[str]:
 
 
 def test_tag_is_pinned_by_manifest_digest(host: str) -> None:
-    pinned = environment.resolve(f"oci:{host}/open/trainer:1.0", f"http://{host}, other.example.org")
+    pinned = environment.resolve_environment(f"oci:{host}/open/trainer:1.0", f"http://{host}, other.example.org")
     assert pinned == f"oci:{host}/open/trainer@{DIGEST}"
-    assert environment.resolve(pinned, "") == pinned, "a pinned reference needs no request"
+    assert environment.resolve_environment(pinned, "") == pinned, "a pinned reference needs no request"
 
 
 def test_anonymous_token_is_requested_if_the_registry_needs_one(host: str) -> None:

@@ -41,7 +41,7 @@ def test_job_waits_if_all_probes_time_out(
         return hangs_once
 
     channels = {"train": {"d": b"1"}, "code": {"train.py": b"open('/opt/ml/model/m', 'w').write('1')"}}
-    job = platform.add(Action.TRAIN, channels, environment=environment.resolve("uv:sklearn"))
+    job = platform.add(Action.TRAIN, channels, environment=environment.resolve_environment("uv:sklearn"))
     with pytest.raises(Unavailable, match="too busy"):
         perform(job, client, replace(place, sandbox=probe))
     assert platform.reports[job.id][-1][0] == "waiting"

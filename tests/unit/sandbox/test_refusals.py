@@ -69,7 +69,8 @@ def test_engine_replaces_bubblewrap_with_the_limits_that_it_has(tmp_path: Path, 
 
 def test_own_jobs_run_as_processes_if_python_fails_in_the_engine(tmp_path: Path) -> None:
     program = (
-        "from polyshare.runner.sandbox.choose import choose; print(choose('uv:', trusted=True).name); choose('uv:')"
+        "from polyshare.runner.sandbox import choose_sandbox as choose\n"
+        "print(choose('uv:', trusted=True).name); choose('uv:')"
     )
     done = refused(tmp_path, "*writable*) exit 1", sys.executable, "-c", program)
     assert (done.returncode, done.stdout) == (1, "a process without namespaces\n")
@@ -108,4 +109,4 @@ def test_old_bubblewrap_is_passed_over(tmp_path, monkeypatch):
         (tmp_path / version / "bwrap").chmod(0o755)
     installed = {"/usr/bin": tmp_path / "0.6.1/bwrap", os.path.dirname(sys.executable): tmp_path / "0.10.0/bwrap"}
     monkeypatch.setattr("shutil.which", lambda _, path: installed.get(path))
-    assert bubblewrap.find() == tmp_path / "0.10.0/bwrap"
+    assert bubblewrap.find_bubblewrap() == tmp_path / "0.10.0/bwrap"

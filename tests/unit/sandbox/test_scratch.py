@@ -29,11 +29,11 @@ def test_any_folder_is_removed_without_programs(tmp_path: Path, monkeypatch: pyt
     os.close(deep)
     (made / "a" / "b").chmod(0)
     monkeypatch.setenv("PATH", "")
-    scratch.remove(made)
+    scratch.remove_scratch(made)
     assert shutil.which("rm") is None
     assert not made.exists()
     assert (kept / "file").exists()
-    scratch.remove(made)
+    scratch.remove_scratch(made)
 
 
 def test_a_folder_that_becomes_a_link_meanwhile_is_not_followed(
@@ -51,7 +51,7 @@ def test_a_folder_that_becomes_a_link_meanwhile_is_not_followed(
 
     monkeypatch.setattr(os, "rename", swap)
     with pytest.raises(Unavailable):
-        scratch.remove(made)
+        scratch.remove_scratch(made)
     assert (kept / "file").exists()
 
 

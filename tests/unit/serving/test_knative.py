@@ -46,7 +46,7 @@ def test_service_trusts_the_certificates_in_ssl_cert_file_and_gets_no_key(late, 
 
 
 def test_a_revision_is_ready_only_after_a_pod_has_the_model(late):
-    _, service = knative.objects(REF, "example.org/serve:1", late.profile, [])
+    _, service = knative.knative_objects(REF, "example.org/serve:1", late.profile, [])
     template = service["spec"]["template"]
     (container,) = template["spec"]["containers"]
     assert container["startupProbe"]["httpGet"]["port"] == container["ports"][0]["containerPort"]
@@ -56,7 +56,7 @@ def test_a_revision_is_ready_only_after_a_pod_has_the_model(late):
 
 @pytest.mark.parametrize("state", ["revoked", pytest.param("erased", marks=pytest.mark.exhaustive)])
 def test_a_server_that_starts_after_a_recall_passes_its_probes_and_answers_with_the_reason(late, state):
-    _, service = knative.objects(REF, "example.org/serve:1", late.profile, [])
+    _, service = knative.knative_objects(REF, "example.org/serve:1", late.profile, [])
     (container,) = service["spec"]["template"]["spec"]["containers"]
     late.revoke(1)
     if state == "erased":

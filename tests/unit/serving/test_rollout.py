@@ -179,9 +179,9 @@ def test_the_wait_ends_with_the_last_state(late, cluster):
     from polyshare.client.serving import rollout
 
     cluster.statuses = [status("True", "Unknown", message="Waiting for load balancer to be ready")]
-    config_map, service = knative.objects(REF, "example.org/serve:1", late.profile, [])
+    config_map, service = knative.knative_objects(REF, "example.org/serve:1", late.profile, [])
     with pytest.raises(Unavailable, match="not ready after 0 s: Waiting for load balancer"):
-        rollout.apply(config_map, service, None, print, seconds=0)
+        rollout.apply_rollout(config_map, service, None, print, seconds=0)
 
 
 def test_a_cluster_without_knative_gets_nothing(late, cluster, capsys):

@@ -19,7 +19,7 @@ from polyshare.toolkit.inference import Answers, Predictor
 
 @pytest.fixture
 def model():
-    return as_model(Predictor(STORED / "model.onnx", certificate.decode(FILES["certificate.json"]).rules()))
+    return as_model(Predictor(STORED / "model.onnx", certificate.decode_certificate(FILES["certificate.json"]).rules()))
 
 
 @contextmanager

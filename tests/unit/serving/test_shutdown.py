@@ -21,7 +21,9 @@ REQUEST = b"POST /predict HTTP/1.1\r\ncontent-length: %d\r\n\r\n%s" % (len(ROW),
 
 @contextmanager
 def serving():
-    model = as_model(Predictor(STORED / "model.onnx", certificate.decode(FILES["certificate.json"]).rules()))
+    model = as_model(
+        Predictor(STORED / "model.onnx", certificate.decode_certificate(FILES["certificate.json"]).rules())
+    )
     application = Application(lambda: model, "", Telemetry())
     server = uvicorn.Server(uvicorn.Config(application, http=LimitedProtocol, lifespan="off", log_config=None))
     listener = socket.create_server(("127.0.0.1", 0))

@@ -16,7 +16,10 @@ AGREES = {"verdict": "agrees", "max_difference": 0.0, "deterministic": True, "dy
 
 @pytest.fixture(scope="module")
 def today():
-    return {"translator": environment.resolve("uv:translator-sklearn"), "gate": environment.resolve("uv:gate")}
+    return {
+        "translator": environment.resolve_environment("uv:translator-sklearn"),
+        "gate": environment.resolve_environment("uv:gate"),
+    }
 
 
 def shown(results, title="scikit-learn"):

@@ -23,7 +23,7 @@ def find(folder, files, file):
     for name, data in files.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_bytes(data)
-    native = model_search.find(folder, file)
+    native = model_search.find_model(folder, file)
     return f"{native.translator.name} {native.file}"
 
 

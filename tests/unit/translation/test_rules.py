@@ -20,7 +20,7 @@ def test_rules_are_plain_json_of_their_type():
         "texts": {"X": [{"column": "town", "spellings": {"": "none"}}]},
     }
     document["processing"] = {"task": "a", "takes": ["text"], "vocabulary": 9, "max_length": 8, "tested_length": 7}
-    rules = certificate.decode(json.dumps(document).encode()).rules()
+    rules = certificate.decode_certificate(json.dumps(document).encode()).rules()
     assert rules.keys() == Rules.__annotations__.keys()
     assert msgspec.json.decode(json.dumps(rules), type=Rules) == rules
     assert rules["series"] == document["inputs"]["series"]

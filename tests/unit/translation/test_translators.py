@@ -47,7 +47,7 @@ def skops(schema: str = "{}") -> bytes:
 def test_model_is_detected_by_content_not_by_name(name, data, tmp_path) -> None:
     (tmp_path / name).write_bytes(data)
     (tmp_path / "notes.txt").write_text("about sklearn.linear_model")
-    found = model_search.find(tmp_path)
+    found = model_search.find_model(tmp_path)
     assert (found.translator.name, found.file) == ("sklearn", name)
 
 
@@ -66,7 +66,7 @@ def test_model_is_detected_by_content_not_by_name(name, data, tmp_path) -> None:
 )
 def test_boosted_trees_are_detected_alone_and_in_pipelines(data, package, tmp_path) -> None:
     (tmp_path / "model").write_bytes(data)
-    found = model_search.find(tmp_path)
+    found = model_search.find_model(tmp_path)
     assert found.translator.name == package
     assert found.translator.environment == "uv:translator-boosting"
     assert model_search.framework_of(tmp_path / "model") == model_search.framework_of(tmp_path) == package
@@ -75,8 +75,8 @@ def test_boosted_trees_are_detected_alone_and_in_pipelines(data, package, tmp_pa
 def test_only_source_that_imports_jax_is_a_jax_model(tmp_path) -> None:
     (tmp_path / "model.py").write_text("import numpy\nfrom flax import linen\n")
     (tmp_path / "other.py").write_text("import torch  # not jax\n")
-    assert model_search.find(tmp_path).translator.name == "jax"
-    assert model_search.find(tmp_path).file == "model.py"
+    assert model_search.find_model(tmp_path).translator.name == "jax"
+    assert model_search.find_model(tmp_path).file == "model.py"
 
 
 def test_archive_with_an_oversized_directory_is_not_opened(tmp_path) -> None:
@@ -101,22 +101,22 @@ def test_archive_with_an_oversized_directory_is_not_opened(tmp_path) -> None:
 def test_unrecognised_model_is_refused_with_advice(data, tmp_path) -> None:
     (tmp_path / "model.pkl").write_bytes(data)
     with pytest.raises(Invalid, match=r'scikit-learn \(an estimator.*add a signature\.json with "framework"'):
-        model_search.find(tmp_path)
+        model_search.find_model(tmp_path)
 
 
 def test_decompression_bomb_is_read_in_bounded_memory(tmp_path) -> None:
     (tmp_path / "model.joblib").write_bytes(zlib.compress(bytes(200 * 1024 * 1024)))
     with pytest.raises(Invalid):
-        model_search.find(tmp_path)
+        model_search.find_model(tmp_path)
 
 
 def test_two_models_are_ambiguous_until_the_signature_names_one(tmp_path) -> None:
     for name in ("a.skops", "b.skops"):
         (tmp_path / name).write_bytes(skops())
     with pytest.raises(Invalid, match=r'a\.skops, b\.skops.*"model"'):
-        model_search.find(tmp_path)
+        model_search.find_model(tmp_path)
     (tmp_path / "signature.json").write_text(json.dumps({"framework": "sklearn", "model": "b.skops", "more": [1]}))
-    assert model_search.find(tmp_path).file == "b.skops"
+    assert model_search.find_model(tmp_path).file == "b.skops"
 
 
 @pytest.mark.parametrize(
@@ -131,20 +131,20 @@ def test_signature_cannot_name_a_file_outside_the_model(model, tmp_path) -> None
     os.mkfifo(folder / "fifo")
     (folder / "signature.json").write_text(json.dumps({"framework": "sklearn", "model": model}))
     with pytest.raises(Invalid, match="not there"):
-        model_search.find(folder)
+        model_search.find_model(folder)
 
 
 def test_unsupported_framework_is_refused_by_name(tmp_path) -> None:
     (tmp_path / "signature.json").write_text(json.dumps({"framework": "caffe"}))
     with pytest.raises(Invalid, match="'caffe'"):
-        model_search.find(tmp_path)
+        model_search.find_model(tmp_path)
 
 
 @pytest.mark.parametrize("text", ["{", "[]", '{"framework": 3}', "[" * 100_000, " " * 2_000_000])
 def test_malformed_signature_is_refused(text, tmp_path) -> None:
     (tmp_path / "signature.json").write_text(text)
     with pytest.raises(Invalid, match=r"signature\.json"):
-        model_search.find(tmp_path)
+        model_search.find_model(tmp_path)
 
 
 def test_links_fifos_folders_and_large_files_are_refused(tmp_path) -> None:
@@ -224,7 +224,7 @@ def mlflow(folder: Path, flavor: str = SKLEARN_FLAVOR, inputs: str = COLUMNS, **
     ],
 )
 def test_mlflow_model_is_detected_from_its_mlmodel_file(flavor, files, file, translator, tmp_path) -> None:
-    found = model_search.find(mlflow(tmp_path, flavor, **files))
+    found = model_search.find_model(mlflow(tmp_path, flavor, **files))
     assert (found.translator.name, found.file) == (translator, file)
     assert found.signature.inputs[0] == StatedInput("age", "float64", [None, 1])
     assert found.signature.stated["inputs"][1] == {"name": "city", "dtype": "string", "shape": [None, 1]}
@@ -246,21 +246,21 @@ def test_mlmodel_files_of_mlflow_3_are_supported(recorded, data, tmp_path) -> No
     (tmp_path / "MLmodel").write_text(text)
     name = re.search(r"(?:data|pickled_model): (model\.\w+)", text)[1]
     (tmp_path / name).write_bytes(data)
-    found = model_search.find(tmp_path)
+    found = model_search.find_model(tmp_path)
     assert found.file == name
     assert [one.name for one in found.signature.inputs] == ([] if recorded == "onnx" else ["age", "sex", "bmi"])
 
 
 def test_mlmodel_tensors_become_inputs_with_their_shape(tmp_path) -> None:
     tensor = '[{"type": "tensor", "tensor-spec": {"dtype": "uint8", "shape": [-1, 8, 8]}}]'
-    found = model_search.find(mlflow(tmp_path, inputs=tensor, model_pkl=SKLEARN))
+    found = model_search.find_model(mlflow(tmp_path, inputs=tensor, model_pkl=SKLEARN))
     assert found.signature.inputs == [StatedInput("", "uint8", [None, 8, 8])]
 
 
 def test_signature_overrides_the_mlmodel_file(tmp_path) -> None:
     mlflow(tmp_path, "spark: {model_data: sparkml}", model_pkl=SKLEARN)
     (tmp_path / "signature.json").write_text(json.dumps({"framework": "sklearn", "model": "model.pkl"}))
-    assert model_search.find(tmp_path).file == "model.pkl"
+    assert model_search.find_model(tmp_path).file == "model.pkl"
 
 
 @pytest.mark.parametrize(
@@ -289,7 +289,7 @@ def test_signature_overrides_the_mlmodel_file(tmp_path) -> None:
 )
 def test_invalid_mlmodel_file_is_refused_with_advice(flavor, inputs, message, tmp_path) -> None:
     with pytest.raises(Invalid, match=message):
-        model_search.find(mlflow(tmp_path, flavor, inputs, model_pkl=SKLEARN))
+        model_search.find_model(mlflow(tmp_path, flavor, inputs, model_pkl=SKLEARN))
 
 
 @pytest.mark.parametrize(
@@ -309,4 +309,4 @@ def test_malicious_mlmodel_file_is_refused_in_bounded_time(text, tmp_path) -> No
     (tmp_path / "MLmodel").write_text(text)
     (tmp_path / "model.pkl").write_bytes(SKLEARN)
     with pytest.raises(Invalid, match="MLmodel"):
-        model_search.find(tmp_path)
+        model_search.find_model(tmp_path)

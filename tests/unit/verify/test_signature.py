@@ -21,7 +21,7 @@ from harness.worlds.proven_world import ProvenWorld
 from polyshare.client.auth.signing import sign
 from polyshare.core.domain.signature import NAMESPACE, parse_key, signing_key, statement, training_root
 from polyshare.errors import Invalid, Misconfigured
-from polyshare.verify.checks.attestations import statement as attestation_statement
+from polyshare.verify.checks.attestations import attestation_statement
 from polyshare.verify.ledger.record import trust_root_document
 
 pytestmark = pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="there is no ssh-keygen")

@@ -20,7 +20,7 @@ from polyshare.client.auth.signing import sign
 from polyshare.core.api import AssetDocument, Attestation, Repeated, SkippedVersion
 from polyshare.core.domain.assets import Kind
 from polyshare.core.domain.job import PLAIN_PROCESS
-from polyshare.verify.checks.attestations import statement
+from polyshare.verify.checks.attestations import attestation_statement
 from polyshare.verify.ledger.record import trust_root_document
 
 
@@ -120,7 +120,7 @@ def test_signatures_are_checked_and_a_key_counts_once(world: Any, tmp_path: Path
         made = attestation(organisation, outcome)
         address = world.model.address
         return msgspec.structs.replace(
-            made, signature=sign(key, statement(address, organisation, outcome, made.machine, ""))
+            made, signature=sign(key, attestation_statement(address, organisation, outcome, made.machine, ""))
         )
 
     two = world.attested(world.model, signed("globex"), signed("sockpuppet"), attestation("initech"))

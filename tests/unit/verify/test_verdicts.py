@@ -26,7 +26,7 @@ from polyshare.registry.ports import Result
 from polyshare.verify import verify
 from polyshare.verify.checks.versions import outcome_nodes
 from polyshare.verify.document import files_of, manifest_of, only
-from polyshare.verify.ledger.record import COMPLETED, FAILED, trust_root, trust_root_document
+from polyshare.verify.ledger.record import COMPLETED, FAILED, read_trust_root, trust_root_document
 
 REFUTED = "1 NOT VERIFIED: a claim is refuted"
 PARTIAL = "0 VERIFIED: only some of the asset's files"
@@ -177,7 +177,7 @@ def test_duplicate_keys_are_refused(tmp_path: Path, key: str, before: str, code:
     judge(found, tmp_path)
     text = json.dumps(found.document).replace(key, f"{before}, {key}", 1)
     (tmp_path / "polyshare.json").write_text(text)
-    assert verify(tmp_path, trust_root(found.trust)).exit_code == code
+    assert verify(tmp_path, read_trust_root(found.trust)).exit_code == code
     assert in_javascript([dataclasses.asdict(found) | {"document": text}])[0]["exitCode"] == code
 
 

@@ -85,7 +85,7 @@ def _optional(section: str) -> Iterator[None]:
 def _print_origin(document: AssetDocument) -> None:
     if not document.delivered:
         return
-    from polyshare.verify.checks.delivery import origin_facts  # late: few assets need the whole verifier here
+    from polyshare.verify.checks import origin_facts  # late: few assets need the whole verifier here
 
     heading("origin: its claims, not those of this registry")
     fields(origin_facts(document))

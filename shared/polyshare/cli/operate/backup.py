@@ -12,10 +12,10 @@ from polyshare.cli.output import Output, echo, following, style, when, with_json
 from polyshare.cli.stack_options import data_option
 from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import Invalid
-from polyshare.stack.folder.layout import Layout
+from polyshare.stack.folder import Layout
 
 if TYPE_CHECKING:
-    from polyshare.stack.backup.restore import Restored
+    from polyshare.stack.backup import Restored
 
 _FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 
@@ -33,7 +33,7 @@ def backup(out: Output, folder: Path, data: str | None, force: bool, allow_damag
     The previous backup stays until the new one is complete. The copy contains all keys of the registry: keep it as
     safe as the registry.
     """
-    from polyshare.stack.backup.write import back_up
+    from polyshare.stack.backup import back_up
 
     layout = Layout.find(data)
     done = back_up(
@@ -70,7 +70,7 @@ def restore(
     It needs --later or --undo-later-changes, unless the backup was made with --retire. If the command is interrupted,
     run it again. Until it has finished, no registry starts in the data folder.
     """
-    from polyshare.stack.backup.restore import restore as run
+    from polyshare.stack.backup import restore_backup as run
 
     if later and undo_later_changes:
         raise Invalid("use either --later or --undo-later-changes")
@@ -107,7 +107,7 @@ def restore(
 
 
 def _print_withdrawals(out: Output, folder: Path, later: Path | None) -> None:
-    from polyshare.stack.backup.later import as_commands
+    from polyshare.stack.backup import as_commands
 
     if later is None:
         raise Invalid("--dry-run lists the withdrawals of a later state: name it with --later")
@@ -130,7 +130,7 @@ def _print_losses(done: Restored) -> None:
 
 
 def _print_witnesses(done: Restored, option: str) -> None:
-    from polyshare.registry.ledger.log import Standing
+    from polyshare.registry.ledger import Standing
 
     for url, standing in done.witnesses.items():
         echo(f"The witness {url} {standing}.")

@@ -16,14 +16,11 @@ from polyshare.core.domain.selection import few
 from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import Conflict, Invalid
 from polyshare.registry.settings import Settings
-from polyshare.stack.folder.layout import Layout
+from polyshare.stack.folder import Layout
 
 if TYPE_CHECKING:
     from polyshare.registry.context import Ports
-    from polyshare.registry.operations.governance.doubtful_imports import DoubtfulImport
-    from polyshare.registry.operations.governance.exposure import Exposure, LeftReport
-    from polyshare.registry.operations.governance.suspect_answers import Suspect
-    from polyshare.registry.operations.recovery.check import CheckTally, Damage
+    from polyshare.registry.operations import CheckTally, Damage, DoubtfulImport, Exposure, LeftReport, Suspect
 
 
 @click.command()
@@ -124,30 +121,26 @@ def _print_left(reports: list[LeftReport]) -> None:
 
 
 def _check_backup(out: Output, folder: Path, restart: bool) -> tuple[CheckTally, list[Damage]]:
-    from polyshare.stack.backup.folder import locked
-    from polyshare.stack.backup.inspect import inspect, open_backup
-    from polyshare.stack.backup.resumable import resumable
+    from polyshare.stack.backup import inspect_backup, locked_backup, open_backup, resumable_check
 
-    with locked(folder, writing=False):
+    with locked_backup(folder, writing=False):
         backup = open_backup(folder)
-        with resumable(f"{folder} {backup.index.time}", restart, out.progress.note) as (checked, save):
-            return checked, inspect(backup, checked, out.progress, save)[1]
+        with resumable_check(f"{folder} {backup.index.time}", restart, out.progress.note) as (checked, save):
+            return checked, inspect_backup(backup, checked, out.progress, save)[1]
 
 
 def _check_registry(out: Output, ports: Ports, restart: bool) -> tuple[CheckTally, list[Damage]]:
-    from polyshare.registry.operations.recovery.check import check as run
-    from polyshare.stack.backup.resumable import resumable
+    from polyshare.registry.operations import check_registry as run
+    from polyshare.stack.backup import resumable_check
 
     registry = f"{ports.settings.trust_root['registry']} {ports.settings.data}"
-    with resumable(registry, restart, out.progress.note) as (checked, save):
+    with resumable_check(registry, restart, out.progress.note) as (checked, save):
         return checked, run(ports, checked, out.progress, save)
 
 
 def _check_cluster(out: Output, namespace: str, restart: bool) -> tuple[CheckTally, list[Damage]]:
     from polyshare.core.transport.kubernetes import KubernetesApi
-    from polyshare.stack.doctor.check_job import NoPod
-    from polyshare.stack.doctor.cluster_access import EarlierResults, ForwardedServers, deployed_functions
-    from polyshare.stack.doctor.cluster_damage import check_in_a_pod
+    from polyshare.stack.doctor import EarlierResults, ForwardedServers, NoPod, check_in_a_pod, deployed_functions
 
     api = KubernetesApi.of_kubeconfig(namespace)
     try:
@@ -163,18 +156,18 @@ def _registry(out: Output, data: str | None) -> Iterator[Ports]:
     has_store = "POLYSHARE_S3_ENDPOINT" in os.environ or "POLYSHARE_STORE_URL" in os.environ
     if data is None and has_store and "POLYSHARE_LEDGER_RPC" in os.environ:
         from polyshare.registry.bootstrap import build
-        from polyshare.registry.catalogue.network_policy import wait_for_network_policy
+        from polyshare.registry.catalogue import wait_for_network_policy
 
         settings = Settings.read(os.environ)  # inside a cluster, with the functions' settings
         wait_for_network_policy(settings.database)
         with closing(build(settings)) as ports:
             yield ports
     else:
-        from polyshare.stack.embedded.opened import opened
-        from polyshare.stack.folder.formats import FORMAT, format_of
+        from polyshare.stack.embedded import opened_registry
+        from polyshare.stack.folder import FORMAT, format_of
 
         layout = Layout.find(data)
         if 1 < (format_of(layout) or FORMAT) < FORMAT:
             raise Conflict(f"the registry in {layout.data} has an older format: migrate it first, with polyshare up")
-        with opened(layout, out.progress.note) as ports:
+        with opened_registry(layout, out.progress.note) as ports:
             yield ports

@@ -9,10 +9,10 @@ import click
 from polyshare.cli.output import Output, echo, following, style, table, with_json
 from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import Invalid, NotFound
-from polyshare.stack.folder.layout import Layout
+from polyshare.stack.folder import Layout
 
 if TYPE_CHECKING:
-    from polyshare.runner.sandbox.installed import LocalEnvironment
+    from polyshare.runner.sandbox import LocalEnvironment
 
 
 @click.group()
@@ -24,9 +24,9 @@ def env() -> None:
 @with_json
 def list_(out: Output) -> None:
     """List this release's environments and installed ones of earlier releases, with their disk space."""
-    from polyshare.runner.sandbox.installed import environments
+    from polyshare.runner.sandbox import local_environments
 
-    found = environments(Layout.find().environments)
+    found = local_environments(Layout.find().environments)
 
     def print_text() -> None:
         rows = [
@@ -46,18 +46,17 @@ def list_(out: Output) -> None:
 @with_json
 def install(out: Output, names: tuple[str, ...]) -> None:
     """Install environments now, so that the first job does not wait for them."""
-    from polyshare.runner.sandbox.environment import prepare, resolve
-    from polyshare.runner.sandbox.installed import environments
+    from polyshare.runner.sandbox import local_environments, prepare_environment, resolve_environment
 
     cache = Layout.find().environments
     pinned = [
-        resolve(f"uv:{name.removeprefix('uv:')}") for name in names
+        resolve_environment(f"uv:{name.removeprefix('uv:')}") for name in names
     ]  # a wrong name is an error before any is installed
     _warn_of_old_gpus(pinned)
     with out.steps() as report:
         for reference in pinned:
-            prepare(reference, cache, report)
-    found = [e for e in environments(cache) if e.reference in pinned]
+            prepare_environment(reference, cache, report)
+    found = [e for e in local_environments(cache) if e.reference in pinned]
 
     def print_text() -> None:
         for e in found:
@@ -75,13 +74,13 @@ def remove(out: Output, names: tuple[str, ...]) -> None:
 
     DIGEST is the start of a digest, as shown by `env list`. It is required if several versions are installed.
     """
-    from polyshare.runner.sandbox import installed
+    from polyshare.runner.sandbox import local_environments, remove_environment
 
     cache = Layout.find().environments
-    there = [e for e in installed.environments(cache) if e.size is not None]
+    there = [e for e in local_environments(cache) if e.size is not None]
     chosen = [_choose(there, name) for name in names]  # a wrong name is an error before any is removed
     for e in chosen:
-        installed.remove(cache, e.reference)
+        remove_environment(cache, e.reference)
 
     def print_text() -> None:
         for e in chosen:
@@ -92,13 +91,13 @@ def remove(out: Output, names: tuple[str, ...]) -> None:
 
 def _warn_of_old_gpus(references: list[str]) -> None:
     """Only a warning, because uv:torch also trains on the CPU."""
-    from polyshare.runner.sandbox import cuda, gpus
+    from polyshare.runner.sandbox import OLD_GPU_ADVICE, are_all_old, gpu_cards, needs_turing, old_gpu_problem
 
-    names = [reference.partition("@")[0] for reference in references if cuda.needs_turing(reference)]
-    cards = gpus.cards() if names else []
-    if cuda.are_all_old(cards):
-        echo(f"warning: {' and '.join(names)} can't use this machine's GPUs: {cuda.problem(cards)}", err=True)
-        echo(f"instead, {cuda.ADVICE}", err=True)
+    names = [reference.partition("@")[0] for reference in references if needs_turing(reference)]
+    cards = gpu_cards() if names else []
+    if are_all_old(cards):
+        echo(f"warning: {' and '.join(names)} can't use this machine's GPUs: {old_gpu_problem(cards)}", err=True)
+        echo(f"instead, {OLD_GPU_ADVICE}", err=True)
 
 
 def _choose(there: list[LocalEnvironment], text: str) -> LocalEnvironment:

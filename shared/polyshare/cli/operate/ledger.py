@@ -16,15 +16,19 @@ from polyshare.cli.output import Output, echo, echo_json, fields, following, wit
 from polyshare.client.profile import Profile
 from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Misconfigured
-from polyshare.registry.ledger.keys import Signer, make_key
-from polyshare.registry.ledger.signing import find_signer
-from polyshare.verify.ledger.prover import validators
-from polyshare.verify.ledger.read import check_contracts, registry_state
-from polyshare.verify.ledger.record import trust_root, trust_root_document
-from polyshare.verify.ledger.rpc import Nodes, Rpc
+from polyshare.registry.ledger import Signer, find_signer, make_key
+from polyshare.verify.ledger import (
+    Nodes,
+    Rpc,
+    check_contracts,
+    read_trust_root,
+    registry_state,
+    trust_root_document,
+    validators_of,
+)
 
 if TYPE_CHECKING:
-    from polyshare.registry.ledger.deploy import DeploymentStep
+    from polyshare.registry.ledger import DeploymentStep
 
 
 def _address(text: str) -> bytes:
@@ -112,20 +116,20 @@ def deploy(
     yes: bool,
 ) -> None:
     """Deploy the contracts that are missing on a chain. The key's account owns them."""
-    from polyshare.registry.ledger.deploy import deploy as put
-    from polyshare.registry.ledger.deploy import plan
+    from polyshare.registry.ledger import deploy_contracts as put
+    from polyshare.registry.ledger import plan_deployment
 
     if to is not None and not to.absolute().parent.is_dir():
         raise click.BadParameter(f"the folder {to.parent} does not exist", param_hint="--out")
     signer = _signer(key_file, kms_key)
     known = _read_trust_root(to) if to is not None and to.exists() else None
     with _connect(rpc) as node:
-        left = plan(node, signer.address, writers, known=known)
+        left = plan_deployment(node, signer.address, writers, known=known)
         root = left.trust_root
         _announce(out, node, signer, left.steps, yes)
         if yes:
             root = put(node, signer, writers, known=known, say=lambda what: out.note(f"  {what} …"))
-        document = trust_root_document(replace(root, finality=root.finality or validators(node)))
+        document = trust_root_document(replace(root, finality=root.finality or validators_of(node)))
     if yes and to is not None and known is None:
         _write_json(to, document)
     saved = str(to) if to is not None and (yes or known is not None) else None
@@ -146,7 +150,7 @@ def deploy(
 @with_json
 def show(out: Output, rpc: str | None, trust_root: Path | None) -> None:
     """Check the contracts' code, then show chain, registry, owner and writers."""
-    from polyshare.registry.ledger.rights import read_rights
+    from polyshare.registry.ledger import read_rights
 
     with _registry(rpc, trust_root) as (node, root):
         rights, state = read_rights(node, root.registry), registry_state(node, root.registry)
@@ -179,7 +183,7 @@ def _allowing(name: str, allowed: bool, text: str) -> None:
     @_yes
     @with_json
     def command(out: Output, writers: tuple[bytes, ...], **chosen: Any) -> None:
-        from polyshare.registry.ledger.rights import allowing
+        from polyshare.registry.ledger import allowing
 
         _change(out, lambda node, registry, by: allowing(node, registry, by, writers, allowed), **chosen)
 
@@ -197,7 +201,7 @@ _allowing("forbid", False, "Stop accounts from writing to the ledger. Only the o
 @with_json
 def transfer(out: Output, to: bytes, **chosen: Any) -> None:
     """Offer the registry to a new owner. You remain the owner until they accept."""
-    from polyshare.registry.ledger.rights import transferring
+    from polyshare.registry.ledger import transferring
 
     _change(out, lambda node, registry, by: transferring(node, registry, by, to), **chosen)
 
@@ -210,7 +214,7 @@ def transfer(out: Output, to: bytes, **chosen: Any) -> None:
 @with_json
 def accept(out: Output, **chosen: Any) -> None:
     """Accept ownership of a registry that was offered to your key's account."""
-    from polyshare.registry.ledger.rights import accepting
+    from polyshare.registry.ledger import accepting
 
     _change(out, accepting, **chosen)
 
@@ -226,7 +230,7 @@ def _change(
     yes: bool,
 ) -> None:
     """List the steps that `find` returns. With `yes`, run them."""
-    from polyshare.registry.ledger.deploy import send
+    from polyshare.registry.ledger import send_deployment
 
     signer = _signer(key_file, kms_key)
     with _registry(rpc, trust_root) as (node, root):
@@ -235,7 +239,7 @@ def _change(
         if yes:
             for step in steps:
                 out.note(f"  {step.what} …")
-                send(node, signer, root.chain_id, step)
+                send_deployment(node, signer, root.chain_id, step)
     out.answer(_done(steps, yes), lambda: None)
 
 
@@ -289,7 +293,7 @@ def _read_trust_root(path: Path) -> TrustRoot:
         document = json.loads(path.read_bytes())
     except (OSError, ValueError) as error:
         raise Misconfigured(f"{path} can't be read as a trust root: {error}") from error
-    return trust_root(document)
+    return read_trust_root(document)
 
 
 def _write_json(path: Path, document: object) -> None:

@@ -6,7 +6,7 @@ import click
 
 from polyshare.cli.output import echo, echo_json
 from polyshare.cli.stack_options import data_option, json_option, reporter
-from polyshare.stack.folder.layout import Layout
+from polyshare.stack.folder import Layout
 
 
 @click.command()
@@ -14,7 +14,7 @@ from polyshare.stack.folder.layout import Layout
 @json_option
 def rebuild(data: str | None, as_json: bool) -> None:
     """Rebuild the database from the object store and the ledger. Stop the registry first."""
-    from polyshare.stack.embedded.rebuild import rebuild_database
+    from polyshare.stack.embedded import rebuild_database
 
     layout = Layout.find(data)
     counts = rebuild_database(layout, say=reporter(as_json))

@@ -10,7 +10,7 @@ from polyshare.cli.output import echo, echo_json
 from polyshare.cli.stack_options import data_option, json_option, served
 
 if TYPE_CHECKING:
-    from polyshare.stack.embedded.caddy import SiteAddress
+    from polyshare.stack.embedded import SiteAddress
 
 
 @click.group()
@@ -25,7 +25,7 @@ def service() -> None:
 @json_option
 def install(data: str | None, port: int | None, address: SiteAddress | None, only_print: bool, as_json: bool) -> None:
     """Start the registry now and at every boot. Installed by root, it gets its own user and /var/lib/polyshare."""
-    from polyshare.stack.embedded.service import SystemdService, default_data, log_command
+    from polyshare.stack.embedded import SystemdService, default_data, log_command
 
     wanted = SystemdService(default_data(data), port, address)
     path = None if only_print else wanted.install()
@@ -42,7 +42,7 @@ def install(data: str | None, port: int | None, address: SiteAddress | None, onl
 @json_option
 def remove(as_json: bool) -> None:
     """Stop the registry, and no longer start it at boot. Its data are kept."""
-    from polyshare.stack.embedded.service import remove as run
+    from polyshare.stack.embedded import remove_service as run
 
     removed = run()
     if as_json:

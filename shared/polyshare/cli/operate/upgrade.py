@@ -11,7 +11,7 @@ from polyshare.cli.output import Output, echo, fields, with_json
 from polyshare.cli.stack_options import data_option
 from polyshare.cli.use.trust_root import read_trust
 from polyshare.registry.settings import Settings
-from polyshare.stack.folder.layout import Layout
+from polyshare.stack.folder import Layout
 
 
 @click.command()
@@ -41,7 +41,7 @@ def upgrade(out: Output, data: str | None, from_database: str | None, from_trust
 
 
 def _cluster(out: Output, database: str, root: Path) -> None:
-    from polyshare.registry.format_1.fill import upgrade_registry
+    from polyshare.registry.format_1 import upgrade_registry
 
     counts = upgrade_registry(database, read_trust(root), Settings.read(os.environ), out.note)
     out.answer({"upgraded": True, **counts}, lambda: _print(counts, "start the functions with the same settings"))

@@ -12,7 +12,7 @@ from polyshare.core.api import OrganisationUsage, Usage
 from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import Misconfigured
 from polyshare.registry.settings import Settings
-from polyshare.stack.folder.layout import Layout
+from polyshare.stack.folder import Layout
 
 
 @click.command()
@@ -46,7 +46,7 @@ def _from_data_folder(data: str | None, organisation: str | None) -> Usage:
     """Read the database itself, so that it needs neither a role nor a running stack."""
     systems.refuse_windows("`polyshare usage` with --all or --data", systems.ASK_THE_OPERATOR)
     from polyshare.registry.bootstrap import build
-    from polyshare.registry.operations.storage.usage import operator_usage
+    from polyshare.registry.operations import operator_usage
 
     layout = Layout.find(data)
     if not layout.settings.exists():

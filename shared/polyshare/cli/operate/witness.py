@@ -11,8 +11,8 @@ import click
 from polyshare.cli.output import Output, echo, following, table, with_json
 from polyshare.cli.stack_options import data_option
 from polyshare.errors import Invalid
-from polyshare.stack.folder.layout import Layout
-from polyshare.verify.ledger.notes import VerifierKey
+from polyshare.stack.folder import Layout
+from polyshare.verify.ledger import VerifierKey
 
 
 @click.group()
@@ -33,8 +33,7 @@ def add(out: Output, url: str, key: str, data: str | None) -> None:
 
     The witness must know this registry's log: polyshare trust show prints its key.
     """
-    from polyshare.registry.ledger.log import Witness
-    from polyshare.registry.ledger.node_folder import NodeFolder
+    from polyshare.registry.ledger import NodeFolder, Witness
 
     if not url.startswith(("http://", "https://")):
         raise Invalid(f"{url} is not the URL of a witness")
@@ -54,7 +53,7 @@ def add(out: Output, url: str, key: str, data: str | None) -> None:
 @with_json
 def list_(out: Output, data: str | None) -> None:
     """List the witnesses of this registry, and whether each signs its log."""
-    from polyshare.registry.ledger.node_folder import NodeFolder
+    from polyshare.registry.ledger import NodeFolder
 
     found = NodeFolder.of(Layout.find(data).data).log.ask_witnesses()
     rows = [{"url": one.url, "key": one.key.text, "state": standing} for one, standing in found]
@@ -76,14 +75,14 @@ def new_log(out: Output, data: str | None) -> None:
 
     Every witness and every client then has to accept the new log, so that nobody misses that entries were lost.
     """
-    from polyshare.registry.ledger.node_folder import NodeFolder
-    from polyshare.stack.embedded.data_folder import hold
+    from polyshare.registry.ledger import NodeFolder
+    from polyshare.stack.embedded import hold_data_folder
 
     layout = Layout.find(data)
     if not layout.trust_root.exists():
         raise Invalid(f"there is no registry in {layout.data}: set its folder with --data")
     log = NodeFolder.of(layout.data).log
-    with hold(layout):
+    with hold_data_folder(layout):
         log.replace(int(time.time()))
 
     def print_text() -> None:
@@ -102,7 +101,7 @@ def new_log(out: Output, data: str | None) -> None:
 @with_json
 def remove(out: Output, url: str, data: str | None) -> None:
     """Stop asking the witness at URL for signatures."""
-    from polyshare.registry.ledger.node_folder import NodeFolder
+    from polyshare.registry.ledger import NodeFolder
 
     log = NodeFolder.of(Layout.find(data).data).log
     left = [one for one in log.witnesses() if one.url != url.rstrip("/")]
@@ -128,10 +127,10 @@ def run(out: Output, logs: tuple[str, ...], folder: Path, name: str, host: str, 
 
     Keep the folder: it holds the key and the last signed checkpoints. Without those, a witness can be deceived.
     """
-    from polyshare.stack.ledger.witness import WitnessSigner, serve
+    from polyshare.stack.ledger import WitnessSigner, serve_witness
 
     signer = WitnessSigner(folder, name, [VerifierKey(log) for log in logs])
-    with serve(signer, host, port) as server:
+    with serve_witness(signer, host, port) as server:
         url = f"http://{host}:{server.server_port}"
 
         def print_text() -> None:

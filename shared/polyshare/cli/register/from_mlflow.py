@@ -26,7 +26,7 @@ def import_from_mlflow(
     fields = pairs(metadata, "--meta")
     versions = []
     with out.client() as client:
-        from polyshare.client.integrations.mlflow.importing import import_versions  # late: MLflow is optional
+        from polyshare.client.integrations import import_versions  # late: MLflow is optional
 
         for registered in import_versions(client, str(path), metadata=fields, progress=out.progress, **options):
             versions.append(registered)

@@ -66,7 +66,7 @@ def import_model(
     PATH can also be a delivery from `polyshare export --as delivery`, which keeps its translation and its proofs, and
     starts private. A later delivery of the same model brings newer proofs or a recall.
     """
-    from polyshare.client.deliveries.recognition import is_meant_as_delivery
+    from polyshare.client import is_meant_as_delivery
 
     given_fields = pairs(metadata, "--meta")
     if is_meant_as_delivery(Path(path)):

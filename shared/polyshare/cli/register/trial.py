@@ -12,7 +12,7 @@ from polyshare.core.domain.metadata import DATA_REPORT
 from polyshare.toolkit.reports import StoredReport
 
 if TYPE_CHECKING:
-    from polyshare.runner.local.trial import Trial
+    from polyshare.runner.local import Trial
 
 
 def answer_trial(out: Output, trial: Trial) -> int:

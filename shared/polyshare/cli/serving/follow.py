@@ -15,9 +15,8 @@ from polyshare.cli.output import Output
 from polyshare.cli.units import read_seconds
 
 if TYPE_CHECKING:
-    from polyshare.client.fetching.copies import CopiedRegistry, Policy
     from polyshare.client.profile import Profile
-    from polyshare.client.serving.follower import Follower
+    from polyshare.client.serving import CopiedRegistry, Follower, Policy
 
 _INTERVAL = "5s"  # of retries, and with a registry that gives no hints
 _Command = Callable[..., int | None]
@@ -34,7 +33,7 @@ class Follow:
     waits: bool = False  # for the registry's hints, instead of asking at each interval
 
     def policy(self, max_age: float | None) -> Policy:
-        from polyshare.client.fetching.copies import Policy
+        from polyshare.client.serving import Policy
 
         if max_age is not None and max_age < 2 * self.interval:
             raise click.UsageError("--max-age must be at least twice --interval, or each proof would expire too early")
@@ -47,18 +46,16 @@ class Follow:
         return profile_with(self.trust)
 
     def registry(self, max_age: float | None, *, onnx: bool) -> CopiedRegistry:
-        from polyshare.client.calls.connection import Connection
-        from polyshare.client.fetching.copies import CopiedRegistry
-        from polyshare.client.files.notebook import Logged
+        from polyshare.client.serving import Connection, CopiedRegistry, Logged
 
         return CopiedRegistry(Connection(self.profile()), self.policy(max_age), onnx, Logged())
 
     def run(self, follower: Follower[Any], registry: CopiedRegistry, ref: str) -> NoReturn:
-        from polyshare.client.serving import driver
+        from polyshare.client.serving import Listener, poll
 
         if self.waits:
-            driver.Listener(follower, registry, ref, self.interval).run()
-        driver.poll(follower, self.interval)
+            Listener(follower, registry, ref, self.interval).run()
+        poll(follower, self.interval)
 
 
 def with_follow(command: _Command) -> _Command:

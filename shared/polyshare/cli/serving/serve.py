@@ -20,9 +20,7 @@ from polyshare.cli.units import max_age_option
 from polyshare.errors import Misconfigured
 
 if TYPE_CHECKING:
-    from polyshare.client.fetching.copies import Copy
-    from polyshare.client.serving.model import Model
-    from polyshare.client.serving.runtime import RuntimeOptions
+    from polyshare.client.serving import Copy, Model, RuntimeOptions
 
 _ON_A_CLUSTER = ("max_age", "interval", "fall_back", "allow_revoked", "provider", "options", "allow_cpu", "threads")
 _LOCAL_REGISTRY = (
@@ -92,25 +90,23 @@ def serve(
             _print_service(out, objects)
         return
     refuse_given(("apply", "node_selector", "toleration"), "needs --knative IMAGE")
-    from polyshare.client.serving.model import is_folder
-    from polyshare.client.serving.runtime import RuntimeOptions
-    from polyshare.client.serving.server import server
+    from polyshare.client.serving import RuntimeOptions, is_folder, reserve_port, run_server
 
     configure_logs(out)
     settings = {name: str(value) for name, value in pairs(options, "--option").items()}
     hardware = RuntimeOptions(provider, settings, allow_cpu, threads)
     token = os.environ.get("POLYSHARE_SERVE_TOKEN", "").strip()
-    with server.reserve(host, port, only_loopback=not (token or without_token)) as listener:
+    with reserve_port(host, port, only_loopback=not (token or without_token)) as listener:
         if is_folder(model):
             current = _of_folder(Path(model), follow, hardware)
         else:
             current = _follow(model, max_age, follow, hardware, folder)
-        server.run(listener, current, token)
+        run_server(listener, current, token)
 
 
 def _of_folder(folder: Path, follow: Follow, hardware: RuntimeOptions) -> Callable[[], Model]:
     from polyshare.cli.use.trust_root import chosen
-    from polyshare.client.serving.model import from_folder
+    from polyshare.client.serving import from_folder
 
     refuse_given(("max_age", "interval", "fall_back", "folder"), "needs a reference: a folder is not followed")
     model = from_folder(folder, chosen(follow.trust), follow.policy(None), hardware)
@@ -122,8 +118,7 @@ def _follow(
     ref: str, max_age: int | None, follow: Follow, hardware: RuntimeOptions, folder: Path | None
 ) -> Callable[[], Model]:
     """Load the first version, and follow the reference in a thread."""
-    from polyshare.client.serving.copy_store import CopyStore
-    from polyshare.client.serving.follower import Follower
+    from polyshare.client.serving import CopyStore, Follower
     from polyshare.core.disk.state_folder import state_folder
 
     registry = follow.registry(max_age, onnx=True)
@@ -135,7 +130,7 @@ def _follow(
 
 
 def _tried(copy: Copy, hardware: RuntimeOptions) -> Model:
-    from polyshare.client.serving.model import Model
+    from polyshare.client.serving import Model
 
     model = Model(copy, hardware)
     model.try_once()
@@ -145,7 +140,7 @@ def _tried(copy: Copy, hardware: RuntimeOptions) -> Model:
 def _knative_objects(
     ref: str, image: str, follow: Follow, labels: dict[str, str], tolerations: tuple[str, ...], *, apply: bool
 ) -> list[dict[str, Any]]:
-    from polyshare.client.serving import knative
+    from polyshare.client.serving import knative_objects
     from polyshare.core.transport.tls import LOCAL
 
     profile = follow.profile()
@@ -153,15 +148,15 @@ def _knative_objects(
         if apply:
             raise Misconfigured(_LOCAL_REGISTRY)
         echo(f"warning: {_LOCAL_REGISTRY}", err=True)
-    return knative.objects(ref, image, profile, _options_on_a_cluster(), labels, tolerations)
+    return knative_objects(ref, image, profile, _options_on_a_cluster(), labels, tolerations)
 
 
 def _apply_service(out: Output, objects: list[dict[str, Any]], namespace: str | None) -> None:
-    from polyshare.client.serving import rollout
+    from polyshare.client.serving import apply_rollout
 
     config_map, service = objects
     with out.steps() as say:
-        ready = rollout.apply(config_map, service, namespace or None, say)
+        ready = apply_rollout(config_map, service, namespace or None, say)
     out.answer(ready, lambda: echo(ready.url))
 
 

@@ -14,7 +14,7 @@ from polyshare.cli.serving.follow import Follow, configure_logs, refuse_given, w
 from polyshare.core.advice import systems
 
 if TYPE_CHECKING:
-    from polyshare.client.fetching.copies import CopiedRegistry
+    from polyshare.client.serving import CopiedRegistry
 
 _INSTEAD_OF_A_LINK = (
     "Windows can't switch a link to a folder in one step. polyshare serve follows an alias here too. "
@@ -54,10 +54,7 @@ def watch(
 
 def _keep_link(ref: str, path: Path | None, command: str | None, follow: Follow, registry: CopiedRegistry) -> NoReturn:
     """Keep a link on the current version, until the process is ended."""
-    from polyshare.client.serving.copy_store import CopyStore
-    from polyshare.client.serving.follower import Follower
-    from polyshare.client.serving.hook import Hook
-    from polyshare.client.serving.link import Link
+    from polyshare.client.serving import CopyStore, Follower, Hook, Link
     from polyshare.core.domain.assets import Reference
 
     name = Reference.parse(ref).name or ref

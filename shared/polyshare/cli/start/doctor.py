@@ -15,12 +15,12 @@ from polyshare.cli.output import echo, echo_json, style
 from polyshare.cli.stack_options import data_option
 from polyshare.core.advice import systems
 from polyshare.errors import Invalid
-from polyshare.stack.doctor.preflight.variables import Variables, to_hcl
-from polyshare.stack.folder.layout import Layout
+from polyshare.stack.doctor import Variables, to_hcl
+from polyshare.stack.folder import Layout
 
 if TYPE_CHECKING:
     from polyshare.core.advice.finding import Finding
-    from polyshare.stack.doctor.diagnosis import Diagnosis
+    from polyshare.stack.doctor import Diagnosis
 
 _PROBE_IMAGE = "docker.io/library/busybox:1.37"
 
@@ -54,7 +54,7 @@ def doctor(
         systems.refuse_windows("`polyshare doctor --cluster`", "It uses the code of the registry.")
     else:
         systems.require_linux("`polyshare doctor`", f"{systems.USE_A_REGISTRY} To test your login, run polyshare list.")
-    from polyshare.stack.doctor.machine import examine
+    from polyshare.stack.doctor import examine
 
     if cluster and gpu:
         raise Invalid("--gpu checks this machine, so it does not go with --cluster: --end-to-end runs a GPU job there")
@@ -71,7 +71,7 @@ def doctor(
         diagnosis = _examine_cluster(namespace or "polyshare", probe_image or _PROBE_IMAGE, end_to_end, say)
         findings, variables = diagnosis.findings, diagnosis.variables
     elif gpu:
-        from polyshare.runner.local.gpu_check import examine_gpus
+        from polyshare.runner.local import examine_gpus
 
         os.umask(0o022)  # sandboxes read mounted files with another uid
         findings = examine_gpus(Layout.find(data).environments, say)
@@ -85,7 +85,7 @@ def doctor(
 
 def _examine_cluster(namespace: str, probe_image: str, end_to_end: bool, say: Callable[[str], None]) -> Diagnosis:
     from polyshare.core.transport.kubernetes import KubernetesApi
-    from polyshare.stack.doctor.diagnosis import examine_cluster
+    from polyshare.stack.doctor import examine_cluster
 
     before = signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the probes are deleted then too
     try:

@@ -13,11 +13,11 @@ from polyshare.cli.stack_options import data_option, json_option
 from polyshare.cli.start.login import print_login
 from polyshare.client import Client
 from polyshare.client.profile import keep_profile, profile_path, save_profile
-from polyshare.client.trust.join import accept
+from polyshare.client.trust import accept_invitation
 from polyshare.core.advice import shell
 from polyshare.core.domain.assets import MEMBER_ROLES
-from polyshare.stack.embedded.profile import inviter_token, keep_signers, make_profile
-from polyshare.stack.folder.layout import Layout, read_json
+from polyshare.stack.embedded import inviter_token, keep_signers, make_profile
+from polyshare.stack.folder import Layout, read_json
 
 
 @click.command()
@@ -58,7 +58,7 @@ def join(as_json: bool) -> None:
     line = click.prompt("link", err=True) if sys.stdin.isatty() else sys.stdin.readline()
     if path.exists() and sys.stdin.isatty() and not as_json:
         click.confirm(f"Replace your profile {path}? A copy is kept.", default=True, abort=True, err=True)
-    profile = keep_signers(accept(_link_in(line)), read_json(path))
+    profile = keep_signers(accept_invitation(_link_in(line)), read_json(path))
     kept = keep_profile(path)
     save_profile(path, profile)
     if as_json:

@@ -14,15 +14,14 @@ from polyshare.cli.output import echo, echo_json, style
 from polyshare.cli.stack_options import data_option, json_option
 from polyshare.cli.use.trust import KEPT
 from polyshare.client import Client, Profile
-from polyshare.client.auth import device_flow
-from polyshare.client.auth.browser import open_link
+from polyshare.client.auth import open_link, sign_in
 from polyshare.client.profile import profile_path, save_profile
 from polyshare.core.advice import shell, systems
 from polyshare.core.domain.assets import MEMBER_ROLES
 from polyshare.errors import Invalid, printable
-from polyshare.stack.embedded.profile import ORGANISATION, ROLE, USER, keep_signers, make_profile
-from polyshare.stack.folder.layout import Layout, read_json
-from polyshare.verify.ledger import record
+from polyshare.stack.embedded import ORGANISATION, ROLE, USER, keep_signers, make_profile
+from polyshare.stack.folder import Layout, read_json
+from polyshare.verify.ledger import read_trust_root, trust_root_document
 
 
 @click.command()
@@ -94,7 +93,7 @@ def _remote(
     pinned, authority = known.get("ledger", {}), known.get("authority", "")
     if trust_root is not None:
         kept = {name: pinned[name] for name in KEPT if name in pinned}
-        pinned = {**kept, **record.trust_root_document(record.trust_root(read_json(trust_root) or {}))}
+        pinned = {**kept, **trust_root_document(read_trust_root(read_json(trust_root) or {}))}
     if rpc is not None:
         pinned = {**pinned, "rpc": rpc}
     registry = Profile(url, authority=authority)
@@ -128,7 +127,7 @@ def _sign_in(registry: Profile) -> dict[str, Any]:
     address = registry.url.partition("/{")[0]
     asked = f"Sign in at {printable(issuer.url)}, and let the registry {address} act as you there?"
     click.confirm(asked, default=True, abort=True, err=True)
-    return device_flow.sign_in(issuer.url, issuer.client, issuer.scope, show)
+    return sign_in(issuer.url, issuer.client, issuer.scope, show)
 
 
 @click.command()

@@ -12,12 +12,11 @@ from polyshare.cli.stack_options import data_option, json_option, reporter, serv
 from polyshare.core.advice import shell
 from polyshare.core.domain.job import PLAIN_PROCESS
 from polyshare.errors import PolyshareError, Unavailable
-from polyshare.stack.folder.layout import Layout
-from polyshare.stack.ledger.anvil import ensure_anvil
+from polyshare.stack.folder import Layout
+from polyshare.stack.ledger import ensure_anvil
 
 if TYPE_CHECKING:
-    from polyshare.stack.embedded.caddy import SiteAddress
-    from polyshare.stack.embedded.up import Running
+    from polyshare.stack.embedded import Running, SiteAddress
 
 
 @click.command()
@@ -27,8 +26,8 @@ if TYPE_CHECKING:
 @json_option
 def up(data: str | None, port: int | None, address: SiteAddress | None, detach: bool, as_json: bool) -> None:
     """Run a complete registry on this machine: object store, ledger, database, functions and job runner."""
-    from polyshare.stack.embedded.up import up as run
-    from polyshare.stack.embedded.up import up_detached
+    from polyshare.stack.embedded import run_stack as run
+    from polyshare.stack.embedded import up_detached
 
     layout = Layout.find(data)
     ensure_anvil(None if as_json else Bars())
@@ -54,8 +53,8 @@ def up(data: str | None, port: int | None, address: SiteAddress | None, detach: 
 @json_option
 def down(data: str | None, as_json: bool) -> None:
     """Stop the registry that runs in the background, and remove erased data from the disk."""
-    from polyshare.stack.embedded.up import down as end
-    from polyshare.stack.embedded.up import running_trainings
+    from polyshare.stack.embedded import running_trainings
+    from polyshare.stack.embedded import stop_stack as end
 
     layout = Layout.find(data)
     interrupted = running_trainings(layout)
@@ -102,7 +101,7 @@ def _outage_of_store(layout: Layout) -> str:
     from polyshare.registry.bootstrap import open_store
     from polyshare.registry.ports import Bucket
     from polyshare.registry.settings import Settings
-    from polyshare.stack.embedded.choices import has_own_store
+    from polyshare.stack.embedded import has_own_store
 
     if not has_own_store(layout):
         return ""
@@ -115,11 +114,10 @@ def _outage_of_store(layout: Layout) -> str:
 
 def _sandbox(layout: Layout) -> tuple[str | None, list[str]]:
     """The name of the jobs' sandbox, if one works, and the lines of a warning, unless it is bubblewrap."""
-    from polyshare.runner.sandbox.choose import choose, trusts_all
-    from polyshare.runner.sandbox.isolation.container import Container
+    from polyshare.runner.sandbox import Container, choose_sandbox, trusts_all
 
     try:
-        sandbox = choose("uv:", trusted=layout.is_personal)
+        sandbox = choose_sandbox("uv:", trusted=layout.is_personal)
         name = sandbox.name
     except Unavailable as error:
         return None, error.message.replace(":  ", ":\n").splitlines()

@@ -7,7 +7,7 @@ import click
 from polyshare.cli.output import Output, echo, echo_json, style, table, warn, when, with_json
 from polyshare.cli.stack_options import json_option
 from polyshare.client import Profile
-from polyshare.client.auth.device_flow import ProfileToken
+from polyshare.client.auth import ProfileToken
 from polyshare.core.api import ROLE_NAMES, MachineToken, People
 from polyshare.core.domain.assets import MEMBER_ROLES
 from polyshare.errors import Invalid

@@ -18,16 +18,16 @@ def audit_ledger(out: Output, rpc: str | None) -> int:
     Compares the ledger's hash chain with the registry's lists, and with the last audit: run it regularly to notice a
     rewritten ledger. Exit code 1 if something is wrong.
     """
-    from polyshare.client.trust.audit import audit
+    from polyshare.client.trust import audit_registry
 
     with out.client() as client:
         root = client.trusted().trust_root()
         if root is None:
             raise Misconfigured("you trust no ledger yet: polyshare trust pin")
         if rpc:
-            found = audit(client, root, lambda address: prove_with(rpc, root, address), f"the node {rpc}")
+            found = audit_registry(client, root, lambda address: prove_with(rpc, root, address), f"the node {rpc}")
         else:
-            found = audit(client, root, lambda address: client.prove("0x" + address.hex()))
+            found = audit_registry(client, root, lambda address: client.prove("0x" + address.hex()))
 
     def print_text() -> None:
         for problem in found.problems:

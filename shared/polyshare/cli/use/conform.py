@@ -17,13 +17,12 @@ from polyshare.core.api import AssetDocument
 from polyshare.core.domain.recall import USE_ANYWAY
 from polyshare.core.domain.selection import few
 from polyshare.errors import Invalid
-from polyshare.stack.folder.layout import Layout
+from polyshare.stack.folder import Layout
 from polyshare.verify.document import inputs_of
 
 if TYPE_CHECKING:
-    from polyshare.runner.hardware.conform import Conformance
-    from polyshare.runner.hardware.providers import Target
-    from polyshare.runner.sandbox.limits import Limits
+    from polyshare.runner.hardware import Conformance, Target
+    from polyshare.runner.sandbox import Limits
 
 
 @click.command()
@@ -45,9 +44,9 @@ def conform(
     MODEL is a translation, or a model with a translation. The certificate's inputs run on the CPU and on the provider;
     the outputs must agree within the certificate's tolerance. Exit code 0: MATCH; 1: MISMATCH.
     """
-    from polyshare.client.fetching.untranslated import why_untranslated
-    from polyshare.runner.hardware.conform import conform as run_test
-    from polyshare.runner.hardware.statement import statement_of
+    from polyshare.client import why_untranslated
+    from polyshare.runner.hardware import check_conformance as run_test
+    from polyshare.runner.hardware import statement_of
 
     target.check_devices()
     with tempfile.TemporaryDirectory(prefix="polyshare-fetch-") as folder, out.client() as client:

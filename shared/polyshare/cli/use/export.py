@@ -16,7 +16,7 @@ from polyshare.core.domain.sizes import show_bytes
 from polyshare.toolkit.reports import counted
 
 if TYPE_CHECKING:
-    from polyshare.client.deliveries.writing import WrittenDelivery
+    from polyshare.client import WrittenDelivery
 
 _FORMATS = ["model-signing", "provenance", "cyclonedx", "croissant", "mlmodel"]
 _FOLDERS = ["delivery", "oci"]
@@ -47,7 +47,7 @@ def export(out: Output, ref: str, form: str, key: Path | None, output: Path | No
         return
     if output is not None and output.is_dir():
         raise click.UsageError(f"--as {form} writes a file, but {output} is a folder")
-    from polyshare.client.integrations.exports import export as make
+    from polyshare.client.integrations import export as make
 
     with out.client() as client:
         data = make(client, ref, form, key)
@@ -61,8 +61,8 @@ def export(out: Output, ref: str, form: str, key: Path | None, output: Path | No
 
 
 def _deliver(out: Output, ref: str, folder: Path, reveal: list[Reveal], *, oci: bool) -> None:
-    from polyshare.client.deliveries.writing import image_of
-    from polyshare.verify.checks.delivery_files import is_delivery
+    from polyshare.client import image_of
+    from polyshare.verify.checks import is_delivery
 
     if oci and is_delivery(Path(ref)):
         written = image_of(Path(ref), folder)
@@ -104,10 +104,10 @@ def _print_written(written: WrittenDelivery) -> None:
 def kserve(out: Output, plain: Plain, ref: str, files: bool, kserve: bool, **_: object) -> int | None:
     if files or not kserve:
         return plain()
-    from polyshare.client.integrations.exports import manifest
+    from polyshare.client.integrations import kserve_manifest
 
     with out.client() as client:
-        text = manifest(client, ref)
+        text = kserve_manifest(client, ref)
 
     def print_text() -> None:
         for line in text.removesuffix("\n").split("\n"):

@@ -113,7 +113,7 @@ def fetch(
 
 
 def _translation(client: Client, ref: str, max_age: int | None) -> AssetDocument:
-    from polyshare.client.fetching.untranslated import why_untranslated
+    from polyshare.client import why_untranslated
 
     document = client.checked_document(ref, max_age=max_age)
     translation = document if document.kind == "translation" else client.translation(document)

@@ -15,7 +15,7 @@ from polyshare.cli.output import Output
 from polyshare.cli.units import duration, size
 
 if TYPE_CHECKING:
-    from polyshare.runner.sandbox.limits import Limits
+    from polyshare.runner.sandbox import Limits
 
 MOST_NAMED_NODES = 20  # of those that the provider leaves to the CPU
 
@@ -49,8 +49,7 @@ def on_hardware(command: Callable[..., int | None]) -> Callable[..., int | None]
         memory: str | None,
         **arguments: Any,
     ) -> int | None:
-        from polyshare.runner.hardware.providers import Target, named
-        from polyshare.runner.hardware.run import limits_for
+        from polyshare.runner.hardware import Target, limits_for, named
 
         settings = {name: str(value) for name, value in pairs(options, "--option").items()}
         target = Target(named(provider), settings, allow_cpu, gpu)

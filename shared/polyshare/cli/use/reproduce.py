@@ -9,11 +9,11 @@ import click
 from polyshare.cli.attestations import COLOURS, AttestOptions, print_attestation, with_attest
 from polyshare.cli.options import ALLOW_REVOKED
 from polyshare.cli.output import Output, echo, mark, style, with_json
-from polyshare.client.trust.definitions import stored_definitions
+from polyshare.client.trust import stored_definitions
 from polyshare.core.domain.migrated import RELEASE
 from polyshare.errors import Unavailable
-from polyshare.stack.folder.layout import Layout
-from polyshare.verify.checks.migrated import migration
+from polyshare.stack.folder import Layout
+from polyshare.verify.checks import migration
 
 _WORDS = {
     "MATCH": "the same bytes as registered",
@@ -40,7 +40,7 @@ def reproduce(out: Output, ref: str, trust_environment: bool, allow_revoked: boo
     bytes, or the same model in other bytes; 1: another result; 2: another result, but this machine differs from the
     first, the first run resumed from a lost attempt, or files without a translation differ in each run.
     """
-    from polyshare.runner.local.repetition.reproduce import reproduce as repeat
+    from polyshare.runner.local import reproduce as repeat
 
     def say(text: str) -> None:
         out.note(text.rstrip("\n"))

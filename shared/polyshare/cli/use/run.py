@@ -25,15 +25,14 @@ from polyshare.core.domain.saved import OBSERVED
 from polyshare.core.domain.selection import few
 from polyshare.core.domain.translations import without_standalone
 from polyshare.errors import Invalid
-from polyshare.stack.folder.layout import Layout
+from polyshare.stack.folder import Layout
 from polyshare.toolkit.reports import Line
 from polyshare.verify.document import files_of
 
 if TYPE_CHECKING:
     from polyshare.client import Client
-    from polyshare.runner.hardware.providers import Target
-    from polyshare.runner.hardware.run import InputPath, RunResult
-    from polyshare.runner.sandbox.limits import Limits
+    from polyshare.runner.hardware import InputPath, RunResult, Target
+    from polyshare.runner.sandbox import Limits
     from polyshare.verify import Report
 
 _MOST_VALUES = 8
@@ -100,9 +99,8 @@ def run(
     runs in a sandbox. On a machine without one, only translations run, in this process. A node that the provider does
     not support is an error, unless you pass --allow-cpu.
     """
-    from polyshare.runner.hardware import unsandboxed
-    from polyshare.runner.hardware.run import FORMATS
-    from polyshare.runner.hardware.run import run as run_model
+    from polyshare.runner.hardware import FORMATS, run_unsandboxed, why_unsandboxed
+    from polyshare.runner.hardware import run_onnx as run_model
 
     files = [_input_file(text) for text in inputs]
     _check_new(output, "file", "--output")
@@ -112,13 +110,13 @@ def run(
     stated = {name.strip(): value for name, _, value in (text.partition("=") for text in parameters)}
     columns = [name.strip() for row in csv.reader(keep, skipinitialspace=True) for name in row]
     cache = Layout.find().environments
-    no_sandbox = unsandboxed.reason(target, cache)
+    no_sandbox = why_unsandboxed(target, cache)
     if not no_sandbox:
         target.check_devices()
     with _onnx(out, model, trust, allow_revoked, no_sandbox) as path:
         if no_sandbox:
             echo(f"there is no sandbox ({no_sandbox}): the translation runs in this process, without limits", err=True)
-            ran = unsandboxed.run(
+            ran = run_unsandboxed(
                 path, files, target, output=output, parameters=stated, keep=columns, pictures=pictures
             )
         else:
@@ -155,7 +153,7 @@ def _check_new(path: Path | None, kind: str, option: str) -> None:
 
 def _runnable(client: Client, ref: str) -> AssetDocument:
     """The document of an asset, or of a model's translation. Raises Invalid if there is nothing to run."""
-    from polyshare.client.fetching.untranslated import why_untranslated
+    from polyshare.client import why_untranslated
 
     document = client.checked_document(ref, proven=False)
     if document.kind in ("model", "imported_model"):
@@ -188,7 +186,7 @@ def _onnx(out: Output, model: str, trust: Path | None, allow_revoked: bool, no_s
             raise Invalid(f"{_ONLY_TRANSLATIONS.format(no_sandbox)}: pass a name or a fetched folder, not {model}")
         yield Path(model)
         return
-    from polyshare.client.fetching.copies import for_predictor, has_proofs
+    from polyshare.client.serving import for_predictor, has_proofs
 
     if has_proofs(Path(model)):
         yield _fetched_translation(out, Path(model), trust, allow_revoked)
@@ -211,7 +209,7 @@ def _onnx(out: Output, model: str, trust: Path | None, allow_revoked: bool, no_s
 
 def _fetched_translation(out: Output, folder: Path, trust: Path | None, allow_revoked: bool) -> Path:
     """The ONNX file in a folder from `fetch --onnx` or in a delivery, which is verified without a network."""
-    from polyshare.client.fetching.copies import Policy, required, verified
+    from polyshare.client.serving import Policy, required, verified
 
     copy = verified(folder, required(chosen(trust)), Policy(allow_revoked=allow_revoked))
     _warn_of_sources(out, copy.version, copy.revoked_sources)
@@ -236,7 +234,7 @@ def _onnx_files(document: AssetDocument) -> list[str]:
 
 
 def _input_file(text: str) -> InputPath:
-    from polyshare.runner.hardware.run import InputPath
+    from polyshare.runner.hardware import InputPath
 
     name, equals, rest = text.partition("=")
     name, path = (name, Path(rest)) if equals and not Path(text).exists() else ("", Path(text))

@@ -13,12 +13,12 @@ import msgspec
 from polyshare.cli.output import Output, echo, fields, following, style, table, when, with_json
 from polyshare.cli.use.trust_root import pinned, profile_with, read_trust
 from polyshare.client.profile import profile_path, read_profile, template
-from polyshare.client.proofs.memory import CheckpointMemory
+from polyshare.client.trust import CheckpointMemory
 from polyshare.core.domain.signature import fingerprint, parse_key
 from polyshare.core.domain.trust_root import Log, TrustRoot
 from polyshare.errors import Conflict, Misconfigured
-from polyshare.stack.folder.layout import write_json
-from polyshare.verify.ledger.record import trust_root, trust_root_document
+from polyshare.stack.folder import write_json
+from polyshare.verify.ledger import read_trust_root, trust_root_document
 
 KEPT = ("rpc", "signers")  # fields of the profile's ledger that a registry doesn't know
 
@@ -114,7 +114,7 @@ def accept(out: Output, yes: bool, trust_file: Path | None) -> None:
     same user continue without a restart.
     """
     from polyshare.client import Client
-    from polyshare.client.trust.rewrite import accept_rewrite, find_rewrite
+    from polyshare.client.trust import accept_rewrite, find_rewrite
 
     with Client(profile_with(trust_file)) as client:
         rewrite = find_rewrite(client)
@@ -190,7 +190,7 @@ def _check_same_registry(path: Path, saved: dict[str, Any], offered: dict[str, A
 
 def _from_registry(out: Output) -> dict[str, Any]:
     with out.client() as client:
-        return _document(trust_root(msgspec.to_builtins(client.trust_root())))
+        return _document(read_trust_root(msgspec.to_builtins(client.trust_root())))
 
 
 def _document(root: TrustRoot) -> dict[str, Any]:

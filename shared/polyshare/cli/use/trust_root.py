@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Misconfigured
-from polyshare.verify.checks.accepted_logs import with_accepted_log
-from polyshare.verify.ledger.record import pinned_trust_root, trust_root, trust_root_document
+from polyshare.verify.checks import with_accepted_log
+from polyshare.verify.ledger import pinned_trust_root, read_trust_root, trust_root_document
 
 if TYPE_CHECKING:
     from polyshare.client.profile import Profile
@@ -21,7 +21,7 @@ def read_trust(path: Path) -> TrustRoot:
     """Read a trust root's file. Raises Misconfigured."""
     try:
         document = json.loads(path.read_bytes())
-        return trust_root(document)
+        return read_trust_root(document)
     except (OSError, ValueError, Misconfigured) as error:
         raise Misconfigured(f"{path} is not a trust root: {error}") from error
 

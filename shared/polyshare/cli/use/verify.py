@@ -22,10 +22,8 @@ from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Conflict, Invalid, Misconfigured
 from polyshare.verify import ProofSource, Report, node_source
 from polyshare.verify import verify as check
-from polyshare.verify.checks.disclosure import disclose as make
-from polyshare.verify.checks.disclosure import verify_disclosure
-from polyshare.verify.checks.freshness import with_freshness
-from polyshare.verify.checks.local_files import is_asset_file
+from polyshare.verify.checks import disclose as make
+from polyshare.verify.checks import is_asset_file, verify_disclosure, with_freshness
 from polyshare.verify.document import DOCUMENT, files_of, manifest_of, only, refuse_duplicate_keys
 
 if TYPE_CHECKING:
@@ -107,7 +105,7 @@ def _required(root: TrustRoot | None) -> TrustRoot:
 @with_json
 def prove(out: Output, ref: str, paths: tuple[str, ...], output: Path | None) -> None:
     """Write a file that proves an asset, or only some of its files, to anyone with a copy of them."""
-    from polyshare.client.files.fetch import choose
+    from polyshare.client import choose_files
 
     with out.client() as client:
         document = client.checked_document(ref).to_pass_on()
@@ -115,7 +113,7 @@ def prove(out: Output, ref: str, paths: tuple[str, ...], output: Path | None) ->
             raise Conflict(f"{ref} is not on the ledger yet: try again in some seconds")
         if paths:
             listing = client.files(document)
-            document = only(document, listing, choose(listing, paths).__contains__)
+            document = only(document, listing, choose_files(listing, paths).__contains__)
         file = output or Path(f"{document.name or document.id}.proof")
         if manifest_of(files_of(document)).is_packed:
             _write_list(client.files(document), file.with_name(LIST))

@@ -19,15 +19,15 @@ from polyshare.core.domain.manifest import LIST
 from polyshare.core.domain.selection import few
 from polyshare.errors import Conflict, Invalid, Mismatch, PolyshareError
 from polyshare.toolkit.model_files.onnx_operators import Refused, check_translation
-from polyshare.verify.checks.delivery_files import (
+from polyshare.verify.checks import (
     check_same_files,
     documents_of,
+    files_below,
     inherited_metadata,
     naming_recalls,
     read_delivery,
     why_other_entries,
 )
-from polyshare.verify.checks.local_files import files_below
 from polyshare.verify.document import files_of, listed_files, manifest_of
 
 _PATH = "/delivery"

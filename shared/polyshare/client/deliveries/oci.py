@@ -24,7 +24,7 @@ from polyshare.core.domain.assets import reference_of
 from polyshare.core.domain.delivery import DELIVERY
 from polyshare.core.domain.manifest import LIST
 from polyshare.errors import Conflict, Mismatch
-from polyshare.verify.checks.delivery_files import documents_of
+from polyshare.verify.checks import documents_of
 from polyshare.verify.document import files_of, listed_files, manifest_of
 
 _ARCHITECTURES = "amd64", "arm64"

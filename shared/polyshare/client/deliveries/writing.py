@@ -25,8 +25,7 @@ from polyshare.core.domain.manifest import LIST
 from polyshare.core.domain.row_values import Reveal
 from polyshare.core.domain.selection import few
 from polyshare.errors import Conflict, Mismatch
-from polyshare.verify.checks.delivery import check_delivered, problem_of
-from polyshare.verify.checks.delivery_files import documents_of, encode_delivery, read_delivery
+from polyshare.verify.checks import check_delivered, documents_of, encode_delivery, problem_of, read_delivery
 from polyshare.verify.document import files_of, manifest_of
 
 _PATIENCE = 30.0  # seconds to wait for the ledger

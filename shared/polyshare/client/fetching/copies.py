@@ -22,14 +22,17 @@ from polyshare.core.domain.translations import without_standalone
 from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, PolyshareError, Undecided
 from polyshare.verify import LocalFiles, Outcome, Report, verify, verify_document
-from polyshare.verify.checks.accepted_logs import with_accepted_log
-from polyshare.verify.checks.delivery_files import is_delivery
-from polyshare.verify.checks.freshness import check_freshness, with_freshness
-from polyshare.verify.checks.lineage import proven_name
-from polyshare.verify.checks.proof import Rewritten
-from polyshare.verify.checks.report import CheckName
+from polyshare.verify.checks import (
+    CheckName,
+    Rewritten,
+    check_freshness,
+    is_delivery,
+    proven_name,
+    with_accepted_log,
+    with_freshness,
+)
 from polyshare.verify.document import DOCUMENT, files_of
-from polyshare.verify.ledger.record import Record
+from polyshare.verify.ledger import Record
 
 
 @dataclass(frozen=True, slots=True)
@@ -219,7 +222,7 @@ def verified(folder: Path, trust_root: TrustRoot, policy: Policy) -> Copy:
     report = verify(folder, with_accepted_log(trust_root), allow_revoked=policy.allow_revoked)
     if not is_delivery(folder):
         return _copy(folder, report, policy)
-    from polyshare.verify.checks.delivery import DeliveryReport
+    from polyshare.verify.checks import DeliveryReport
 
     assert isinstance(report, DeliveryReport)
     if report.translation is None and report.revoked is not None:

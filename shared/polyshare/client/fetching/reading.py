@@ -25,7 +25,7 @@ from polyshare.core.domain.listing import FileList, ListedFile
 from polyshare.core.domain.recall import FETCH_ANYWAY, why_unusable
 from polyshare.core.domain.selection import Selection
 from polyshare.errors import Conflict, Invalid, Mismatch
-from polyshare.verify.ledger.record import Record
+from polyshare.verify.ledger import Record
 
 
 def fetch_asset(

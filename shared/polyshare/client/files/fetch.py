@@ -72,7 +72,7 @@ def fetch(
     listing = open_listing(endpoint, document, part, cache)
     if next(iter(listing), None) is None:
         raise Conflict(_nothing(document, part))
-    chosen = choose(listing, paths) if paths else None
+    chosen = choose_files(listing, paths) if paths else None
     job = _Fetch(endpoint, document, listing, folder, part, force, progress, cache, trust_root, renew_proof)
     if fetched := job.without_writing(chosen):
         return fetched
@@ -214,7 +214,7 @@ class _Fetch:
                 self.progress.note(f"not in this version, but kept because {why}: {few(sorted(paths))}")
 
 
-def choose(listing: FileList, wanted: Sequence[str]) -> set[str]:
+def choose_files(listing: FileList, wanted: Sequence[str]) -> set[str]:
     """The paths of the wanted files, folders and patterns. Raises Invalid naming those that match no file."""
     chosen = {file.path for file in listing if any(is_chosen(file.path, one) for one in wanted)}
     missing = [one for one in wanted if not any(is_chosen(path, one) for path in chosen)]

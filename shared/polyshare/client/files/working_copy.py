@@ -21,9 +21,9 @@ from polyshare.core.domain.manifest import LIST
 from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Conflict, PolyshareError
 from polyshare.verify import LocalFiles, verify_document
-from polyshare.verify.checks.proof import ProvenState
+from polyshare.verify.checks import ProvenState
 from polyshare.verify.document import DOCUMENT, files_of, listed_files
-from polyshare.verify.ledger.headers import Header
+from polyshare.verify.ledger import Header
 
 _BEGUN = "begun-"  # in the folder of incomplete files: the list of a version whose files began to move into place
 

@@ -62,7 +62,7 @@ def export(client: Client, ref: str, form: str, key: Path | None = None) -> byte
     return made.encode() if isinstance(made, str) else json.dumps(made, indent=2, ensure_ascii=False).encode() + b"\n"
 
 
-def manifest(client: Client, ref: str) -> str:
+def kserve_manifest(client: Client, ref: str) -> str:
     """A manifest of KServe that serves a model's ONNX translation."""
     document, name = _translated(client, ref)
     short = re.sub("[^a-z0-9-]", "-", name)

@@ -10,7 +10,7 @@ from polyshare.client.proofs.memory import Remembered, Seen
 from polyshare.core.api import AssetDocument, SealedMove
 from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Mismatch, NotFound, Unavailable
-from polyshare.verify.ledger.moves import move_address
+from polyshare.verify.ledger import move_address
 
 
 class AliasMemory:

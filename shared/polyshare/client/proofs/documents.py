@@ -15,8 +15,7 @@ from polyshare.core.domain.assets import alias_in
 from polyshare.core.waiting import polls
 from polyshare.errors import Conflict, Mismatch, NotFound, Unavailable, Undecided
 from polyshare.verify import Check, LocalFiles, Outcome, Report, verify_document
-from polyshare.verify.checks.freshness import with_freshness
-from polyshare.verify.checks.report import CheckName
+from polyshare.verify.checks import CheckName, with_freshness
 from polyshare.verify.document import content_of
 
 _ANCHOR_SECONDS = 15.0  # to wait for the ledger before files are fetched without a proof

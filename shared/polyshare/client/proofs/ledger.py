@@ -19,11 +19,8 @@ from polyshare.core import api
 from polyshare.core.domain.trust_root import Log, TrustRoot, Validators
 from polyshare.errors import Forbidden, NotFound, PolyshareError, Unauthenticated
 from polyshare.verify import ProofSource, node_source, prove_with
-from polyshare.verify.checks.proof import ProvenState, Rewritten, check_block
-from polyshare.verify.checks.versions import outcome_nodes
-from polyshare.verify.ledger.headers import Header
-from polyshare.verify.ledger.moves import move_address
-from polyshare.verify.ledger.record import trust_root
+from polyshare.verify.checks import ProvenState, Rewritten, check_block, outcome_nodes
+from polyshare.verify.ledger import Header, move_address, read_trust_root
 
 _LAG_SECONDS = 2.0  # for a node to get the newest blocks
 
@@ -135,7 +132,7 @@ def prove_asset(connection: Connection, document: api.AssetDocument) -> api.Ledg
 
     address, move = document.address, None
     if document.alias is not None:
-        root = trusted(connection).trust_root() or trust_root(msgspec.to_builtins(document.chain))
+        root = trusted(connection).trust_root() or read_trust_root(msgspec.to_builtins(document.chain))
         move = f"0x{move_address(document.alias.move, root).hex()}"
     proof = prove(connection, address, move)
     with suppress(PolyshareError):  # the claim `newest` stays open then

@@ -17,9 +17,8 @@ from polyshare.core.domain import decoding
 from polyshare.core.domain.tree import check_growth
 from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Mismatch
-from polyshare.verify.checks.proof import Rewritten
-from polyshare.verify.ledger.headers import Header
-from polyshare.verify.ledger.notes import Checkpoint, VerifierKey, check_checkpoint, signing_log
+from polyshare.verify.checks import Rewritten
+from polyshare.verify.ledger import Checkpoint, Header, VerifierKey, check_checkpoint, signing_log
 
 _ALIASES = "-aliases"  # in the name of a ledger's folder with a file for each alias
 _ACCEPTED = ".accepted-"  # in the name of a file that was set aside, before the time

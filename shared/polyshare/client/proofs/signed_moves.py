@@ -14,7 +14,7 @@ from polyshare.client.proofs.documents import checked_document
 from polyshare.core import api
 from polyshare.core.domain.assets import alias_reference, check_alias
 from polyshare.errors import Conflict, Invalid
-from polyshare.verify.ledger.moves import statement
+from polyshare.verify.ledger import move_statement
 
 
 def set_signed_alias(connection: Connection, ref: str, request: api.SetAlias, key: Path) -> api.Aliases:
@@ -28,7 +28,7 @@ def set_signed_alias(connection: Connection, ref: str, request: api.SetAlias, ke
 
     def send(previous: str | None) -> api.Aliases:
         salt = secrets.token_hex(32)
-        signature = sign(key, statement(reference, document.address.lower(), previous, salt, request.reason))
+        signature = sign(key, move_statement(reference, document.address.lower(), previous, salt, request.reason))
         move = api.SignedMove(previous=previous, salt=salt, signature=signature)
         body = replace(request, signed=move)
         return connection.endpoint.call("POST", "govern", f"{path}/alias", api.Aliases, body)

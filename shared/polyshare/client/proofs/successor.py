@@ -18,9 +18,15 @@ from polyshare.core.domain import rlp
 from polyshare.core.domain.metadata import keccak256
 from polyshare.core.transport.addresses import function_url
 from polyshare.errors import PolyshareError
-from polyshare.verify.ledger.read import check_contracts, selector
-from polyshare.verify.ledger.record import trust_root, trust_root_document
-from polyshare.verify.ledger.rpc import Nodes, hexadecimal, octets
+from polyshare.verify.ledger import (
+    Nodes,
+    check_contracts,
+    hexadecimal,
+    octets,
+    read_trust_root,
+    selector,
+    trust_root_document,
+)
 
 _FORMER_CODE = "fa686897aeb98f837875b8abd1ec1c77ef30229c18d135619bc43878b497e762"  # SHA-256 of the registry contract
 _MOST_NONCES = 500  # `polyshare ledger deploy` refuses a key that has sent more transactions
@@ -40,7 +46,7 @@ def follow(profile: Profile, current: Callable[[], Chain]) -> Profile:
             if sha256(octets(node.call("eth_getCode", former, "latest"))).hexdigest() != _FORMER_CODE:
                 return profile
             owner = octets(node.call("eth_call", {"to": former, "data": hexadecimal(selector("owner()"))}, "latest"))
-            named = trust_root(msgspec.to_builtins(current()))
+            named = read_trust_root(msgspec.to_builtins(current()))
             successor = replace(pinned, registry=named.registry, definitions=named.definitions)
             check_contracts(node, successor)
     except PolyshareError:  # verification reports the problem

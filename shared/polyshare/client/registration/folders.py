@@ -74,7 +74,7 @@ def import_model(
     allow_revoked: bool,
 ) -> api.Registered:
     """See `Client.import_model`."""
-    from polyshare.runner.translation.model_search import framework_of
+    from polyshare.runner.translation import framework_of
 
     edited = Edited.read(origin.path)
     sources = folder.hash_sources(origin.path, progress, edited.selection(selection), links=follow_links)

@@ -31,7 +31,7 @@ from polyshare.core.domain.requirements import Lock
 from polyshare.core.domain.selection import Selection
 from polyshare.core.domain.wheel import Wheel
 from polyshare.errors import Mismatch, NotFound
-from polyshare.runner.jobs.launcher.install import LOCK
+from polyshare.runner.jobs import LOCK
 
 _FROM_AN_INDEX = re.compile(r"(?!.*\.whl)\w[^/\\@$]*|(-i|--(extra-)?index-url)[ =]+https://[^$]*")
 

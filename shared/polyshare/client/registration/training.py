@@ -36,8 +36,8 @@ from polyshare.core.domain.selection import Selection
 from polyshare.core.domain.signature import ARGUMENTS_FIELD, SEED_FIELD, arguments_digest, training_root
 from polyshare.core.domain.values import checked_parameters
 from polyshare.errors import Conflict, Forbidden, Invalid
-from polyshare.runner.jobs import requested_signature
-from polyshare.runner.sandbox import definitions
+from polyshare.runner.jobs import load_signature
+from polyshare.runner.sandbox import pin_environment
 from polyshare.verify.document import content_of, job_request_of
 
 _NUMERIC_OPTIONS = ("seconds", "memory", "disk", "cpus", "gpus", "seed")
@@ -184,7 +184,7 @@ def _request(connection: Connection, training: Training, defaults: Mapping[str, 
     fields["organisation"], fields["name"] = split_name(connection, training.name, training.organisation)
     fields["metadata"] = dict(training.metadata)
     if isinstance(training.signature, str | PathLike):
-        fields["signature"] = requested_signature.load(Path(training.signature))
+        fields["signature"] = load_signature(Path(training.signature))
     return api.RegisterModel(**fields)
 
 
@@ -220,8 +220,8 @@ def _pin(connection: Connection, request: api.RegisterModel, source: str | None)
 
 def _pinned_environment(reference: str) -> str:
     if reference.startswith("uv:"):
-        return definitions.pin(reference)
+        return pin_environment(reference)
     systems.refuse_windows("signing with an image's tag", "Name the image by its digest instead: oci:IMAGE@sha256:….")
-    from polyshare.runner.sandbox.environment import resolve  # late: Windows can't import it
+    from polyshare.runner.sandbox import resolve_environment  # late: Windows can't import it
 
-    return resolve(reference)
+    return resolve_environment(reference)

@@ -18,8 +18,15 @@ from polyshare.core.domain.assets import Kind, Visibility
 from polyshare.core.domain.channels import PACKAGES
 from polyshare.core.domain.metadata import Metadata
 from polyshare.errors import Invalid, PolyshareError
-from polyshare.runner.jobs import requested_signature
-from polyshare.runner.translation import excerpts, model_search, translators
+from polyshare.runner.jobs import chooses_translator, laid_over
+from polyshare.runner.translation import (
+    DESCRIPTIONS,
+    NativeModel,
+    excerpt_folder,
+    find_model,
+    is_within,
+    translator_named,
+)
 from polyshare.toolkit.pickled import versions
 from polyshare.verify.document import job_request_of
 
@@ -63,8 +70,8 @@ def of_pickle(
         return None  # the registry adds those of the training
     stated = Metadata.from_json((model.result or model).metadata).values().get("framework")
     with suppress(PolyshareError):  # the registry explains why a model has no readable files
-        is_chosen = file or requested_signature.chooses_translator(signature)
-        if stated and not is_chosen and translators.named(str(stated)).environment not in versions.TRANSLATORS:
+        is_chosen = file or chooses_translator(signature)
+        if stated and not is_chosen and translator_named(str(stated)).environment not in versions.TRANSLATORS:
             return None
         native = _find(connection, model, file, signature)
         if (image := native.translator.environment) not in versions.TRANSLATORS:
@@ -83,11 +90,9 @@ def of_pickle(
     return None
 
 
-def _find(
-    connection: Connection, model: AssetDocument, file: str | None, signature: Mapping[str, Any]
-) -> model_search.NativeModel:
+def _find(connection: Connection, model: AssetDocument, file: str | None, signature: Mapping[str, Any]) -> NativeModel:
     files = {one.path: one for one in list_files(connection, model)}
-    wanted = [path for path in files if excerpts.is_within(path, file) or path in excerpts.DESCRIPTIONS]
+    wanted = [path for path in files if is_within(path, file) or path in DESCRIPTIONS]
 
     def read(path: str, offset: int, length: int) -> bytes:
         with open_file(connection, model, files[path], allow_revoked=True) as opened:
@@ -96,8 +101,8 @@ def _find(
 
     sizes = {path: files[path].size for path in wanted}
     file = file or signature.get("model") or None
-    with excerpts.folder(*requested_signature.laid_over(signature, sizes, read), file) as folder:
-        return model_search.find(folder, file)
+    with excerpt_folder(*laid_over(signature, sizes, read), file) as folder:
+        return find_model(folder, file)
 
 
 def _register(

@@ -13,10 +13,8 @@ from polyshare.client.registration.training_packages import replace_packages
 from polyshare.core.api import RegisterModel
 from polyshare.core.disk.progress import Progress
 from polyshare.core.domain.channels import PACKAGES
-from polyshare.runner.jobs import packages
-from polyshare.runner.local.job import LocalJob
-from polyshare.runner.local.registry import RegistryClient
-from polyshare.runner.local.trial import Trial, run_trial
+from polyshare.runner.jobs import describe_here
+from polyshare.runner.local import LocalJob, RegistryClient, Trial, run_trial
 
 
 def start_trial(client: RegistryClient, plan: TrainingPlan, folder: Path | None, progress: Progress) -> Trial:
@@ -44,7 +42,7 @@ def _add_code(job: LocalJob, plan: TrainingPlan) -> None:
 def _add_packages(job: LocalJob, request: RegisterModel, file: Path, progress: Progress, *, required: bool) -> None:
     def resolve(lines: Sequence[str]) -> None:
         folder = job.layout.work / "packages"
-        described = for_gpus(packages.describe_here(request.image), request.gpus)
+        described = for_gpus(describe_here(request.image), request.gpus)
         if build_packages(lines, described, file.parent, folder, progress):
             folder.rename(job.layout.channel(PACKAGES))
 

@@ -13,7 +13,8 @@ from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from contextlib import contextmanager
 from typing import Any, Concatenate, ParamSpec, TypeVar
 
-from polyshare.client import Client, Profile
+from polyshare.client.profile import Profile
+from polyshare.client.sdk.client import Client
 from polyshare.core import api
 
 _P = ParamSpec("_P")

@@ -21,7 +21,7 @@ from polyshare.core.disk.private_files import sync, write_private
 from polyshare.core.domain import decoding
 from polyshare.errors import Conflict
 from polyshare.verify import Outcome
-from polyshare.verify.checks.local_files import identify
+from polyshare.verify.checks import identify
 from polyshare.verify.document import DOCUMENT
 
 _LIST = "following.json"

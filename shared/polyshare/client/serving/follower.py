@@ -24,8 +24,7 @@ from polyshare.client.fetching.copies import CopiedRegistry, Copy, Revoked, veri
 from polyshare.client.serving.copy_store import CopyStore, Kept
 from polyshare.core.api import AssetDocument, Hint
 from polyshare.errors import Conflict, Erased, PolyshareError, Unavailable, Undecided
-from polyshare.verify.checks.proof import Rewritten
-from polyshare.verify.checks.report import minute
+from polyshare.verify.checks import Rewritten, minute
 
 _T = TypeVar("_T")
 _COPIES = 2  # the version in use, and the one before

@@ -13,7 +13,7 @@ from polyshare.client.fetching.copies import required
 from polyshare.client.profile import ALLOW_HTTP, Profile
 from polyshare.core.domain.assets import Reference
 from polyshare.errors import Invalid, Misconfigured
-from polyshare.verify.ledger.record import trust_root_document
+from polyshare.verify.ledger import trust_root_document
 
 _PORT = 8080
 _TRUST, _STATE = "/etc/polyshare", "/var/lib/polyshare"
@@ -25,7 +25,7 @@ _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE
 _TAINT = re.compile(r"(?P<key>[\w./-]+)(=(?P<value>[\w.-]*))?(:(?P<effect>NoSchedule|PreferNoSchedule|NoExecute))?")
 
 
-def objects(
+def knative_objects(
     ref: str,
     image: str,
     profile: Profile,

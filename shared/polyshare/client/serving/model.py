@@ -22,8 +22,8 @@ from polyshare.client.serving.runtime import Download, RuntimeOptions, VerifiedF
 from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Invalid, Undecided
 from polyshare.toolkit.reports import Refused, respelled
-from polyshare.verify.checks.report import minute
-from polyshare.verify.ledger.record import pinned_trust_root
+from polyshare.verify.checks import minute
+from polyshare.verify.ledger import pinned_trust_root
 
 if TYPE_CHECKING:
     from polyshare.toolkit.inference import Answers, Predictor

@@ -48,7 +48,7 @@ class ReadyService:
     url: str
 
 
-def apply(
+def apply_rollout(
     config_map: Object,
     service: Object,
     namespace: str | None,

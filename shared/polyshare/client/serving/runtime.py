@@ -20,11 +20,10 @@ from polyshare.core.advice.installing import install_extra
 from polyshare.core.api import AssetDocument
 from polyshare.core.disk.progress import Silent
 from polyshare.errors import Invalid, Misconfigured, Mismatch, NotFound
-from polyshare.runner.hardware.providers import named
-from polyshare.runner.translation import certificate
+from polyshare.runner.hardware import named
+from polyshare.runner.translation import decode_certificate
 from polyshare.verify import Outcome
-from polyshare.verify.checks.delivery_files import is_delivery, read_delivery
-from polyshare.verify.checks.local_files import compare_folder, identify
+from polyshare.verify.checks import compare_folder, identify, is_delivery, read_delivery
 from polyshare.verify.document import listed_files
 
 if TYPE_CHECKING:
@@ -64,7 +63,7 @@ class VerifiedFiles:
         except ModuleNotFoundError as error:
             raise Misconfigured(f"predictions need the package {error.name}: {install_extra('predict')}") from error
 
-        rules = certificate.decode(self.onnx.with_name("certificate.json").read_bytes()).rules()
+        rules = decode_certificate(self.onnx.with_name("certificate.json").read_bytes()).rules()
         try:
             return Predictor(
                 self.onnx,

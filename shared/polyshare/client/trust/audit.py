@@ -16,8 +16,8 @@ from polyshare.client.calls.paging import PAGE, entries
 from polyshare.client.proofs.memory import Remembered, Seen
 from polyshare.core.api import LedgerProof, Listed
 from polyshare.core.domain.trust_root import TrustRoot
-from polyshare.verify.checks.proof import ProvenState, check_block
-from polyshare.verify.ledger.record import COUNT, HEAD, next_head
+from polyshare.verify.checks import ProvenState, check_block
+from polyshare.verify.ledger import COUNT, HEAD, next_head
 
 if TYPE_CHECKING:
     from polyshare.client import Client
@@ -37,7 +37,9 @@ class Audit:
     problems: list[str]
 
 
-def audit(client: Client, trust_root: TrustRoot, prove: Callable[[bytes], LedgerProof], node: str = "") -> Audit:
+def audit_registry(
+    client: Client, trust_root: TrustRoot, prove: Callable[[bytes], LedgerProof], node: str = ""
+) -> Audit:
     """Compare the registry's lists with the ledger. `prove` makes a proof of a contract; `node` is as in `check_block`.
 
     Raises Mismatch or Invalid for a forged proof, Mismatch for a list that does not end.

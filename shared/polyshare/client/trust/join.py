@@ -13,7 +13,7 @@ from polyshare.core.transport.tls import trusting
 from polyshare.errors import Invalid, Mismatch
 
 
-def accept(link: str) -> dict[str, Any]:
+def accept_invitation(link: str) -> dict[str, Any]:
     """The profile for a registry, from a link of `polyshare invite`. Raises Invalid, Mismatch, Unauthenticated."""
     address, _, secret = link.partition("/page/#")
     code, dot, digest = secret.partition(".")

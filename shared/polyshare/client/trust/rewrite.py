@@ -12,9 +12,8 @@ from polyshare.client.proofs.memory import CheckpointMemory, Remembered
 from polyshare.core.api import TrustRootDocument
 from polyshare.core.domain.trust_root import Log, TrustRoot
 from polyshare.errors import Forbidden, Misconfigured, Mismatch, Unauthenticated
-from polyshare.verify.checks.accepted_logs import accept_log
-from polyshare.verify.checks.proof import Rewritten
-from polyshare.verify.ledger.notes import VerifierKey
+from polyshare.verify.checks import Rewritten, accept_log
+from polyshare.verify.ledger import VerifierKey
 
 
 @dataclass(frozen=True, slots=True)

@@ -70,9 +70,9 @@ def start_training(call: Call[dict[str, str]]) -> Answer:
 
 def _form(known: Mapping[str, str], like: api.AssetDocument | None, problem: str = "") -> Page:
     # Imported here because it loads httpx, which slows the start of a function.
-    from polyshare.runner.sandbox.definitions import names
+    from polyshare.runner.sandbox import environment_names
 
-    images = [f"uv:{name}" for name in names() if not name.startswith(("gate", "translator", "trainer"))]
+    images = [f"uv:{name}" for name in environment_names() if not name.startswith(("gate", "translator", "trainer"))]
     earlier = training_of(like) if like else {"inputs": {"dataset": None}}
     empty = dict.fromkeys((*_FIELDS, "parameters", "gpus", "earlier_visibility"), "")
     values = {

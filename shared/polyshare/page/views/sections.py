@@ -92,7 +92,7 @@ def origin(document: AssetDocument) -> list[tuple[str, str]]:
     """What the origin of a delivered asset proves."""
     if not document.delivered:
         return []
-    from polyshare.verify.checks.delivery import origin_facts  # late: few assets need the whole verifier
+    from polyshare.verify.checks import origin_facts  # late: few assets need the whole verifier
 
     return origin_facts(document)
 

@@ -23,9 +23,8 @@ from polyshare.core.domain import decoding
 from polyshare.core.domain.assets import Caller
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.reading.fetch_asset import read_file
-from polyshare.toolkit.data import layout
-from polyshare.toolkit.data.files.sources import BEGINNING, Source, is_clutter
 from polyshare.toolkit.reports import ReadingReport
+from polyshare.toolkit.tables import BEGINNING, Source, find_tables, is_clutter, rank_table
 
 LARGEST_WHOLE = 16 * 1024 * 1024  # bytes, of formats that can't be read from their beginning alone
 _WHOLE = (".parquet", ".pq", ".xlsx", ".xlsm", ".json", ".zip")
@@ -83,9 +82,9 @@ def excerpt(
 
 def _first(sizes: Mapping[str, int], *, is_dataset: bool) -> Source | None:
     files = [Source(path, Path()) for path in sizes if not is_clutter(path)]
-    splits = layout.tables([one for one in files if layout.rank(one) < (3 if is_dataset else 1)], ReadingReport())
+    splits = find_tables([one for one in files if rank_table(one) < (3 if is_dataset else 1)], ReadingReport())
     archives = [one for one in files if one.suffix == ".zip" and is_dataset]
-    return min(splits.get("train") or splits.get("test") or archives, key=layout.rank, default=None)
+    return min(splits.get("train") or splits.get("test") or archives, key=rank_table, default=None)
 
 
 def _read(path: str, data: bytes, request: Mapping[str, Any]) -> Excerpt:

@@ -20,7 +20,7 @@ from polyshare.page.views.usual_values import UsualValues, usual_values
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.reading.fetch_asset import document as document_of
 from polyshare.registry.operations.reading.fetch_asset import note_read, read_file
-from polyshare.runner.translation.certificate import Certificate, decode
+from polyshare.runner.translation import Certificate, decode_certificate
 from polyshare.toolkit.reports import Refused
 from polyshare.toolkit.rules import Rules, preprocessing, takes_images
 from polyshare.verify.document import files_of
@@ -94,7 +94,7 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial
 def _certificate(ports: Ports, caller: Caller, document: AssetDocument) -> Certificate | None:
     if "certificate.json" in {file.path for file in files_of(document)}:
         with suppress(msgspec.MsgspecError, UnicodeError, RecursionError):  # it can be any file with this name
-            return decode(read_file(ports, caller, document.id, "certificate.json", limit=_LARGEST_JSON))
+            return decode_certificate(read_file(ports, caller, document.id, "certificate.json", limit=_LARGEST_JSON))
     return None
 
 

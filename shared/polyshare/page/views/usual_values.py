@@ -8,8 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from polyshare.toolkit.data.options import Options
-from polyshare.toolkit.rules import Rules
+from polyshare.toolkit.rules import Options, Rules
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,9 +56,9 @@ def _of_categories(features: Sequence[Mapping[str, Any]]) -> UsualValues:
 
 def _of_quantity(feature: Mapping[str, Any], options: Options) -> UsualValues:
     # Imported here because it loads numpy, which slows the start of a function.
-    from polyshare.toolkit.data import bounds
+    from polyshare.toolkit.rules import limits_of_days, usual_limits
 
-    limits = bounds.limits_of_days(feature) if "years" in feature else bounds.limits(feature)
+    limits = limits_of_days(feature) if "years" in feature else usual_limits(feature)
     notice = ", filled with the training median" if "missing" in feature else ""
     return UsualValues(
         range=feature.get("bounds") or feature.get("clock") or feature.get("years"),

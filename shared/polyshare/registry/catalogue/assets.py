@@ -213,3 +213,12 @@ def find_assets(connection: sa.Connection, query: sa.Select[Any], values: Mappin
 
 _BY_ID = sa.select(assets).where(assets.c.id == sa.bindparam("asset"))
 _BY_IDS = sa.select(assets).where(in_list(assets.c.id, "ids")).order_by(assets.c.id)
+
+
+def has_assets(connection: sa.Connection) -> bool:
+    return connection.scalar(sa.select(assets.c.id).limit(1)) is not None
+
+
+def models_in_training(connection: sa.Connection) -> list[Asset]:
+    is_training = assets.c.state.in_((State.RUNNING, State.PUBLISHING))
+    return find_assets(connection, sa.select(assets).where(assets.c.kind == Kind.MODEL, is_training))

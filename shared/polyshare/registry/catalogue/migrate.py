@@ -47,7 +47,7 @@ def _remedy(engine: sa.Engine, error: DatabaseError) -> str:
     return f"\nAs the server's admin, run this in that database: GRANT ALL ON SCHEMA public TO {engine.url.username}"
 
 
-def check(url: str) -> str | None:
+def check_revision(url: str) -> str | None:
     """The revision of a database that `upgrade` accepts. Changes nothing, and raises as `upgrade` does."""
     engine = make_engine(url, pool=1)
     try:

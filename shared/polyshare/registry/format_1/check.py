@@ -18,7 +18,7 @@ from polyshare.errors import Mismatch, NotFound
 from polyshare.registry.catalogue.assets import Asset
 from polyshare.registry.format_1.former import Former, Row
 from polyshare.registry.ports import Bucket, Store
-from polyshare.verify.ledger.record import Record, asset_address, result_digest, revocation_digest
+from polyshare.verify.ledger import Record, asset_address, result_digest, revocation_digest
 
 _THREADS = 4
 

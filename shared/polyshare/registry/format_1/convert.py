@@ -28,10 +28,10 @@ from polyshare.registry.operations import journal
 from polyshare.registry.operations.documents import PERMANENT, files_document
 from polyshare.registry.operations.governance import attestations, conformance
 from polyshare.registry.operations.journal.changes import Attested, Change, JobEnded, Revoked, Shared
-from polyshare.runner.jobs.record import dependencies_on
-from polyshare.runner.sandbox.environment import digest_of, resolve
-from polyshare.runner.translation.translators import GATE
-from polyshare.verify.ledger.record import MOST_ATTESTATIONS, Record, asset_address, trust_root
+from polyshare.runner.jobs import dependencies_on
+from polyshare.runner.sandbox import digest_of, resolve_environment
+from polyshare.runner.translation import GATE
+from polyshare.verify.ledger import MOST_ATTESTATIONS, Record, asset_address, read_trust_root
 
 
 class AssetConverter:
@@ -39,7 +39,7 @@ class AssetConverter:
 
     def __init__(self, former: Former, ports: Ports) -> None:
         self._former, self._ports = former, ports
-        self._root = trust_root(ports.settings.trust_root)
+        self._root = read_trust_root(ports.settings.trust_root)
         self._addresses: dict[str, bytes] = {}
         self._commitments: dict[str, bytes] = {}  # by which requests name their inputs
 
@@ -97,7 +97,7 @@ class AssetConverter:
         if asset.outcome is None:
             request["environment"] = current_environment(request["environment"])
         if gate := request.pop("verifier", None):
-            request["gate"] = resolve(GATE) if asset.outcome is None else gate
+            request["gate"] = resolve_environment(GATE) if asset.outcome is None else gate
         return request
 
     def _readers(self, links: list[Row]) -> list[str]:
@@ -125,7 +125,7 @@ class AssetConverter:
 
 def current_environment(pinned: str) -> str:
     """The environment in which a job runs now: the same container image, or this release's `uv:` environment."""
-    return resolve(pinned.partition("@")[0]) if pinned.startswith("uv:") else pinned
+    return resolve_environment(pinned.partition("@")[0]) if pinned.startswith("uv:") else pinned
 
 
 def _result(result: JobResult, request: Row, files: list[Row]) -> Row:

@@ -13,8 +13,7 @@ from typing import Any
 from polyshare.errors import Mismatch, TooLarge
 from polyshare.registry.ledger.reasons import Reason
 from polyshare.registry.ports import AttestationEntry, Entries, Register, Result, Revocation
-from polyshare.verify.ledger import artifacts
-from polyshare.verify.ledger.rpc import NodeRefused, Rpc, hexadecimal, octets
+from polyshare.verify.ledger import REGISTRY, NodeRefused, Rpc, hexadecimal, load_artifact, octets
 
 # web3 imports py_ecc, which raises the recursion limit so far that deeply nested JSON would crash the process.
 # ruff: noqa: E402
@@ -70,7 +69,7 @@ def named_writers(rpc: Rpc, registry: bytes) -> set[bytes]:
 
 def rejected(registry: bytes, receipt: TxReceipt) -> dict[bytes, str]:
     """The ids that the registry rejected in a transaction, with the reasons."""
-    event = _interface(artifacts.REGISTRY).events.Rejected
+    event = _interface(REGISTRY).events.Rejected
     topic, texts = octets(event.topic), {int(reason): reason.text for reason in Reason}
     logs = (log for log in receipt["logs"] if octets(log["address"]) == registry and log["topics"][0] == topic)
     found = (event.process_log(log)["args"] for log in logs)
@@ -80,7 +79,7 @@ def rejected(registry: bytes, receipt: TxReceipt) -> dict[bytes, str]:
 def encode_call(function: str, *arguments: object) -> bytes:
     """The calldata for one of the registry's functions."""
     # Not `encode_abi`: its normalisers take ten times as long as the encoding, and would halve the rate of anchoring.
-    found = _interface(artifacts.REGISTRY).functions[function]
+    found = _interface(REGISTRY).functions[function]
     encoded = found.w3.codec.encode(get_abi_input_types(found.abi), arguments)
     return function_abi_to_4byte_selector(found.abi) + encoded
 
@@ -177,10 +176,10 @@ def _connect(rpc: Rpc) -> Web3:
 
 @lru_cache(maxsize=4)
 def _registry(rpc: Rpc, address: bytes) -> Contract:
-    return _connect(rpc).eth.contract(Web3.to_checksum_address(address), abi=artifacts.load(artifacts.REGISTRY).abi)
+    return _connect(rpc).eth.contract(Web3.to_checksum_address(address), abi=load_artifact(REGISTRY).abi)
 
 
 @lru_cache
 def _interface(name: str) -> type[Contract]:
-    artifact = artifacts.load(name)
+    artifact = load_artifact(name)
     return Web3(BaseProvider()).eth.contract(abi=artifact.abi, bytecode=artifact.creation)

@@ -27,9 +27,7 @@ from polyshare.registry.ledger.contract import (
 )
 from polyshare.registry.ledger.keys import Signer
 from polyshare.registry.ledger.signing import sign_transaction
-from polyshare.verify.ledger import artifacts
-from polyshare.verify.ledger.read import check_contracts
-from polyshare.verify.ledger.rpc import Rpc, hexadecimal, octets
+from polyshare.verify.ledger import DEFINITIONS, REGISTRY, Rpc, check_contracts, hexadecimal, is_known_contract, octets
 
 if TYPE_CHECKING:  # Windows can't import the journal
     from polyshare.registry.ledger.journal import Journal
@@ -55,7 +53,9 @@ class DeploymentPlan:
     steps: tuple[DeploymentStep, ...]
 
 
-def plan(rpc: Rpc, owner: bytes, writers: Sequence[bytes], *, known: TrustRoot | None = None) -> DeploymentPlan:
+def plan_deployment(
+    rpc: Rpc, owner: bytes, writers: Sequence[bytes], *, known: TrustRoot | None = None
+) -> DeploymentPlan:
     """Plan the missing steps for a registry with these writers. `known` is the trust root of an existing registry.
 
     Raises Mismatch if the chain or the deployed code is wrong, Forbidden if `owner` doesn't own the registry, and
@@ -65,20 +65,18 @@ def plan(rpc: Rpc, owner: bytes, writers: Sequence[bytes], *, known: TrustRoot |
     if known is not None and known.chain_id != chain_id:
         raise Mismatch(f"the node at {rpc.url} is on chain {chain_id}, the trust root on {known.chain_id}")
     created = _created_by(rpc, owner) if known is None else {}
-    registry = known.registry if known else _find(artifacts.REGISTRY, created, b"")
+    registry = known.registry if known else _find(REGISTRY, created, b"")
     nonce = nonce_at(rpc, owner)
     steps: list[DeploymentStep] = []
     if registry is None:
         registry = created_address(owner, nonce)
-        steps.append(
-            DeploymentStep(f"create the registry {hexadecimal(registry)}", None, creation(artifacts.REGISTRY, owner))
-        )
+        steps.append(DeploymentStep(f"create the registry {hexadecimal(registry)}", None, creation(REGISTRY, owner)))
         at: dict[Kind, bytes | None] = {}
     else:
-        _check_code(rpc, artifacts.REGISTRY, registry, registry)
-        at = {kind: _definition_of(rpc, registry, kind) for kind in artifacts.DEFINITIONS}
+        _check_code(rpc, REGISTRY, registry, registry)
+        at = {kind: _definition_of(rpc, registry, kind) for kind in DEFINITIONS}
     definitions, defining = {}, []
-    for kind, name in artifacts.DEFINITIONS.items():
+    for kind, name in DEFINITIONS.items():
         address = at.get(kind)
         if address is not None:
             _check_code(rpc, name, address, registry)
@@ -101,7 +99,7 @@ def plan(rpc: Rpc, owner: bytes, writers: Sequence[bytes], *, known: TrustRoot |
     return DeploymentPlan(TrustRoot(chain_id, registry, definitions), tuple(steps))
 
 
-def deploy(
+def deploy_contracts(
     rpc: Rpc,
     owner: Signer,
     writers: Sequence[bytes],
@@ -113,7 +111,7 @@ def deploy(
 ) -> TrustRoot:
     """Send the missing steps, check the deployed code, and return the trust root. Raises as `plan` and `send` do."""
     before = None
-    while (left := plan(rpc, owner.address, writers, known=known)).steps:
+    while (left := plan_deployment(rpc, owner.address, writers, known=known)).steps:
         if before is not None and len(left.steps) >= before:
             raise Conflict(
                 f"“{left.steps[0].what}” was sent and had no effect: another process uses the key "
@@ -121,12 +119,12 @@ def deploy(
             )
         before = len(left.steps)
         say(left.steps[0].what)
-        send(rpc, owner, left.trust_root.chain_id, left.steps[0], journal=journal, patience=patience)
+        send_deployment(rpc, owner, left.trust_root.chain_id, left.steps[0], journal=journal, patience=patience)
     check_contracts(rpc, left.trust_root)
     return left.trust_root
 
 
-def send(
+def send_deployment(
     rpc: Rpc,
     key: Signer,
     chain_id: int,
@@ -191,12 +189,12 @@ def _created_by(rpc: Rpc, account: bytes) -> dict[bytes, bytes]:
 
 
 def _find(name: str, created: dict[bytes, bytes], registry: bytes) -> bytes | None:
-    return next((a for a, code in created.items() if artifacts.is_known(code, name, a, registry)), None)
+    return next((a for a, code in created.items() if is_known_contract(code, name, a, registry)), None)
 
 
 def _check_code(rpc: Rpc, name: str, address: bytes, registry: bytes) -> None:
     code = octets(rpc.call("eth_getCode", hexadecimal(address), "latest"))
-    if not artifacts.is_known(code, name, address, registry):
+    if not is_known_contract(code, name, address, registry):
         found = "there is other code" if code else "there is no code"
         raise Mismatch(
             f"{found} at {hexadecimal(address)}, where {name} should be: check the trust root, and use the polyshare "

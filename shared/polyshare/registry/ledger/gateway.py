@@ -8,8 +8,7 @@ import msgspec
 
 from polyshare.core.domain import decoding
 from polyshare.errors import Invalid
-from polyshare.verify.ledger.read import has_logs
-from polyshare.verify.ledger.rpc import Rpc
+from polyshare.verify.ledger import Rpc, has_logs
 
 METHODS = frozenset(
     {

@@ -28,8 +28,7 @@ from polyshare.core.disk.private_files import write_private
 from polyshare.core.domain.tree import Tree
 from polyshare.core.domain.trust_root import Log
 from polyshare.errors import Invalid, Misconfigured
-from polyshare.verify.ledger.headers import Header
-from polyshare.verify.ledger.notes import Checkpoint, Note, VerifierKey, sign, verifier_key
+from polyshare.verify.ledger import Checkpoint, Header, Note, VerifierKey, sign_note, verifier_key
 
 _WITNESS_SECONDS = 3.0  # for its whole answer
 _SILENT_SECONDS = 10.0  # in which a witness that gave no answer is not asked again
@@ -205,10 +204,10 @@ class HeaderLog:
     def _own_note(self) -> Note:
         key = self.key
         text = Checkpoint(key.name, self._tree.size, self._tree.root).text
-        return Note(text, (sign(text, key, self._signature),))
+        return Note(text, (sign_note(text, key, self._signature),))
 
     def _dated(self, note: Note, now: int) -> Note:
-        return Note(note.text, (*note.signatures, sign(note.text, self.key.dating, self._signature, time=now)))
+        return Note(note.text, (*note.signatures, sign_note(note.text, self.key.dating, self._signature, time=now)))
 
     def _signature(self, message: bytes) -> bytes:
         from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey

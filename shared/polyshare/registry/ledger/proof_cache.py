@@ -10,9 +10,7 @@ from functools import lru_cache
 from polyshare.core.api import LedgerProof
 from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import NotFound
-from polyshare.verify.ledger import prover
-from polyshare.verify.ledger.record import REVOCATION
-from polyshare.verify.ledger.rpc import Rpc, hexadecimal
+from polyshare.verify.ledger import REVOCATION, Rpc, hexadecimal, lineage_codes, prove_on_node
 
 _PROOFS, _LINEAGES, _BATCH = 32, 4096, 100
 
@@ -29,7 +27,7 @@ class CachingProver:
     def __init__(self, rpc: Rpc, trust_root: TrustRoot) -> None:
         self._rpc, self._trust_root = rpc, trust_root
         self._slot_of = lru_cache(_PROOFS)(lambda *request: _Slot())
-        self._lineage_of = lru_cache(_LINEAGES)(lambda address: list(prover.lineage_codes(rpc, trust_root, address)))
+        self._lineage_of = lru_cache(_LINEAGES)(lambda address: list(lineage_codes(rpc, trust_root, address)))
 
     def prove(self, address: bytes, since: int, move: bytes | None) -> LedgerProof:
         """As `prover.prove`. The caller may change the result."""
@@ -37,7 +35,7 @@ class CachingProver:
         slot = self._slot_of(block["hash"], address, since, move)
         with slot.lock:
             if slot.proof is None:
-                slot.proof = prover.prove(self._rpc, self._trust_root, address, since=since, move=move)
+                slot.proof = prove_on_node(self._rpc, self._trust_root, address, since=since, move=move)
             return copy.deepcopy(slot.proof)
 
     def revoked_in_lineage(self, address: bytes) -> list[bytes]:

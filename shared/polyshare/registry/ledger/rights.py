@@ -8,8 +8,7 @@ from dataclasses import dataclass
 from polyshare.errors import Forbidden
 from polyshare.registry.ledger.contract import encode_call, is_writer, named_writers, read_address
 from polyshare.registry.ledger.deploy import DeploymentStep, allow, check_owner, owner_of
-from polyshare.verify.ledger.read import has_logs
-from polyshare.verify.ledger.rpc import NodeRefused, Rpc, hexadecimal
+from polyshare.verify.ledger import NodeRefused, Rpc, has_logs, hexadecimal
 
 
 @dataclass(frozen=True, slots=True)

@@ -26,10 +26,18 @@ from polyshare.registry.ledger.proof_cache import CachingProver
 from polyshare.registry.ledger.signing import find_signer, nonce_of, sign_transaction
 from polyshare.registry.ports import Entries, Receipt, SignedTransaction
 from polyshare.registry.settings import Settings
-from polyshare.verify.ledger import prover
-from polyshare.verify.ledger.read import asset_state, check_contracts
-from polyshare.verify.ledger.record import COUNT, trust_root
-from polyshare.verify.ledger.rpc import NodeRefused, Nodes, Rpc, hexadecimal, octets
+from polyshare.verify.ledger import (
+    COUNT,
+    NodeRefused,
+    Nodes,
+    Rpc,
+    asset_state,
+    check_contracts,
+    hexadecimal,
+    octets,
+    read_trust_root,
+    validators_of,
+)
 
 _ENTRIES = (4).to_bytes(32, "big")  # the registry's slot of the map from ids to contracts and numbers
 
@@ -58,7 +66,7 @@ class ChainLedger:
         """The ledger in the settings, with a key if one is configured. Raises Misconfigured."""
         if not settings.ledger_rpc:
             raise Misconfigured("POLYSHARE_LEDGER_RPC is missing: set it to the URL of a node of the ledger's chain")
-        root = trust_root(settings.trust_root)
+        root = read_trust_root(settings.trust_root)
 
         def admit(node: Rpc) -> None:
             try:
@@ -150,7 +158,7 @@ class ChainLedger:
         return int(self._rpc.call("eth_getStorageAt", registry, hexadecimal(COUNT), "latest"), 16)
 
     def finality(self) -> Validators | Log | None:
-        return self._log.trust() if self._log else prover.validators(self._rpc)
+        return self._log.trust() if self._log else validators_of(self._rpc)
 
     def prove(self, address: bytes, since: int = 0, logged: int = 0, move: bytes | None = None) -> LedgerProof:
         now = int(time.time())  # before the block is read, so that no later block is older

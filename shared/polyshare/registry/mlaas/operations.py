@@ -34,8 +34,8 @@ from polyshare.registry.operations.storage.room import check_room
 from polyshare.registry.operations.tallies import counting_refusal
 from polyshare.registry.operations.usable import is_usable
 from polyshare.verify import Report
-from polyshare.verify.checks.steps import Steps
-from polyshare.verify.ledger.record import trust_root
+from polyshare.verify.checks import Steps
+from polyshare.verify.ledger import read_trust_root
 
 KINDS: dict[bodies.Type, Kind] = {
     "dataset": Kind.DATASET,
@@ -266,7 +266,7 @@ def verify(ports: Ports, caller: Caller, address: str, res_hash: str, type: str 
     if len(entries) == 1:
         hashes.add(str(entries[0].digest))
     is_equal = wanted in hashes
-    steps = Steps(document, [], trust_root(ports.settings.trust_root), allow_revoked=True)
+    steps = Steps(document, [], read_trust_root(ports.settings.trust_root), allow_revoked=True)
     if steps.check_document():
         steps.check_ledger(ports.ledger().asset)
     report = Report(address, tuple(steps.checks))

@@ -17,7 +17,7 @@ from polyshare.registry.operations.audit import note
 from polyshare.registry.operations.evaluations.pins import pin_before_change
 from polyshare.registry.operations.journal.changes import Revoked
 from polyshare.registry.operations.webhooks.queue import announce
-from polyshare.verify.ledger.record import revocation_digest
+from polyshare.verify.ledger import revocation_digest
 
 
 def lock_and_revoke(connection: sa.Connection, ports: Ports, caller: Caller, asset: str, reason: str) -> None:

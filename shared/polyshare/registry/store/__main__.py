@@ -9,7 +9,7 @@ from polyshare.core.disk.private_files import read_secret
 from polyshare.errors import PolyshareError
 from polyshare.registry.ports import Bucket
 from polyshare.registry.store.keys import StaticCredentials
-from polyshare.registry.store.probe import probe
+from polyshare.registry.store.probe import probe_store
 from polyshare.registry.store.s3 import S3Store
 
 
@@ -38,7 +38,7 @@ def main(arguments: list[str]) -> int:
             buckets=dict(zip((Bucket.BLOBS, Bucket.JOURNAL, Bucket.INBOX), options.names, strict=True)),
         )
         store.create_buckets()
-        probe(store)
+        probe_store(store)
     except PolyshareError as error:
         print(error.message, file=sys.stderr)
         return 1

@@ -28,7 +28,7 @@ _NOTE = ".probed"  # a blob with the endpoint at which the store checked digests
 _STAGED = b"staged"
 
 
-def probe(service: Service) -> str:
+def probe_store(service: Service) -> str:
     """Write, read and delete a few small blobs. Returns who checks uploads, as a sentence for the operator.
 
     Raises Misconfigured with all reasons, or Unavailable.

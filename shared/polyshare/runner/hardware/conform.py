@@ -73,7 +73,7 @@ class _Conformed(RunReport, frozen=True):
     measured: agreement.Measured
 
 
-def conform(
+def check_conformance(
     folder: Path,
     target: Target,
     *,
@@ -149,14 +149,14 @@ def _compared(
 ) -> tuple[_Conformed, str]:
     """The differences of `model` on `target` from `reference` on the CPU, and the digest of their inputs."""
     signature = _signature(known)
-    cpu, pinned = (environment.resolve(name) for name in (GATE, target.provider.environment))
-    with Workbench(environment.prepare(cpu, cache, progress), limits) as bench:
+    cpu, pinned = (environment.resolve_environment(name) for name in (GATE, target.provider.environment))
+    with Workbench(environment.prepare_environment(cpu, cache, progress), limits) as bench:
         progress("generating the certificate's inputs and answering them on the CPU")
         rows = {"test": bench.add(data, "test")} if data is not None and known.inputs.test_rows else {}
         files = {"onnx": bench.add_model(reference), "signature": bench.write("signature.json", signature)}
         expected = bench.collect(bench.run("reference_answers.py", **files, **rows), _FILES)
         digest = str(hash_file(expected / "inputs.npz").digest)
-        prepared = environment.prepare(pinned, cache, progress)
+        prepared = environment.prepare_environment(pinned, cache, progress)
         with Workbench(prepared, limits, target) as other:
             progress(f"answering them on {target.provider.execution}")
             options = {**program_options(target), "tolerances": msgspec.to_builtins(known.tolerances)}

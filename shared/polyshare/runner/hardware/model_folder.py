@@ -33,6 +33,6 @@ def rules_of(model: Path) -> Rules:
 def read_certificate(path: Path) -> certificate.Certificate:
     """Read an untrusted certificate of any schema. Raises Invalid."""
     try:
-        return certificate.decode(bytes(untrusted_files.decode(path, MAX_JSON, msgspec.Raw)))
+        return certificate.decode_certificate(bytes(untrusted_files.decode(path, MAX_JSON, msgspec.Raw)))
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
         raise Invalid(f"{path.name} is malformed: {error}") from error

@@ -49,8 +49,8 @@ class Target:
         if self.provider.needs_gpu:
             from polyshare.runner.sandbox import cuda  # late: Windows can't import it
 
-            if cuda.needs_turing(self.provider.environment) and cuda.are_all_old(cards := gpus.cards()):
-                raise Invalid(f"{cuda.problem(cards)}: {cuda.INFERENCE_ADVICE}")
+            if cuda.needs_turing(self.provider.environment) and cuda.are_all_old(cards := gpus.gpu_cards()):
+                raise Invalid(f"{cuda.old_gpu_problem(cards)}: {cuda.INFERENCE_ADVICE}")
         if self.provider.needs_gpu or self.gpu:
             found = gpus.gpu_devices()
             if not found:

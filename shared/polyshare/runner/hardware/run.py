@@ -73,7 +73,7 @@ class RunResult(RunReport, frozen=True):
     rows: list[dict[str, str]] = []  # the first predictions in words, if they fit in a few columns
 
 
-def run(
+def run_onnx(
     model: Path,
     inputs: Sequence[InputPath],
     target: Target,
@@ -93,7 +93,9 @@ def run(
     """
     from polyshare.runner.sandbox import environment  # late, like `choose`: Windows can't import these
 
-    prepared = environment.prepare(environment.resolve(target.provider.environment), cache, progress)
+    prepared = environment.prepare_environment(
+        environment.resolve_environment(target.provider.environment), cache, progress
+    )
     with Workbench(prepared, limits, target) as bench:
         files = [(one, bench.add(one.path, f"{number}{one.path.suffix}")) for number, one in enumerate(inputs)]
         asked = request(model, files, output, parameters, keep, pictures)

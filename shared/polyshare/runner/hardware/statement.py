@@ -9,7 +9,7 @@ from polyshare.core.api import ConformedInputs, ConformedOutput, Hardware, State
 from polyshare.core.disk.hashing import hash_file
 from polyshare.runner.hardware.conform import Conformance
 from polyshare.runner.hardware.providers import Target
-from polyshare.runner.sandbox.environment import resolve
+from polyshare.runner.sandbox.environment import resolve_environment
 
 
 def statement_of(found: Conformance, folder: Path, target: Target) -> Statement:
@@ -21,7 +21,7 @@ def statement_of(found: Conformance, folder: Path, target: Target) -> Statement:
             provider=target.provider.execution,
             options=dict(target.options),
             runtime=found.machine["runtime"],
-            environment=resolve(target.provider.environment),
+            environment=resolve_environment(target.provider.environment),
             **target.hardware(),
         ),
         onnx=str(hash_file(folder / "model.onnx").digest),

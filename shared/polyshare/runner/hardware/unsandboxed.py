@@ -17,17 +17,20 @@ from polyshare.runner.hardware.workbench import NotRun
 from polyshare.runner.sandbox.run import Overloaded
 
 
-def reason(target: Target, cache: Path) -> str | None:
+def why_unsandboxed(target: Target, cache: Path) -> str | None:
     """Why this machine has no sandbox for the target; None if it has one."""
     if sys.platform != "linux":
         return "it needs Linux"
     from polyshare.runner.sandbox import environment, installer
-    from polyshare.runner.sandbox.choose import choose
+    from polyshare.runner.sandbox.choose import choose_sandbox
 
-    if not (installer.find_uv() or environment.is_installed(environment.resolve(target.provider.environment), cache)):
+    if not (
+        installer.find_uv()
+        or environment.is_installed(environment.resolve_environment(target.provider.environment), cache)
+    ):
         return "uv is not installed"
     try:
-        choose("uv:", trusted=True)
+        choose_sandbox("uv:", trusted=True)
     except Overloaded:
         raise
     except Unavailable:
@@ -35,7 +38,7 @@ def reason(target: Target, cache: Path) -> str | None:
     return None
 
 
-def run(
+def run_unsandboxed(
     model: Path,
     inputs: Sequence[InputPath],
     target: Target,
@@ -48,14 +51,14 @@ def run(
     """Like hardware.run.run, with this Python's own ONNX Runtime and without limits. Raises NotRun."""
     if missing := [name for name in ("numpy", "pyarrow", "onnxruntime") if importlib.util.find_spec(name) is None]:
         raise Unavailable(f"without a sandbox, run needs {', '.join(missing)}: {install_extra('predict')}")
-    from polyshare.toolkit.inference import Refused, running, session
+    from polyshare.toolkit.inference import ObservedSession, ProviderChoice, Refused, run_model
 
     asked = request(model, [(one, str(one.path)) for one in inputs], output, parameters, keep, pictures)
-    where = session.ProviderChoice(target.provider.execution, target.options, target.allow_cpu)
+    where = ProviderChoice(target.provider.execution, target.options, target.allow_cpu)
     # After an error, ONNX Runtime still has its empty profile open, which Windows then can't delete.
     with tempfile.TemporaryDirectory(prefix="polyshare-run-", ignore_cleanup_errors=True) as name:
         try:
-            found = running.run(session.ObservedSession(model, where, Path(name)), asked, Path(name))
+            found = run_model(ObservedSession(model, where, Path(name)), asked, Path(name))
         except Refused as error:
             raise NotRun(str(error)) from error
         if output is not None:

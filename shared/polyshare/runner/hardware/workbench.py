@@ -79,7 +79,7 @@ class Workbench:
 
         Raises NotRun with its error message.
         """
-        from polyshare.runner.sandbox.choose import choose
+        from polyshare.runner.sandbox.choose import choose_sandbox
 
         out = self._work / f"out-{Path(program).name}"
         out.mkdir()
@@ -89,7 +89,7 @@ class Workbench:
         log = out.with_suffix(".log")
         mounts = (*self._mounts, *self._more, Mount(out, _OUT, writable=True))
         run = Run(self._prepared, tuple(command), mounts, self._environ, self._limits, log, devices=self._devices)
-        finished = choose("uv:", trusted=True).run(run)
+        finished = choose_sandbox("uv:", trusted=True).run(run)
         if finished.status == "failed":
             message = untrusted_files.text(out / "failure", 4096)
             raise NotRun(

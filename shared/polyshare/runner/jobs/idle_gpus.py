@@ -16,7 +16,7 @@ _WITHOUT_CUDA = {
 _CUDA_PACKAGES = ("nvidia-", "cupy", "jax-cuda", "torch", "xgboost", "catboost")  # the beginnings of their names
 
 
-def warnings(training: TrainingRequest, own_packages: Collection[str]) -> list[str]:
+def idle_gpu_warnings(training: TrainingRequest, own_packages: Collection[str]) -> list[str]:
     """One warning or none. `own_packages` are the names of the wheels that the training adds to its environment."""
     image = training["environment"].partition("@")[0]
     if not training["limits"].get("gpus") or not image.startswith("uv:"):

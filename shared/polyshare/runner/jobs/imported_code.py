@@ -16,7 +16,7 @@ _FIELDS_WITH_CODE = {"source", "skeleton", "steps"}  # of a description; they na
 
 def in_translation(folder: Path, options: ConversionOptions) -> bool:
     """Whether the translator may run code from a model's folder. Raises Invalid if it has no model."""
-    native = isolated_find.find(folder, options.file, options.signature)
+    native = isolated_find.find_model_isolated(folder, options.file, options.signature)
     if native.signature.stated.keys() & _FIELDS_WITH_CODE:
         return True
     if native.translator.name in ("transformers", "timm", "sentence-transformers"):

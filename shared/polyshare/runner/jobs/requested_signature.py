@@ -20,7 +20,7 @@ _MAX_FILE_BYTES = 16 * _MAX_BYTES  # with indentation, and in any character set
 _MAX_DEPTH = 20
 
 
-def load(path: Path) -> dict[str, Any]:
+def load_signature(path: Path) -> dict[str, Any]:
     """Read a file as editors save it. Raises Invalid."""
     try:
         with path.open("rb") as file:
@@ -36,7 +36,7 @@ def load(path: Path) -> dict[str, Any]:
         raise Invalid(f"the signature {path} can't be read: {json_problem(error, data)}") from error
 
 
-def check(signature: Mapping[str, Any], file: str | None, *, own_outputs: bool | None = None) -> None:
+def check_signature(signature: Mapping[str, Any], file: str | None, *, own_outputs: bool | None = None) -> None:
     """Raises Invalid unless a request with these options can contain the signature."""
     try:
         _check_storable(signature)
@@ -46,14 +46,14 @@ def check(signature: Mapping[str, Any], file: str | None, *, own_outputs: bool |
     if own_outputs and (steps := list(filter(signature.get, description.AFTER_THE_MODEL))):
         raise Invalid(f'the signature has "{steps[0]}", but --own-outputs applies no step: leave one out')
     if parsed.framework:
-        translators.named(parsed.framework)
+        translators.translator_named(parsed.framework)
     if file and parsed.model and PurePosixPath(file) != PurePosixPath(parsed.model):
         raise Invalid(f"the signature names the model {parsed.model[:200]!r}, but --file is {file!r}: leave one out")
 
 
 def laid_over(
-    signature: Mapping[str, Any], sizes: Mapping[str, int], read: excerpts.Read
-) -> tuple[Mapping[str, int], excerpts.Read]:
+    signature: Mapping[str, Any], sizes: Mapping[str, int], read: excerpts.ReadExcerpt
+) -> tuple[Mapping[str, int], excerpts.ReadExcerpt]:
     """A model's files for the search of its translator, with this signature in place of their own."""
     if not chooses_translator(signature):
         return sizes, read

@@ -50,7 +50,7 @@ def metadata(layout: JobFolders) -> dict[str, Any]:
             if isinstance(signature.get(name), str):
                 fields[name] = printable(signature[name][:100])
     with suppress(Invalid):  # the detected framework takes precedence
-        fields |= check_fields({"framework": isolated_find.find(layout.model).framework[:100]})
+        fields |= check_fields({"framework": isolated_find.find_model_isolated(layout.model).framework[:100]})
     return fields
 
 

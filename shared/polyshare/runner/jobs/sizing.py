@@ -19,7 +19,7 @@ from polyshare.runner.sandbox.limits import Limits
 if TYPE_CHECKING:
     from polyshare.runner.sandbox.run import Finished, Status
 
-OPTIONS = {
+LIMIT_OPTIONS = {
     "wall_seconds": "--time",
     "memory_bytes": "--memory",
     "disk_bytes": "--disk",
@@ -54,7 +54,7 @@ class Capacity:
     disk: int
 
 
-def estimate(unpacked_bytes: int) -> dict[str, int]:
+def estimate_limits(unpacked_bytes: int) -> dict[str, int]:
     """Limits for inputs of this size. It is rounded to a power of two: readers of a model see its limits."""
     units = (1 << (unpacked_bytes // _UNIT).bit_length()) // 2
     return {
@@ -67,7 +67,7 @@ def estimate(unpacked_bytes: int) -> dict[str, int]:
 
 def limits_of(document: JobDocument, capacity: Capacity | None = None, cores: int = 1) -> Limits:
     """The limits of a job. Raises Invalid."""
-    limits = fit(document.limits, document.estimates, document.maxima, capacity, cores)
+    limits = fit_limits(document.limits, document.estimates, document.maxima, capacity, cores)
     if document.action == "translate" and "processes" not in document.limits:
         return for_translation(limits)
     if document.action == "train" and "log_bytes" not in document.limits:
@@ -99,7 +99,7 @@ def default_cores(useful: int, available: int) -> int:
     return min(useful, max(1, available // 2))
 
 
-def fit(
+def fit_limits(
     requested: Mapping[str, float],
     estimates: Mapping[str, int],
     maxima: Mapping[str, int],
@@ -111,7 +111,7 @@ def fit(
     On one machine, a limit reserves nothing, so defaults are generous. A cluster, which has no `capacity`, reserves
     what a job may use. `cores` is the number that the runner gave the job.
     """
-    estimates = {**estimate(0), **estimates}
+    estimates = {**estimate_limits(0), **estimates}
     memory, disk = estimates["memory_bytes"], estimates["disk_bytes"]
     gpus = int(requested.get("gpus", 0))
     memory = max(memory, _MEMORY_PER_GPU * gpus)
@@ -164,7 +164,7 @@ def advice(exceeded: Status, document: JobDocument, limits: Limits) -> str:
         return f'The operator can raise "{exceeded}" in POLYSHARE_JOB_LIMITS'
     if is_translation and exceeded == "processes":
         return "This limit is fixed: save the model with fewer workers, such as n_jobs=1"
-    text = f"To raise the limit, run polyshare {_COMMANDS[document.action]} with a higher {OPTIONS[name]}"
+    text = f"To raise the limit, run polyshare {_COMMANDS[document.action]} with a higher {LIMIT_OPTIONS[name]}"
     if getattr(limits, name) >= document.maxima.get(name, float("inf")):
         text += f', after the operator has raised "{name}" in POLYSHARE_JOB_MAXIMA'
     return text

@@ -39,7 +39,7 @@ def begin(layout: JobFolders, staged: Path, paths: Sequence[str]) -> list[str]:
     working = layout.state / "code"
     if working != layout.code:
         for name in ("code", "model", "output"):
-            scratch.remove(layout.state / name)
+            scratch.remove_scratch(layout.state / name)
         shutil.copytree(layout.code, working)
         for name in ("model", "output"):
             (layout.work / name).rename(layout.state / name)
@@ -67,8 +67,8 @@ def take_over(layout: JobFolders) -> bool:
         layout.source_stamps.unlink()
         return False
     if any(layout.checkpoints.iterdir()):  # SageMaker's programs expect empty outputs
-        scratch.remove(layout.model)
-        scratch.remove(layout.output)
+        scratch.remove_scratch(layout.model)
+        scratch.remove_scratch(layout.output)
         layout.model.mkdir()
         (layout.output / "data").mkdir(parents=True)
     for folder, _, _ in os.walk(layout.working, topdown=False):
@@ -85,7 +85,7 @@ def reopen(layout: JobFolders) -> None:
     for file in _listed(layout.model):
         outputs.replace_link(layout.model, file, layout.working)
     with suppress(Unavailable):  # it is no folder
-        scratch.remove(layout.model / OBSERVED)
+        scratch.remove_scratch(layout.model / OBSERVED)
     for name in (WORK_LIST, TAKEN, UNRECOGNISED, WARNING):
         with suppress(OSError):
             (layout.output / name).unlink()

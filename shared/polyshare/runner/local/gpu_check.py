@@ -19,7 +19,7 @@ from polyshare.runner.hardware import run as onnx
 from polyshare.runner.hardware.providers import PROVIDERS, Target
 from polyshare.runner.jobs import contract, sizing
 from polyshare.runner.sandbox import cuda, environment, gpus
-from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.choose import choose_sandbox
 from polyshare.runner.sandbox.isolation.process import NO_LOOPBACK
 from polyshare.runner.sandbox.limits import Limits
 from polyshare.runner.sandbox.run import Finished, Prepared, Run, never
@@ -86,9 +86,9 @@ _ERROR = re.compile(r"^(?:\[rank\d+\]: )?([\w.]+Error: .+)", re.MULTILINE)
 
 def examine_gpus(cache: Path, say: Callable[[str], None]) -> list[Finding]:
     """`cache` is the folder of environments; `say` shows progress. Raises nothing: a check that fails is a finding."""
-    cards = gpus.cards()
+    cards = gpus.gpu_cards()
     if cuda.are_all_old(cards):
-        return [Finding("GPUs", False, cuda.problem(cards), cuda.ADVICE)]
+        return [Finding("GPUs", False, cuda.old_gpu_problem(cards), cuda.OLD_GPU_ADVICE)]
     found = gpus.gpus()
     if not found:
         return [Finding("GPUs", False, "none that jobs can use", "install NVIDIA's driver, or AMD's with ROCm")]
@@ -98,7 +98,9 @@ def examine_gpus(cache: Path, say: Callable[[str], None]) -> list[Finding]:
         findings.append(Finding("training", True, "not tested: on AMD's GPUs, it needs an oci: image with ROCm"))
         return [*findings, try_inference(Target(PROVIDERS["migraphx"], gpu=True), cache, say)]
     old = cuda.old_devices(cards)
-    findings += [Finding(f"training on {gpu}", True, f"not tested: {cuda.problem(cards)}") for gpu in sorted(old)]
+    findings += [
+        Finding(f"training on {gpu}", True, f"not tested: {cuda.old_gpu_problem(cards)}") for gpu in sorted(old)
+    ]
     target = Target(PROVIDERS["cuda"], gpu=True)
     if usable := tuple(gpu for gpu in found if gpu not in old):
         findings += try_chain(usable, target, cache, say)
@@ -128,7 +130,7 @@ def try_inference(target: Target, cache: Path, say: Callable[[str], None]) -> Fi
             program.write_text(_MODEL)
             row.write_text(_ROW)
             model = bench.collect(bench.run(bench.add(program, program.name)), ["model.onnx"]) / "model.onnx"
-            ran = onnx.run(model, [onnx.InputPath("", row)], target, cache=cache, limits=_LIMITS, progress=say)
+            ran = onnx.run_onnx(model, [onnx.InputPath("", row)], target, cache=cache, limits=_LIMITS, progress=say)
     except PolyshareError as error:
         return Finding(what, False, error.message, _DRIVER if target.provider.name == "cuda" else "")
     (answer,) = ran.outputs[0].values
@@ -149,9 +151,9 @@ def _try_job(
 ) -> Finding:
     """Run a program as a training in uv:torch. The folder `model` gets the model that it saves."""
     what = f"{name} on {', '.join(map(str, devices)) or 'the CPU'}"
-    limits = sizing.fit({"gpus": len(devices), "wall_seconds": _LIMITS.wall_seconds}, {}, {})
+    limits = sizing.fit_limits({"gpus": len(devices), "wall_seconds": _LIMITS.wall_seconds}, {}, {})
     try:
-        sandbox = choose("uv:", trusted=True)
+        sandbox = choose_sandbox("uv:", trusted=True)
         if launcher and sandbox.name == PLAIN_PROCESS:
             return Finding(what, True, "not tested", NO_LOOPBACK, warning=True)
         prepared = _prepare("uv:torch", cache, say)
@@ -179,7 +181,7 @@ def _try_translation(model: Path, target: Target, cache: Path, say: Callable[[st
     """Translate the trained model, and predict with the result. Their files are written beside the folder `model`."""
 
     def execute(run: Run, ended: Callable[[], bool] = never) -> Finished:
-        return choose("uv:", trusted=True).run(run, cancelled=ended)
+        return choose_sandbox("uv:", trusted=True).run(run, cancelled=ended)
 
     say("translation")
     work = model.with_name("translation")
@@ -198,7 +200,7 @@ def _try_prediction(model: Path, target: Target, cache: Path, say: Callable[[str
     row = model.with_name("row.csv")
     row.write_text(_ONES)
     try:
-        ran = onnx.run(model, [onnx.InputPath("", row)], target, cache=cache, limits=_LIMITS, progress=say)
+        ran = onnx.run_onnx(model, [onnx.InputPath("", row)], target, cache=cache, limits=_LIMITS, progress=say)
     except PolyshareError as error:
         return Finding(what, False, error.message, _DRIVER)
     answer = float(ran.outputs[0].values[0])
@@ -208,4 +210,4 @@ def _try_prediction(model: Path, target: Target, cache: Path, say: Callable[[str
 
 
 def _prepare(name: str, cache: Path, say: Callable[[str], None]) -> Prepared:
-    return environment.prepare(environment.resolve(name), cache, say)
+    return environment.prepare_environment(environment.resolve_environment(name), cache, say)

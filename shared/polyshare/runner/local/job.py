@@ -27,7 +27,7 @@ from polyshare.runner.jobs.record import checkpoints_of
 from polyshare.runner.jobs.saved import checkpoints_root
 from polyshare.runner.local.registry import RegistryClient
 from polyshare.runner.sandbox import gpus, machine
-from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.choose import choose_sandbox
 from polyshare.runner.sandbox.limits import Limits
 from polyshare.runner.sandbox.run import Finished, Prepared, Run, Sandbox, ignore_log
 from polyshare.runner.sandbox.supervision import scratch
@@ -41,7 +41,7 @@ def local_job(client: RegistryClient, *, allow_revoked: bool) -> Iterator[LocalJ
     try:
         yield LocalJob(client, folder, allow_revoked=allow_revoked)
     finally:
-        scratch.remove(folder)
+        scratch.remove_scratch(folder)
 
 
 class LocalJob:
@@ -73,7 +73,7 @@ class LocalJob:
 
     def sandbox(self, reference: str) -> Sandbox:
         """Raises Unavailable."""
-        return choose(reference, trusted=self._is_trusted)
+        return choose_sandbox(reference, trusted=self._is_trusted)
 
     def download(self, ref: str | AssetDocument, name: str) -> Path:
         """A folder with only the verified files of an asset."""
@@ -137,7 +137,9 @@ class LocalJob:
 
     def estimates(self) -> dict[str, int]:
         """The limits that suit the inputs."""
-        return sizing.estimate(sum(path.stat().st_size for path in self.layout.data.rglob("*") if path.is_file()))
+        return sizing.estimate_limits(
+            sum(path.stat().st_size for path in self.layout.data.rglob("*") if path.is_file())
+        )
 
     def capacity(self) -> sizing.Capacity:
         return sizing.Capacity(machine.usable_memory(), shutil.disk_usage(self.layout.work).free)

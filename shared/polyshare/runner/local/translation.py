@@ -36,7 +36,7 @@ def translate(
     The registry's side of these rules is in operations.registration.from_training.
     """
     layout = job.layout
-    translator = isolated_find.find(model, options.file, options.signature).translator
+    translator = isolated_find.find_model_isolated(model, options.file, options.signature).translator
     loads_pickles = translator.environment in versions.TRANSLATORS
     uses_source = not loads_pickles and translator.name != "onnx"
     is_described = options.trained_by == "observed program" or options.signature is not None
@@ -61,8 +61,8 @@ def translate(
             bases=_bases(layout, model) if uses_source else {},
             work_files=work_files and work_files.resolve(),
             options=replace(options, opset=translator.opset, packages_last=packages_last),
-            prepare=lambda name: environment.prepare(environment.resolve(name), cache, say),
-            limits=sizing.for_translation(sizing.fit({}, job.estimates(), {}, job.capacity())),
+            prepare=lambda name: environment.prepare_environment(environment.resolve_environment(name), cache, say),
+            limits=sizing.for_translation(sizing.fit_limits({}, job.estimates(), {}, job.capacity())),
         )
     except pipeline.TranslationFailed as error:
         if logs is not None:

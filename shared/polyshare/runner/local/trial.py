@@ -136,8 +136,8 @@ def _make_folder(chosen: Path | None) -> Path:
 
 
 def _prepare(image: str, progress: Progress) -> Prepared:
-    pinned = image if "@sha256:" in image else environment.resolve(image)
-    return environment.prepare(pinned, _cache(), _say(progress))
+    pinned = image if "@sha256:" in image else environment.resolve_environment(image)
+    return environment.prepare_environment(pinned, _cache(), _say(progress))
 
 
 def _cache() -> Path:

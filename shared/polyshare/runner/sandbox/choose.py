@@ -15,7 +15,7 @@ TRUST_ALL = "POLYSHARE_TRUST_ALL_CODE"
 NEEDS_ISOLATION = f"other people's code needs full isolation, or {TRUST_ALL}=1"
 
 
-def choose(reference: str, owner: str = "none", *, trusted: bool = False) -> Sandbox:
+def choose_sandbox(reference: str, owner: str = "none", *, trusted: bool = False) -> Sandbox:
     """A working sandbox for an environment (`uv:…` or `oci:…`); `owner` labels its containers.
 
     Where bubblewrap is refused, a container engine runs `uv:` environments too. Without an engine, `trusted` code runs
@@ -23,14 +23,14 @@ def choose(reference: str, owner: str = "none", *, trusted: bool = False) -> San
     Raises errors.Unavailable with the reason and the commands that fix it; Overloaded if it may work later.
     """
     if reference.startswith("oci:"):
-        return container.probe(owner)
+        return container.probe_engine(owner)
     try:
         return bubblewrap.probe()
     except Overloaded:
         raise
     except Unavailable as error:
         refusal = error
-    if engine := _working(lambda: container.probe(owner)):
+    if engine := _working(lambda: container.probe_engine(owner)):
         return engine
     if not trusted and not trusts_all():
         raise Unavailable(f"{NEEDS_ISOLATION}: {refusal.message}")

@@ -45,7 +45,7 @@ enter(__name__, "{module}")
 """
 
 
-def pin(reference: str) -> str:
+def pin_environment(reference: str) -> str:
     """`uv:sklearn` → `uv:sklearn@sha256:…`. Raises NotFound, also for the digest of another release."""
     name, _, pinned = reference.removeprefix("uv:").partition("@")
     current = f"uv:{name}@sha256:{folder_digest(environment_folder(name)).hex()}"
@@ -60,11 +60,11 @@ def environment_folder(name: str) -> Path:
         for folder in (_root() / name, _root() / f"trainer-{name}"):
             if (folder / LOCK).is_file():
                 return folder
-    known = ", ".join(f"uv:{known}" for known in names() if not known.startswith(("gate", "translator")))
+    known = ", ".join(f"uv:{known}" for known in environment_names() if not known.startswith(("gate", "translator")))
     raise NotFound(f"there is no environment uv:{name[:100]}; there are {known or 'none'}")
 
 
-def names() -> list[str]:
+def environment_names() -> list[str]:
     """The names of all `uv:` environments in this installation."""
     return sorted(lock.parent.name.removeprefix("trainer-") for lock in _root().glob(f"*/{LOCK}"))
 
@@ -72,7 +72,7 @@ def names() -> list[str]:
 def translator_of(name: str) -> str | None:
     """The environment that translates the models of `uv:<name>`: `tensorflow-gpu` → `translator-tensorflow`."""
     translator = f"translator-{name.removesuffix('-gpu')}"
-    return translator if translator in names() else None
+    return translator if translator in environment_names() else None
 
 
 def folder_digest(folder: Path) -> bytes:

@@ -21,7 +21,7 @@ from polyshare.core.domain.wheel import Wheel
 from polyshare.core.transport.destinations import Destinations
 from polyshare.errors import Invalid, Unavailable
 from polyshare.runner.sandbox import gpus, sources
-from polyshare.runner.sandbox.definitions import LOCK, NAME, environment_folder, names, pin
+from polyshare.runner.sandbox.definitions import LOCK, NAME, environment_folder, environment_names, pin_environment
 from polyshare.runner.sandbox.installer import WHEELS, install
 from polyshare.runner.sandbox.isolation import container, host
 from polyshare.runner.sandbox.processor import cpu_level
@@ -34,7 +34,7 @@ _IMAGE = re.compile(  # the grammar of distribution/reference, with host and nam
 _PINNED = re.compile(r"(uv|oci):([^@]+)@sha256:([0-9a-f]{64})")
 
 
-def resolve(reference: str, registries: str | None = None) -> str:
+def resolve_environment(reference: str, registries: str | None = None) -> str:
     """Pin an environment by its digest: `uv:sklearn` → `uv:sklearn@sha256:…`, `oci:image:tag` → `oci:image@sha256:…`.
 
     Tags are resolved by this machine's container engine or, if `registries` is given, by their registry (image_tags).
@@ -45,7 +45,7 @@ def resolve(reference: str, registries: str | None = None) -> str:
     if not colon or kind not in ("uv", "oci") or not rest or len(reference) > 500 or not reference.isprintable():
         raise Invalid(f"{reference[:200]!r} is not an environment: write uv:<name> (such as uv:sklearn) or oci:<image>")
     if kind == "uv":
-        return pin(reference)
+        return pin_environment(reference)
     if not _IMAGE.fullmatch(rest):  # neither an option of the engine nor a file of this machine
         raise Invalid(f"{reference[:200]!r} does not name an image: write oci:registry/name:tag or …@sha256:<digest>")
     if _PINNED.fullmatch(reference):
@@ -83,23 +83,23 @@ def versions(reference: str) -> dict[str, str]:
     """The packages of a `uv:` environment for this Python and machine. Raises NotFound for one of another release."""
     from packaging.markers import Marker
 
-    lock = (environment_folder(_parts(resolve(reference))[1]) / LOCK).read_text("utf-8")
+    lock = (environment_folder(_parts(resolve_environment(reference))[1]) / LOCK).read_text("utf-8")
     pins = re.findall(r"^([\w.-]+)==(\S+)(?: ; ([^\\\n]+))?", lock, re.MULTILINE)
     return {name: version for name, version, marker in pins if not marker or Marker(marker.strip()).evaluate()}
 
 
 def omitted(reference: str) -> list[str]:
     """The requirements of its packages that a `uv:` environment leaves out on purpose."""
-    file = environment_folder(_parts(resolve(reference))[1]) / "overrides.txt"
+    file = environment_folder(_parts(resolve_environment(reference))[1]) / "overrides.txt"
     return re.findall(r"^([\w.-]+) ;", file.read_text("utf-8"), re.MULTILINE) if file.is_file() else []
 
 
 def copy_files(name: str, target: Path) -> None:
     """Write the lock and the programs of `uv:<name>`, exactly the files that its digest covers, to a folder."""
-    sources.write(sources.read(environment_folder(name)), target)
+    sources.write(sources.read_definition(environment_folder(name)), target)
 
 
-def prepare(reference: str, cache: Path, progress: Callable[[str], None] = ignore_log) -> Prepared:
+def prepare_environment(reference: str, cache: Path, progress: Callable[[str], None] = ignore_log) -> Prepared:
     """Make a pinned environment ready on this machine; it can't be removed before this process ends.
 
     Only wheels with the hashes of the lock are installed, so no package's code runs during installation. Raises
@@ -130,10 +130,10 @@ def is_installed(reference: str, cache: Path) -> bool:
 
 def keep_sources(cache: Path) -> None:
     """Keep the files of this release's environments in the cache, where later releases find them."""
-    for name in names():
-        reference = pin(f"uv:{name}")
-        if not sources.folder_of(cache, reference).exists():  # each use checks an existing one
-            sources.find(cache, reference)
+    for name in environment_names():
+        reference = pin_environment(f"uv:{name}")
+        if not sources.definition_folder(cache, reference).exists():  # each use checks an existing one
+            sources.find_definition(cache, reference)
 
 
 def visible_cores() -> int:
@@ -180,12 +180,12 @@ def _parts(reference: str) -> tuple[str, str, str]:
 
 def _source(cache: Path, reference: str) -> Path:
     """The folder with an environment's unchanged lock and programs."""
-    if folder := sources.find(cache, reference):
+    if folder := sources.find_definition(cache, reference):
         return folder
     raise Unavailable(
         f"{reference} is of another release, and its files are not on this machine: run `polyshare env install "
-        f"{_parts(reference)[1]}` of that release here, or copy {sources.folder_of(cache, reference)} from a machine "
-        "that has it. The table in docs/upgrade.md lists the commit of each release"
+        f"{_parts(reference)[1]}` of that release here, or copy {sources.definition_folder(cache, reference)} "
+        "from a machine that has it. The table in docs/upgrade.md lists the commit of each release"
     )
 
 

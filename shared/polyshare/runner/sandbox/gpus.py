@@ -97,7 +97,7 @@ def models(root: Path = _ROOT) -> tuple[str, str] | None:
     return None
 
 
-def cards(root: Path = _ROOT) -> list[GraphicsCard]:
+def gpu_cards(root: Path = _ROOT) -> list[GraphicsCard]:
     """NVIDIA's GPUs as nvidia-smi lists them; none if it is missing or fails."""
     of_wsl = root / _WSL / "nvidia-smi"
     rows = _output(_nvidia_smi(root), "--query-gpu=pci.bus_id,name,compute_cap", _CSV).splitlines()

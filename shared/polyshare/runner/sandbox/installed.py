@@ -12,8 +12,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from polyshare.errors import Conflict
-from polyshare.runner.sandbox.definitions import environment_folder, folder_digest, names
-from polyshare.runner.sandbox.environment import resolve
+from polyshare.runner.sandbox.definitions import environment_folder, environment_names, folder_digest
+from polyshare.runner.sandbox.environment import resolve_environment
 from polyshare.runner.sandbox.installer import PACKAGES, WHEELS
 from polyshare.runner.sandbox.supervision import scratch
 
@@ -29,10 +29,10 @@ class LocalEnvironment:
     current: bool
 
 
-def environments(cache: Path) -> list[LocalEnvironment]:
+def local_environments(cache: Path) -> list[LocalEnvironment]:
     """All environments of this release and all installed ones, by name."""
-    purposes = {name: _purpose(environment_folder(name)) for name in names()}
-    current = {resolve(f"uv:{name}") for name in purposes}
+    purposes = {name: _purpose(environment_folder(name)) for name in environment_names()}
+    current = {resolve_environment(f"uv:{name}") for name in purposes}
     installed = _installed(cache)
     found = []
     for reference in current | installed.keys():
@@ -42,7 +42,7 @@ def environments(cache: Path) -> list[LocalEnvironment]:
     return sorted(found, key=lambda one: (one.name, not one.current, one.reference))
 
 
-def remove(cache: Path, reference: str) -> None:
+def remove_environment(cache: Path, reference: str) -> None:
     """Remove an installed environment. Its lock and programs stay, so a job that needs it can install it again.
 
     Raises Conflict while a process uses it.
@@ -59,7 +59,7 @@ def remove(cache: Path, reference: str) -> None:
             raise Conflict(f"{reference} is in use: remove it when its jobs have ended") from error
         finally:
             os.close(fd)
-        scratch.remove(removed)
+        scratch.remove_scratch(removed)
 
 
 def _installed(cache: Path) -> dict[str, list[Path]]:

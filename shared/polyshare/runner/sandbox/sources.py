@@ -16,7 +16,14 @@ from pathlib import Path
 
 from polyshare.core.domain.manifest import check_path
 from polyshare.errors import Invalid, Mismatch, NotFound
-from polyshare.runner.sandbox.definitions import LOCK, NAME, covered_files, environment_folder, files_digest, pin
+from polyshare.runner.sandbox.definitions import (
+    LOCK,
+    NAME,
+    covered_files,
+    environment_folder,
+    files_digest,
+    pin_environment,
+)
 from polyshare.runner.sandbox.installer import make_readable
 from polyshare.runner.sandbox.supervision import scratch
 
@@ -34,12 +41,12 @@ def releases_with(reference: str) -> list[str]:
     return [version for version, references in released.items() if reference in references]
 
 
-def shipped(reference: str) -> Files | None:
+def shipped_definition(reference: str) -> Files | None:
     """The files of an environment of this release or an earlier one."""
     if not _PINNED.fullmatch(reference):
         return None
     with suppress(NotFound):
-        return read(environment_folder(_parts(pin(reference))[0]))
+        return read_definition(environment_folder(_parts(pin_environment(reference))[0]))
     if not releases_with(reference):
         return None
     archive = json.loads(lzma.decompress(ARCHIVE.read_bytes()))
@@ -49,40 +56,40 @@ def shipped(reference: str) -> Files | None:
 def library_of(release: str, packages: Iterable[str]) -> Files:
     """The files of some packages of the library, as a release had them in its environment `uv:torch`."""
     references = json.loads(RELEASED.read_bytes())[release]
-    files = shipped(next(reference for reference in references if reference.startswith("uv:torch@"))) or {}
+    files = shipped_definition(next(reference for reference in references if reference.startswith("uv:torch@"))) or {}
     starts = tuple(package.replace(".", "/") + end for package in packages for end in ("/", ".py"))
     return {path: text for path, text in files.items() if path.startswith(starts)}
 
 
-def find(cache: Path, reference: str) -> Path | None:
+def find_definition(cache: Path, reference: str) -> Path | None:
     """The cache's folder with an environment's files. Those of a release are put there."""
-    folder = folder_of(cache, reference)
+    folder = definition_folder(cache, reference)
     if _is_intact(folder, reference):
         return folder
-    files = shipped(reference)
+    files = shipped_definition(reference)
     return keep(cache, reference, files) if files else None
 
 
 def keep(cache: Path, reference: str, files: Files) -> Path:
     """Write an environment's files to the cache. Raises Mismatch unless they have its digest."""
     check(reference, files)
-    kept = folder_of(cache, reference)
+    kept = definition_folder(cache, reference)
     if kept.exists() and not _is_intact(kept, reference):
-        scratch.remove(kept)
+        scratch.remove_scratch(kept)
     kept.parent.mkdir(parents=True, exist_ok=True)
     copy = Path(tempfile.mkdtemp(prefix=".new-", dir=kept.parent))
     write(files, copy)
     try:
         copy.rename(kept)
     except OSError:  # another process was first
-        scratch.remove(copy)
+        scratch.remove_scratch(copy)
     return kept
 
 
 def has_unreleased(cache: Path) -> bool:
     """Whether the cache has the files of an environment that no release contains."""
     releases = json.loads(RELEASED.read_bytes()).values()
-    released = {folder_of(cache, reference) for references in releases for reference in references}
+    released = {definition_folder(cache, reference) for references in releases for reference in references}
     return not released.issuperset((cache / FOLDER).glob("[!.]*"))
 
 
@@ -97,7 +104,7 @@ def check(reference: str, files: Files) -> None:
         check_path(path)
 
 
-def read(folder: Path) -> Files:
+def read_definition(folder: Path) -> Files:
     return {path: data.decode() for path, data in covered_files(folder)}
 
 
@@ -108,7 +115,7 @@ def write(files: Files, folder: Path) -> None:
     make_readable(folder)
 
 
-def folder_of(cache: Path, reference: str) -> Path:
+def definition_folder(cache: Path, reference: str) -> Path:
     name, digest = _parts(reference)
     return cache / FOLDER / f"{name}-{digest[:32]}"
 

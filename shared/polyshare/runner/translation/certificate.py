@@ -494,7 +494,7 @@ class Certificate(msgspec.Struct, frozen=True):
         return rfc8785.dumps(msgspec.to_builtins(self))
 
 
-def decode(data: bytes) -> Certificate:
+def decode_certificate(data: bytes) -> Certificate:
     """Read a certificate of any schema; raises msgspec.ValidationError or DecodeError on anything else."""
     written = decoding.decode(data, _Versioned).schema
     if written not in ("polyshare/agreement/1", "polyshare/agreement/2"):

@@ -23,7 +23,7 @@ def read(folder: Path) -> Certificate | None:
         return None
     with (folder / CERTIFICATE).open("rb") as file:
         try:
-            found = certificate.decode(file.read(_LARGEST))
+            found = certificate.decode_certificate(file.read(_LARGEST))
         except (ValueError, RecursionError):  # it can be any file with this name
             return None
     if found.processing:  # the files of its tokenizer describe it

@@ -16,7 +16,7 @@ from polyshare.core.domain.row_values import CALIBRATED
 from polyshare.errors import printable
 from polyshare.runner.translation import agreement, certificate, model_search
 from polyshare.runner.translation.options import ConversionOptions
-from polyshare.toolkit.programs.signature import HINTS, Conversion
+from polyshare.toolkit.rules import HINTS, Conversion
 
 
 @dataclass(kw_only=True)

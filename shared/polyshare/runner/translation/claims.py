@@ -11,7 +11,7 @@ from polyshare.runner.translation.certificate import Answers, Preprocessing, Ser
 from polyshare.runner.translation.missing_steps import MissingSteps
 from polyshare.runner.translation.model_search import NativeModel
 from polyshare.runner.translation.options import ConversionOptions
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.rules import Conversion
 
 _NOT_CHECKED = "preprocessing was not checked, because "
 _UNOBSERVED = {

@@ -12,7 +12,7 @@ from polyshare.core.domain.manifest import check_path
 from polyshare.runner.translation import mlmodel
 from polyshare.toolkit.model_files.content import ZIP
 
-Read = Callable[[str, int, int], bytes]  # path, offset, length
+ReadExcerpt = Callable[[str, int, int], bytes]  # path, offset, length
 
 DESCRIPTIONS = ("signature.json", mlmodel.NAME)
 MAX_BYTES = 16 * 1024 * 1024
@@ -21,7 +21,7 @@ _MAX_DEPTH = 16  # folders take disk space too
 
 
 @contextmanager
-def folder(sizes: Mapping[str, int], read: Read, file: str | None = None) -> Iterator[Path]:
+def excerpt_folder(sizes: Mapping[str, int], read: ReadExcerpt, file: str | None = None) -> Iterator[Path]:
     """A temporary folder with small files whole, the end of large zip archives, and the beginning of other files.
 
     Of many files it has the descriptions, those at `file`, and then the largest ones of the top folders.

@@ -48,7 +48,9 @@ class _Found(msgspec.Struct):
 _SHARED_FIELDS = set(_Found.__struct_fields__) - {"translator", "refused"}  # with NativeModel
 
 
-def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | None = None) -> model_search.NativeModel:
+def find_model_isolated(
+    folder: Path, file: str | None = None, described: Mapping[str, Any] | None = None
+) -> model_search.NativeModel:
     """Like model_search.find, but raises Invalid also if the search exceeds its limits."""
     command = [sys.executable, "-P", "-m", "polyshare.runner.translation.isolated_find", str(folder), file or ""]
     given = msgspec.json.encode(described)
@@ -75,7 +77,7 @@ def main() -> None:
         resource.setrlimit(kind, (limit, limit))
     sys.setrecursionlimit(_MAX_RECURSION)
     try:
-        native = model_search.find(Path(sys.argv[1]), sys.argv[2], json.load(sys.stdin.buffer))
+        native = model_search.find_model(Path(sys.argv[1]), sys.argv[2], json.load(sys.stdin.buffer))
         found = _Found(native.translator.name, **{name: getattr(native, name) for name in _SHARED_FIELDS})
     except Invalid as error:
         found = _Found(refused=error.message)

@@ -17,7 +17,7 @@ from polyshare.runner.translation.model_search import NativeModel
 from polyshare.runner.translation.observed import Target
 from polyshare.toolkit.model_files.thresholds import THRESHOLD, USUAL
 from polyshare.toolkit.pickled import names_a_step, versions
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.rules import Conversion
 
 OWN_OUTPUTS = "If you want the model's own outputs instead, translate with --own-outputs"
 _MAX_LISTED = 300  # characters

@@ -68,12 +68,12 @@ def framework_of(path: Path) -> str | None:
         found = [translator for translator in recognisable() if translator.recognises(path)]
         return found[0].frameworks[0] if len(found) == 1 else None
     try:
-        return find(path).framework
+        return find_model(path).framework
     except Invalid:
         return None
 
 
-def find(folder: Path, file: str | None = None, described: Mapping[str, Any] | None = None) -> NativeModel:
+def find_model(folder: Path, file: str | None = None, described: Mapping[str, Any] | None = None) -> NativeModel:
     """The model in `folder` and its translator. Raises Invalid saying what to add.
 
     `file` chooses among several models. `described` replaces the folder's signature.json.

@@ -73,7 +73,7 @@ def translate(
     prepare: Callable[[str], Prepared],
     limits: Limits | None = None,
     concurrent: bool = True,
-    find: Callable[..., model_search.NativeModel] = isolated_find.find,
+    find: Callable[..., model_search.NativeModel] = isolated_find.find_model_isolated,
 ) -> Translated:
     """Translate the model in folder `model` and certify the translation; `work` is an empty folder.
 

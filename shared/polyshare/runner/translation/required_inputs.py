@@ -22,7 +22,7 @@ class _Needed(NamedTuple):
         return repr(self.name[:_LONGEST_NAME])
 
 
-def differences(before: Certificate, after: Certificate) -> list[str]:
+def input_differences(before: Certificate, after: Certificate) -> list[str]:
     """Each way in which `after` needs other inputs, as a clause. Values that predictions convert don't count."""
     old, new = _by_name(before), _by_name(after)
     found = _new_needs(before, after)

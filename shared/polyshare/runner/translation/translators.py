@@ -35,7 +35,7 @@ class Translator:
     only_stated: bool = False  # used only if the model's description names it
 
 
-def named(framework: str | None) -> Translator:
+def translator_named(framework: str | None) -> Translator:
     """The translator of a framework, by the name in a model's metadata. Raises Invalid listing the supported ones.
 
     Without a name it is the first one: `model_search.find` looks at the files later.

@@ -165,7 +165,7 @@ def state_folders(folder: Path) -> list[Path]:
 
 
 @contextmanager
-def locked(folder: Path, *, writing: bool) -> Iterator[None]:
+def locked_backup(folder: Path, *, writing: bool) -> Iterator[None]:
     """Lock the folder for one writer, or for several readers. Raises Conflict if it is in use."""
     if not writing and not (folder / LOCK).exists():  # of format 3, or on a disk that is read-only
         yield

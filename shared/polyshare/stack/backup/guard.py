@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from polyshare.errors import Conflict
-from polyshare.registry.ledger.node_folder import NodeFolder
+from polyshare.registry.ledger import NodeFolder
 from polyshare.registry.ports import Bucket
 from polyshare.stack.backup.folder import INDEX, LOCK, OBJECTS, Backup, state_folders
 from polyshare.stack.backup.journal import AssetJournal, query, read_entries

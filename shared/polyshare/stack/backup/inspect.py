@@ -17,9 +17,8 @@ from polyshare.core.disk.progress import Progress
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.registry.bootstrap import build
 from polyshare.registry.context import Ports
-from polyshare.registry.ledger.node_folder import NodeFolder
-from polyshare.registry.operations.recovery.check import CheckTally, Damage, check
-from polyshare.registry.operations.recovery.rebuild import rebuild_from
+from polyshare.registry.ledger import NodeFolder
+from polyshare.registry.operations import CheckTally, Damage, check_registry, rebuild_from
 from polyshare.registry.ports import Bucket, Store
 from polyshare.registry.settings import Settings
 from polyshare.stack.backup.folder import INDEX, LOCK, Backup, copy_damage
@@ -52,7 +51,7 @@ def open_backup(folder: Path) -> Backup:
     return backup
 
 
-def inspect(
+def inspect_backup(
     backup: Backup, checked: CheckTally, progress: Progress, on_step: Callable[[], None] = lambda: None
 ) -> tuple[Backup, list[Damage]]:
     """The intact part of a backup, and all damage. The other arguments are those of `check`. Changes nothing."""
@@ -63,7 +62,7 @@ def inspect(
     try:
         with _temporary_registry(backup) as ports:
             rebuild_from(ports, [(entry.registration, entry.changes) for entry in entries.values()])
-            damage += check(ports, checked, progress, on_step)
+            damage += check_registry(ports, checked, progress, on_step)
     except Misconfigured:
         damage.append(Damage(LEDGER, "lacks the registry's contracts, so this backup can't be checked or restored"))
     damaged_keys = {one.key for one in damage}

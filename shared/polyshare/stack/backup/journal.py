@@ -16,9 +16,7 @@ import msgspec
 from polyshare.core.domain import decoding
 from polyshare.core.domain.assets import reference_of
 from polyshare.errors import NotFound
-from polyshare.registry.operations import journal
-from polyshare.registry.operations.journal.changes import Change, read_change
-from polyshare.registry.operations.recovery.check import Damage
+from polyshare.registry.operations import REGISTRATION, Change, Damage, is_erased, live_files, read_change
 from polyshare.registry.ports import Bucket
 from polyshare.stack.backup.folder import Backup
 
@@ -41,11 +39,11 @@ class AssetJournal:
 
     @property
     def is_erased(self) -> bool:
-        return journal.is_erased(self.registration, self.changes)
+        return is_erased(self.registration, self.changes)
 
     @property
     def files(self) -> list[dict[str, Any]]:
-        return journal.live_files(self.registration, self.changes)
+        return live_files(self.registration, self.changes)
 
     @property
     def links(self) -> list[str]:
@@ -62,7 +60,7 @@ def read_entries(backup: Backup) -> dict[str, AssetJournal]:
         document = read_document(backup, key)
         if document is None:
             continue
-        if name == journal.REGISTRATION:
+        if name == REGISTRATION:
             entries[asset].registration = document
         else:
             with suppress(msgspec.ValidationError):

@@ -18,14 +18,16 @@ from pathlib import Path
 import sqlalchemy as sa
 
 from polyshare.errors import Conflict, Invalid, Mismatch
-from polyshare.registry.catalogue.database import Catalogue
-from polyshare.registry.catalogue.migrate import upgrade
-from polyshare.registry.catalogue.tables import deliveries
+from polyshare.registry.catalogue import Catalogue, upgrade
 from polyshare.registry.context import Ports
-from polyshare.registry.operations.deliveries import origins
-from polyshare.registry.operations.governance.people import copy_decisions
-from polyshare.registry.operations.recovery import withdrawals
-from polyshare.stack.backup.folder import Backup, copy_damage, locked
+from polyshare.registry.operations import (
+    copy_decisions,
+    copy_origins,
+    forget_lost_deliveries,
+    withdrawals_of_assets,
+    withdrawals_of_credentials,
+)
+from polyshare.stack.backup.folder import Backup, copy_damage, locked_backup
 from polyshare.stack.backup.guard import lacks_audit_entries
 from polyshare.stack.backup.journal import REGISTERED, query
 from polyshare.stack.embedded.data_folder import holder
@@ -62,11 +64,11 @@ def repeat_withdrawals(later: Layout, ports: Ports) -> list[str]:
     """After the rebuild. Returns the withdrawals of assets, as commands."""
     with _reading(later) as after:
         with ports.catalogue.reading() as before:
-            found = list(withdrawals.of_assets(before, after))
+            found = list(withdrawals_of_assets(before, after))
         copy_decisions(after, ports)
-        origins.copy_from(after, ports)
+        copy_origins(after, ports)
     with ports.catalogue.transaction() as connection:
-        connection.execute(deliveries.delete().where(deliveries.c.asset.not_in(withdrawals.REGISTERED)))
+        forget_lost_deliveries(connection)
     for withdrawal in found:
         withdrawal.repeat(ports)
     return [withdrawal.command for withdrawal in found]
@@ -80,7 +82,10 @@ def as_commands(earlier: Path, folder: Path) -> list[str]:
         _reading(copy) as before,
         _reading(later) as after,
     ):
-        found = [*withdrawals.of_credentials(before, after), *withdrawals.of_assets(before, after)]
+        found = [
+            *withdrawals_of_credentials(before, after),
+            *withdrawals_of_assets(before, after),
+        ]
     commands = []
     key = attrgetter("organisation")
     for organisation, group in groupby(sorted(found, key=key), key):
@@ -94,7 +99,7 @@ def _copied(folder: Path) -> Iterator[Layout]:
     """The keys and the database of a data folder or a backup, migrated to this release's format."""
     with tempfile.TemporaryDirectory(prefix="polyshare-") as temporary:
         copy = Layout(Path(temporary))
-        with locked(folder, writing=False):
+        with locked_backup(folder, writing=False):
             source = _intact_state(folder)
             for path in (source.trust_root, source.database, *source.data.glob(f"{source.database.name}-wal")):
                 shutil.copy2(path, copy.data)

@@ -14,9 +14,7 @@ from typing import BinaryIO, cast
 from msgspec.structs import replace
 
 from polyshare.errors import NotFound
-from polyshare.registry.operations.recovery.outdated import MARKS
-from polyshare.registry.operations.uploads.blobs import parts_key
-from polyshare.registry.operations.uploads.damage import Blob, pieces, read_damage
+from polyshare.registry.operations import MARKS, Blob, parts_key, pieces, read_damage
 from polyshare.registry.ports import Bucket, Store, StoredObject
 from polyshare.stack.backup.folder import OBJECTS, Backup, BackupFile, Index, copy_damage, stamp_of
 

@@ -13,19 +13,17 @@ from time import gmtime, sleep, strftime
 from polyshare.core.disk.progress import Silent
 from polyshare.errors import Conflict, Misconfigured, Mismatch
 from polyshare.registry.bootstrap import build
-from polyshare.registry.ledger.log import Standing
-from polyshare.registry.ledger.node_folder import NodeFolder
-from polyshare.registry.operations.recovery.check import CheckTally, Damage
-from polyshare.registry.operations.uploads.damage import mark
+from polyshare.registry.ledger import NodeFolder, Standing
+from polyshare.registry.operations import CheckTally, Damage, RestoredDrop, mark, mark_as_ingested
 from polyshare.registry.ports import Bucket
 from polyshare.registry.settings import Settings
-from polyshare.stack.backup.folder import LAST, Backup, locked
-from polyshare.stack.backup.inspect import LEDGER, inspect, listed, open_backup
+from polyshare.stack.backup.folder import LAST, Backup, locked_backup
+from polyshare.stack.backup.inspect import LEDGER, inspect_backup, listed, open_backup
 from polyshare.stack.backup.later import adopt_credentials, opened_later, repeat_withdrawals
-from polyshare.stack.backup.restore_inbox import RestoredDrop, mark_as_ingested, restore_inbox
+from polyshare.stack.backup.restore_inbox import restore_inbox
 from polyshare.stack.backup.restore_objects import put_all
 from polyshare.stack.backup.restore_store import claim_store, release_store
-from polyshare.stack.embedded.opened import opened
+from polyshare.stack.embedded.opened import opened_registry
 from polyshare.stack.embedded.rebuild import rebuild_database
 from polyshare.stack.folder.layout import Layout
 from polyshare.stack.folder.restore_draft import drafting
@@ -40,7 +38,7 @@ class Restored:
     repeated: list[str]  # the later withdrawals of assets, as commands
 
 
-def restore(
+def restore_backup(
     folder: Path,
     layout: Layout,
     *,
@@ -64,14 +62,14 @@ def restore(
     if allow_damaged:
         arguments.append("--allow-damaged")
     with drafting(layout, arguments) as draft, ExitStack() as copies:
-        with locked(folder, writing=False):
+        with locked_backup(folder, writing=False):
             backup = open_backup(folder)
             is_last = backup.is_last
             if not (later or is_last or undo_later_changes):
                 _refuse_unknown_withdrawals(backup)
             later_state = copies.enter_context(opened_later(later, folder)) if later else None
             say("checking the backup")
-            backup, damage = inspect(backup, CheckTally(), Silent())
+            backup, damage = inspect_backup(backup, CheckTally(), Silent())
             _refuse_damage(folder, damage, allow_damaged)
             draft.begin()
             _restore_state(backup, draft.layout, damage)
@@ -84,7 +82,7 @@ def restore(
         repeated = []
         if later_state:
             say("repeating later withdrawals")
-            with opened(draft.layout, say) as ports:
+            with opened_registry(draft.layout, say) as ports:
                 repeated = repeat_withdrawals(later_state, ports)
         settings = Settings.read({"POLYSHARE_SETTINGS": str(draft.layout.settings)})
         with closing(build(settings)) as ports:
@@ -106,7 +104,7 @@ def _restore_state(backup: Backup, draft: Layout, damage: Sequence[Damage]) -> N
 
 
 def _restore_objects(backup: Backup, draft: Layout, say: Callable[[str], None]) -> list[RestoredDrop]:
-    with opened(draft, say) as ports:
+    with opened_registry(draft, say) as ports:
         claim_store(ports, backup)
         for bucket in (Bucket.BLOBS, Bucket.JOURNAL):
             say(f"restoring the objects of {bucket}")

@@ -12,13 +12,13 @@ import msgspec
 from polyshare.core.disk.private_files import write_private
 from polyshare.core.disk.state_folder import state_folder
 from polyshare.core.domain import decoding
-from polyshare.registry.operations.recovery.check import CheckTally
+from polyshare.registry.operations import CheckTally
 
 _SAVE_SECONDS = 1.0
 
 
 @contextmanager
-def resumable(
+def resumable_check(
     target: str, restart: bool, say: Callable[[str], None]
 ) -> Iterator[tuple[CheckTally, Callable[[], None]]]:
     """The progress of checking `target`, and a function that saves it now and then. It is deleted at a normal end."""

@@ -10,9 +10,9 @@ from contextlib import closing, suppress
 import httpx
 
 from polyshare.registry.context import Ports
-from polyshare.registry.ledger.node_folder import NodeFolder
-from polyshare.registry.operations.registration import definitions
-from polyshare.runner.sandbox import sources
+from polyshare.registry.ledger import NodeFolder
+from polyshare.registry.operations import environments_in_use
+from polyshare.runner.sandbox import definition_folder
 from polyshare.stack.embedded.data_folder import holder
 from polyshare.stack.folder.formats import FORMAT, format_of, write_format
 from polyshare.stack.folder.layout import Layout
@@ -30,9 +30,9 @@ def copy_state(ports: Ports, source: Layout, target: Layout) -> None:
     for name in ("secrets", "caddy"):  # without its certificates, Caddy makes an authority that no client trusts
         if (source.data / name).exists():
             shutil.copytree(source.data / name, target.data / name, dirs_exist_ok=True)
-    for reference in definitions.named(ports):
-        if (kept := sources.folder_of(source.environments, reference)).exists():
-            shutil.copytree(kept, sources.folder_of(target.data / "environments", reference))
+    for reference in environments_in_use(ports):
+        if (kept := definition_folder(source.environments, reference)).exists():
+            shutil.copytree(kept, definition_folder(target.data / "environments", reference))
     for name in FILES:
         shutil.copy2(source.data / name, target.data / name)
     if ports.settings.s3_folder:

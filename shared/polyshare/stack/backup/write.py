@@ -17,9 +17,7 @@ import msgspec
 from polyshare.core.disk.private_files import sync, write_private
 from polyshare.errors import Conflict, Invalid, Mismatch
 from polyshare.registry.context import Ports
-from polyshare.registry.operations.monitoring import BACKUP_MARKER
-from polyshare.registry.operations.recovery.check import Damage
-from polyshare.registry.operations.uploads.damage import Blob
+from polyshare.registry.operations import BACKUP_MARKER, Blob, Damage
 from polyshare.registry.ports import Bucket
 from polyshare.stack.backup import guard
 from polyshare.stack.backup.folder import (
@@ -33,7 +31,7 @@ from polyshare.stack.backup.folder import (
     BackupFile,
     Index,
     files_below,
-    locked,
+    locked_backup,
     sha256_of,
     state_folders,
 )
@@ -43,7 +41,7 @@ from polyshare.stack.backup.objects import Copier
 from polyshare.stack.backup.state import copy_state, ledger_position
 from polyshare.stack.embedded.choices import check_embedded_database
 from polyshare.stack.embedded.data_folder import holder
-from polyshare.stack.embedded.opened import opened
+from polyshare.stack.embedded.opened import opened_registry
 from polyshare.stack.folder.formats import check_format
 from polyshare.stack.folder.layout import Layout, read_json, write_json
 
@@ -81,14 +79,14 @@ def back_up(
     folder.mkdir(parents=True, exist_ok=True)
     guard.check_folder(folder)
     folder.chmod(0o700)
-    with locked(folder, writing=True), _retiring(layout) if retire else nullcontext():
+    with locked_backup(folder, writing=True), _retiring(layout) if retire else nullcontext():
         old = None
         with _overruled(force, say):
             old = Backup.find(folder)
             guard.check_same_registry(folder, old, registry)
         if old is None:
             (folder / LOCK).write_text(registry)
-        with opened(layout, say) as ports:
+        with opened_registry(layout, say) as ports:
             writer = _Writer(ports, layout, folder, old)
             with writer.discarded_after_error():
                 new, damage = writer.write(force, say)

@@ -17,9 +17,9 @@ import msgspec
 
 from polyshare.core.advice.finding import Finding
 from polyshare.registry.bootstrap import open_store
-from polyshare.registry.catalogue.network_policy import wait_for_network_policy
+from polyshare.registry.catalogue import wait_for_network_policy
 from polyshare.registry.settings import Settings
-from polyshare.registry.store.probe import Service
+from polyshare.registry.store import Service
 from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.cluster_state import buckets, examine_state
 from polyshare.stack.doctor.job_shape import check_shape

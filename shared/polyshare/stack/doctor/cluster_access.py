@@ -12,12 +12,10 @@ from urllib.parse import urlsplit
 from polyshare.core.transport.kubernetes import SECRETS, KubernetesApi, Object, kind
 from polyshare.errors import NotFound, Unavailable
 from polyshare.registry.bootstrap import bucket_names, build, open_cloud_store
-from polyshare.registry.catalogue.urls import Server, parse_url, servers_of, with_servers
+from polyshare.registry.catalogue import Server, parse_url, servers_of, with_servers
 from polyshare.registry.context import Ports
 from polyshare.registry.settings import Settings
-from polyshare.registry.store.keys import RoleCredentials, StaticCredentials
-from polyshare.registry.store.probe import Service, as_store
-from polyshare.registry.store.s3 import S3Store
+from polyshare.registry.store import RoleCredentials, S3Store, Service, StaticCredentials, as_store
 from polyshare.stack.doctor.forward import reach
 
 _SERVICES = kind("serving.knative.dev/v1", "services")

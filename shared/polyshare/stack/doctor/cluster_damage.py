@@ -8,7 +8,7 @@ from polyshare.core.domain import decoding
 from polyshare.core.transport.kubernetes import KubernetesApi
 from polyshare.core.waiting import FOREVER
 from polyshare.errors import Conflict, Unavailable
-from polyshare.registry.operations.recovery.check import CheckTally, Damage
+from polyshare.registry.operations import CheckTally, Damage
 from polyshare.stack.doctor.check_job import CheckJob, NoPod
 
 

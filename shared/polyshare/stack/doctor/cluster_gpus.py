@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from polyshare.core.advice.finding import Finding
 from polyshare.core.transport.kubernetes import Object, kind
-from polyshare.runner.sandbox.cuda import TURING
+from polyshare.runner.sandbox import TURING
 
 NODES = kind("v1", "nodes", namespaced=False)
 _NVIDIA, _AMD = "nvidia.com/gpu", "amd.com/gpu"

@@ -11,7 +11,7 @@ from kubernetes.utils import parse_quantity
 
 from polyshare.core.advice.finding import Finding
 from polyshare.core.transport.kubernetes import KubernetesApi, Object, kind
-from polyshare.runner.jobs.argo import queues
+from polyshare.runner.jobs import INGESTS, QUEUE_LIMITS, SHORT_JOBS, TRAININGS, gpu_queue
 from polyshare.stack.doctor.cluster_controllers import argo_controllers
 from polyshare.stack.doctor.cluster_gpus import gpu_types
 from polyshare.stack.doctor.cluster_processors import is_reserved
@@ -24,18 +24,18 @@ _MOST_CORES = 8  # that a training gets by default
 def check_limits(jobs: KubernetesApi, nodes: list[Object], settings: Mapping[str, str]) -> Iterator[Finding]:
     """`settings` are the variables of the function run_job."""
     what = "limits of the queues"
-    limits = (jobs.get(_CONFIG_MAPS, queues.LIMITS) or {}).get("data")
+    limits = (jobs.get(_CONFIG_MAPS, QUEUE_LIMITS) or {}).get("data")
     if limits is None:
         advice = "apply the Terraform module, or all of infra/workflows"
         yield Finding(what, True, "there are none, so waiting jobs can fill the nodes", advice, warning=True)
         return
-    gpu_queues = [queues.gpu_queue(name) for name in json.loads(settings.get("POLYSHARE_GPU_TYPES") or "{}") or [""]]
-    if missing := sorted({queues.TRAININGS, queues.SHORT_JOBS, queues.INGESTS, *gpu_queues} - limits.keys()):
-        advice = f"add these keys to the ConfigMap {jobs.namespace}/{queues.LIMITS}"
+    gpu_queues = [gpu_queue(name) for name in json.loads(settings.get("POLYSHARE_GPU_TYPES") or "{}") or [""]]
+    if missing := sorted({TRAININGS, SHORT_JOBS, INGESTS, *gpu_queues} - limits.keys()):
+        advice = f"add these keys to the ConfigMap {jobs.namespace}/{QUEUE_LIMITS}"
         yield Finding(what, False, f"none is set for {', '.join(missing)}, so those jobs can't start", advice)
         return
     yield Finding(what, True, ", ".join(f"{name} {limit}" for name, limit in sorted(limits.items())))
-    yield from _compare_with_cores(int(limits[queues.TRAININGS]), nodes)
+    yield from _compare_with_cores(int(limits[TRAININGS]), nodes)
     gpus = sum(one.count for one in gpu_types(nodes))
     gpu_jobs = sum(int(limits[name]) for name in gpu_queues)
     if gpu_jobs < gpus:

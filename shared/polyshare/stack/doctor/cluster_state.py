@@ -13,18 +13,14 @@ import sqlalchemy as sa
 from polyshare.core.advice.finding import Finding
 from polyshare.errors import Conflict, PolyshareError
 from polyshare.registry.bootstrap import bucket_names, build
-from polyshare.registry.catalogue.engine import make_engine
-from polyshare.registry.catalogue.migrate import revision_of
-from polyshare.registry.catalogue.tables import REVISION
-from polyshare.registry.operations.recovery.outdated import is_outdated
+from polyshare.registry.catalogue import REVISION, make_engine, revision_of
+from polyshare.registry.operations import is_outdated
 from polyshare.registry.settings import Settings
-from polyshare.registry.store.probe import Service, as_store, probe
+from polyshare.registry.store import Service, as_store, probe_store
 from polyshare.stack.doctor.attempt import attempt
 from polyshare.stack.doctor.machine import older_translations
 from polyshare.stack.doctor.parts import check_ledger_client, check_support
-from polyshare.verify.ledger.read import check_trust_root
-from polyshare.verify.ledger.record import trust_root
-from polyshare.verify.ledger.rpc import Rpc
+from polyshare.verify.ledger import Rpc, check_trust_root, read_trust_root
 
 _OLD_BLOCK = 120.0  # seconds
 
@@ -88,7 +84,7 @@ def buckets(servers: Servers) -> Iterator[Finding]:
                 yield Finding(f"bucket {name}", False, error.message, advice)
         if is_complete:
             try:
-                yield Finding("object store", True, f"has the required features; {probe(store)}")
+                yield Finding("object store", True, f"has the required features; {probe_store(store)}")
             except PolyshareError as error:
                 yield Finding("object store", False, error.message, "change its settings, or use another store")
 
@@ -114,7 +110,7 @@ def ledger(servers: Servers) -> Iterator[Finding]:
         name = f"ledger node {number}"
         try:
             with servers.node_url(url) as near:
-                check_trust_root(near, trust_root(settings.trust_root))
+                check_trust_root(near, read_trust_root(settings.trust_root))
                 with Rpc(near, timeout=10) as rpc:
                     block = rpc.call("eth_getBlockByNumber", "latest", False)
                     with suppress(PolyshareError):  # a node may not offer the method

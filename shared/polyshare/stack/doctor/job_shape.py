@@ -6,14 +6,13 @@ import subprocess
 import sys
 
 from polyshare.core.advice.finding import Finding
-from polyshare.runner.sandbox.isolation import cell
+from polyshare.runner.sandbox import CLOSE_NETWORK
 
 _WHAT = "shape of jobs"
-_TRIAL = f"import {cell.__name__} as cell; cell.close_network()"
 
 
 def check_shape() -> Finding:
-    if subprocess.run([sys.executable, "-c", _TRIAL], capture_output=True, check=False).returncode:
+    if subprocess.run([sys.executable, "-c", CLOSE_NETWORK], capture_output=True, check=False).returncode:
         found = "closed pods for all jobs, which start more slowly, because a node refuses the filter of cells"
         return Finding(_WHAT, True, found, "use nodes whose containers may install a seccomp filter", warning=True)
     return Finding(_WHAT, True, "one pod with cells; closed pods for users' programs, GPUs and trainings in Kueue")

@@ -20,20 +20,22 @@ from polyshare.core.domain.job import PLAIN_PROCESS
 from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import PolyshareError
 from polyshare.registry.bootstrap import check_store
-from polyshare.registry.catalogue.engine import make_engine
-from polyshare.registry.catalogue.migrate import revision_of
-from polyshare.registry.catalogue.position import has_any_comparison
-from polyshare.registry.catalogue.tables import REVISION
-from polyshare.registry.ledger.log import Standing
-from polyshare.registry.ledger.node_folder import NodeFolder
-from polyshare.registry.operations.governance.following import undecided
+from polyshare.registry.catalogue import REVISION, has_any_comparison, make_engine, revision_of
+from polyshare.registry.ledger import NodeFolder, Standing
+from polyshare.registry.operations import undecided_translations
 from polyshare.registry.settings import Settings
-from polyshare.registry.store.disk import DISK_IS_FULL, free_bytes
+from polyshare.registry.store import DISK_IS_FULL, free_bytes
 from polyshare.registry.web import FUNCTIONS
-from polyshare.runner.sandbox import cuda, gpus
-from polyshare.runner.sandbox.choose import choose
-from polyshare.runner.sandbox.isolation import bubblewrap, container
-from polyshare.runner.sandbox.isolation.remedy import remedy
+from polyshare.runner.sandbox import (
+    OLD_GPU_ADVICE,
+    choose_sandbox,
+    find_bubblewrap,
+    gpu_cards,
+    is_old_gpu,
+    old_gpu_problem,
+    probe_engine,
+    remedy,
+)
 from polyshare.stack.embedded.choices import has_own_store
 from polyshare.stack.embedded.data_folder import holder
 from polyshare.stack.folder.formats import check_format
@@ -43,8 +45,7 @@ from polyshare.stack.ledger.anvil import find_anvil
 from polyshare.stack.ledger.node import isolation
 from polyshare.stack.seaweedfs.program import find_weed
 from polyshare.stack.supervision import listening
-from polyshare.verify.ledger.read import check_trust_root, read_registry
-from polyshare.verify.ledger.record import trust_root
+from polyshare.verify.ledger import check_trust_root, read_registry, read_trust_root
 
 _ENOUGH_SPACE = 2 * 1024**3  # bytes
 _ENOUGH_MEMORY = 1024**3  # bytes
@@ -109,9 +110,9 @@ def _machine(layout: Layout) -> Iterator[Finding]:
 
 def _gpus(layout: Layout) -> Iterator[Finding]:
     """An old GPU is not a problem of the registry: jobs on the CPU and in other images still work."""
-    old = [card for card in gpus.cards() if cuda.is_old(card)]
+    old = [card for card in gpu_cards() if is_old_gpu(card)]
     if old:
-        yield Finding("GPUs", True, f"{cuda.problem(old)}, so uv: environments can't use it: {cuda.ADVICE}")
+        yield Finding("GPUs", True, f"{old_gpu_problem(old)}, so uv: environments can't use it: {OLD_GPU_ADVICE}")
 
 
 def _programs(layout: Layout) -> Iterator[Finding]:
@@ -123,15 +124,15 @@ def _programs(layout: Layout) -> Iterator[Finding]:
 
 
 def _sandbox(layout: Layout) -> Iterator[Finding]:
-    advice = remedy(installed=bubblewrap.find() is not None)
+    advice = remedy(installed=find_bubblewrap() is not None)
     try:
-        name = choose("uv:", trusted=layout.is_personal).name
+        name = choose_sandbox("uv:", trusted=layout.is_personal).name
         found = f"{name}, which isolates less. {advice}" if name == PLAIN_PROCESS else name
         yield Finding("sandbox for uv: environments", True, found)
     except PolyshareError as error:
         yield Finding("sandbox for uv: environments", False, error.message.removesuffix(f". {advice}"), advice)
     try:
-        yield Finding("engine for oci: images", True, container.probe("doctor").name)
+        yield Finding("engine for oci: images", True, probe_engine("doctor").name)
     except PolyshareError:
         yield Finding("engine for oci: images", True, "none (optional: install podman or docker to use oci: images)")
     closed = not _has_open_port(layout) if holder(layout) else bool(isolation())
@@ -215,7 +216,7 @@ def _store(layout: Layout) -> Iterator[Finding]:
 def _chain(layout: Layout) -> Iterator[Finding]:
     settings = read_json(layout.settings) or {}
     try:
-        root = trust_root(settings["trust_root"])
+        root = read_trust_root(settings["trust_root"])
         check_trust_root(settings["ledger_rpc"], root)
         count = read_registry(settings["ledger_rpc"], root.registry).count
         yield Finding("ledger", True, f"its contracts match the trust root; {count} records")
@@ -274,7 +275,7 @@ def _comparison(connection: sa.Connection, layout: Layout) -> Iterator[Finding]:
 def older_translations(connection: sa.Connection) -> Iterator[Finding]:
     """Translations for which an upgrade would have had to add readers or delete files."""
     if revision_of(connection) == REVISION:
-        for case, command in undecided(connection, time.time()):
+        for case, command in undecided_translations(connection, time.time()):
             yield Finding("translation", False, case, f"if its owner agrees: {command}")
 
 

@@ -20,10 +20,9 @@ from starlette.types import Scope
 
 from polyshare.errors import Unavailable
 from polyshare.registry.bootstrap import begin_ending, build
-from polyshare.registry.operations.registration import definitions
+from polyshare.registry.operations import keep_environments_from
 from polyshare.registry.settings import Settings
-from polyshare.registry.web import FUNCTIONS
-from polyshare.registry.web.serve import application
+from polyshare.registry.web import FUNCTIONS, application
 from polyshare.stack.embedded.issuer import issuer_routes
 from polyshare.stack.embedded.relay import relay_routes
 from polyshare.stack.folder.keyring import Keyring
@@ -47,7 +46,7 @@ def create() -> Starlette:
     for app in apps.values():
         app.state.ports = ports
     with suppress(Unavailable):  # the next start tries again
-        definitions.keep_from(ports, layout.environments)
+        keep_environments_from(ports, layout.environments)
     routes: list[BaseRoute] = [_Named(f"/{name}", app=app) for name, app in apps.items()]
     routes += issuer_routes(layout)
     routes += notification_routes(settings)

@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from polyshare.core.domain.sizes import show_bytes
 from polyshare.core.waiting import wait_until
 from polyshare.errors import Conflict, Unavailable
-from polyshare.registry.store.reserve import Reserve
+from polyshare.registry.store import Reserve
 from polyshare.stack.folder.layout import Layout, read_json
 from polyshare.stack.folder.restore_draft import check_no_draft
 
@@ -19,7 +19,7 @@ _LEAST_SPACE, _LEAST_SPACE_AGAIN = 256 * 1024 * 1024, 4 * 1024 * 1024  # free by
 
 
 @contextmanager
-def hold(layout: Layout) -> Iterator[None]:
+def hold_data_folder(layout: Layout) -> Iterator[None]:
     """Lock the data folder; raises Conflict if another stack is running in it, or a restore has not finished."""
     check_no_draft(layout)
     layout.make()

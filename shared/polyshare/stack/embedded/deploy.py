@@ -11,11 +11,8 @@ import sys
 from pathlib import Path
 
 from polyshare.errors import PolyshareError
-from polyshare.registry.ledger.deploy import deploy
-from polyshare.registry.ledger.keys import make_key
-from polyshare.registry.ledger.node_folder import NodeFolder
-from polyshare.verify.ledger.record import trust_root_document
-from polyshare.verify.ledger.rpc import Rpc
+from polyshare.registry.ledger import NodeFolder, deploy_contracts, make_key
+from polyshare.verify.ledger import Rpc, trust_root_document
 
 
 def main() -> None:
@@ -25,7 +22,7 @@ def main() -> None:
     try:
         owner, writer = make_key(folder.owner_key), make_key(folder.writer_key)
         with Rpc(folder.url, timeout=30) as rpc:
-            trust_root = deploy(rpc, owner, [writer.address], journal=folder.journal)
+            trust_root = deploy_contracts(rpc, owner, [writer.address], journal=folder.journal)
     except PolyshareError as error:
         sys.exit(error.message)
     print(json.dumps(trust_root_document(trust_root)))

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from polyshare.core.domain.assets import MEMBER_ROLES, check_name
 from polyshare.errors import Invalid
-from polyshare.registry.auth.tokens import AUDIENCE
+from polyshare.registry.web import AUDIENCE
 from polyshare.stack.folder.layout import Layout, read_json
 
 if TYPE_CHECKING:

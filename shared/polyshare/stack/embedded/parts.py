@@ -13,18 +13,12 @@ from typing import Any
 from polyshare.core.domain.job import PERSONAL_USER
 from polyshare.errors import Conflict, Misconfigured, Mismatch, PolyshareError, Unavailable
 from polyshare.registry.bootstrap import build, check_store, open_store
-from polyshare.registry.catalogue.database import Catalogue
-from polyshare.registry.catalogue.position import set_compared
-from polyshare.registry.ledger.node_folder import NodeFolder
-from polyshare.registry.operations.inbox.drops import start_time
-from polyshare.registry.operations.recovery.outdated import OutdatedDatabase, check_database
+from polyshare.registry.catalogue import Catalogue, set_compared
+from polyshare.registry.ledger import NodeFolder
+from polyshare.registry.operations import OutdatedDatabase, check_database, start_time
 from polyshare.registry.settings import Settings
-from polyshare.registry.store.guard import LOOK_SECONDS, Guard
-from polyshare.registry.store.inbox_gate import InboxGate
-from polyshare.registry.store.keys import StaticCredentials
-from polyshare.registry.store.reserve import Reserve
-from polyshare.registry.store.sign import UrlSigner
-from polyshare.runner.sandbox.choose import TRUST_ALL
+from polyshare.registry.store import LOOK_SECONDS, Guard, InboxGate, Reserve, StaticCredentials, UrlSigner
+from polyshare.runner.sandbox import TRUST_ALL
 from polyshare.stack.embedded import caddy
 from polyshare.stack.embedded.caddy import SiteAddress
 from polyshare.stack.embedded.choices import (
@@ -50,11 +44,7 @@ from polyshare.stack.seaweedfs import weed
 from polyshare.stack.supervision import listening, start_part
 from polyshare.stack.supervision.processes import Service, Spawn, Supervisor
 from polyshare.stack.supervision.timer import Timer, post_sweep
-from polyshare.verify.ledger.prover import newest_header
-from polyshare.verify.ledger.read import check_trust_root
-from polyshare.verify.ledger.record import trust_root as read_trust_root
-from polyshare.verify.ledger.record import trust_root_document
-from polyshare.verify.ledger.rpc import Rpc
+from polyshare.verify.ledger import Rpc, check_trust_root, newest_header, read_trust_root, trust_root_document
 
 _STORE_SETTINGS = ("s3_", "bucket_", "store_")
 _CHECKPOINT_SECONDS = 60.0

@@ -17,18 +17,23 @@ from polyshare.core.disk.folder_cache import FolderCache
 from polyshare.core.waiting import polls
 from polyshare.errors import Unavailable
 from polyshare.registry.bootstrap import build, open_store
-from polyshare.registry.catalogue.assets import Asset, find_assets
-from polyshare.registry.catalogue.stages import ERASURE_COMPLETE, PRUNED, PURGED, add_stage_once, has_stage
-from polyshare.registry.catalogue.tables import assets, inbox_drops, jobs, parents
-from polyshare.registry.operations.governance.erasure import finish_erasing, settling_seconds
-from polyshare.registry.operations.governance.work_copies import AWAITS_WORK, holder_ids
-from polyshare.registry.operations.inbox.history import is_ingested_again
-from polyshare.registry.operations.recovery.outdated import compare
+from polyshare.registry.catalogue import Asset
+from polyshare.registry.operations import (
+    awaiting_completion,
+    awaiting_purge,
+    compare_database,
+    finish_erasing,
+    inbox_folders_to_purge,
+    is_ingested_again,
+    jobs_with_data_of,
+    mark_completely_erased,
+    mark_purged,
+    settling_seconds,
+)
 from polyshare.registry.ports import Bucket
 from polyshare.registry.settings import Settings
-from polyshare.registry.store.reserve import Reserve, Space
-from polyshare.registry.store.s3 import S3Store
-from polyshare.runner.sandbox.supervision import scratch
+from polyshare.registry.store import Reserve, S3Store, Space
+from polyshare.runner.sandbox import remove_scratch
 from polyshare.stack.folder.layout import Layout
 from polyshare.stack.seaweedfs import weed
 from polyshare.stack.seaweedfs.compaction import Compaction
@@ -36,11 +41,6 @@ from polyshare.stack.supervision import listening
 from polyshare.stack.supervision.processes import Supervisor
 
 _BUSY_SECONDS = 30
-_ERASED = sa.select(assets).where(assets.c.erased.is_not(None), ~has_stage(assets.c.id, PRUNED))
-_IS_PENDING = assets.c.erase_again.is_not(None) & ~has_stage(assets.c.id, PURGED)
-_PENDING = _ERASED.where(_IS_PENDING)
-_PENDING_AT_STOP = _ERASED.where(_IS_PENDING | AWAITS_WORK)  # a job may have ended since the last sweep
-_PURGED = _ERASED.where(has_stage(assets.c.id, PURGED), ~has_stage(assets.c.id, ERASURE_COMPLETE), ~AWAITS_WORK)
 _KEPT = ("saved/*", "format-1", "catalogue.sqlite.before-*", ".catalogue.sqlite.new*")  # by upgrades and rebuilds
 
 
@@ -53,20 +53,23 @@ class Purge:
         self._cache = FolderCache.of_runner(layout.runner)
 
     def has_work(self) -> bool:
-        return bool(self._find(_PENDING_AT_STOP) or self._find(_PURGED))
+        with self._ports.catalogue.reading() as connection:
+            return bool(awaiting_purge(connection, is_stopped=True) or awaiting_completion(connection))
 
     def while_running(self, supervisor: Supervisor, store_ports: Mapping[str, int]) -> None:
         """Purge if an erasure has settled. Waiting for that limits how often the store pauses."""
-        pending, settled = self._find(_PENDING), self._ports.clock.now() - settling_seconds(self._ports)
+        pending = self._pending(is_stopped=False)
+        settled = self._ports.clock.now() - settling_seconds(self._ports)
         if any((asset.erased or 0.0) <= settled for asset in pending):
             self._purge(pending, supervisor, store_ports)
         self._complete()
 
     def while_stopped(self) -> None:
         """Purge now, if anything was erased; the store is started for that."""
-        pending, work = self._find(_PENDING_AT_STOP), self._layout.runner / "work"
+        pending = self._pending(is_stopped=True)
+        work = self._layout.runner / "work"
         if work.exists():
-            scratch.remove(work)
+            remove_scratch(work)
         self._cache.clear()
         if pending:
             supervisor, store_ports = Supervisor(self._layout.log), listening.inner_ports(self._layout, weed.PORTS)
@@ -86,7 +89,7 @@ class Purge:
 
     def _purge(self, pending: Sequence[Asset], supervisor: Supervisor, store_ports: Mapping[str, int]) -> None:
         ports = self._ports
-        compare(ports)  # an outdated database doesn't know all assets that share a blob
+        compare_database(ports)  # an outdated database doesn't know all assets that share a blob
         self._say("removing erased data from the disk")
         self._cache.clear()
         for asset in pending:
@@ -103,16 +106,11 @@ class Purge:
             raise Unavailable(f"can't remove erased data from {self._layout.data}: {error}") from error
         with ports.catalogue.transaction() as connection:
             for asset in pending:
-                copies = ", ".join(self._copies(connection, asset))
-                detail = f"waits for the removal of: {copies}" if copies else None
-                add_stage_once(connection, asset.id, PURGED, ports.clock.now(), detail)
+                mark_purged(connection, asset.id, ports.clock.now(), self._copies(connection, asset))
 
     def _prune_inbox(self) -> None:
-        dropped = sa.select(inbox_drops.c.prefix).where(
-            inbox_drops.c.asset.in_(_PENDING.with_only_columns(assets.c.id))
-        )
         with self._ports.catalogue.reading() as connection:
-            folders = {source for source in connection.scalars(dropped) if source.endswith("/")}
+            folders = inbox_folders_to_purge(connection)
         store = open_store(self._ports.settings)
         assert isinstance(store, S3Store)
         for folder in folders:
@@ -120,30 +118,26 @@ class Purge:
 
     def _complete(self) -> None:
         with self._ports.catalogue.reading() as connection:
-            done = [asset for asset in find_assets(connection, _PURGED) if not self._copies(connection, asset)]
+            done = [asset for asset in awaiting_completion(connection) if not self._copies(connection, asset)]
         if done:
             self._cache.clear()  # again, because the jobs that read these assets have only now ended
         for asset in done:
             with self._ports.catalogue.transaction() as connection:
-                add_stage_once(connection, asset.id, ERASURE_COMPLETE, self._ports.clock.now())
+                mark_completely_erased(connection, asset.id, self._ports.clock.now())
 
     def _copies(self, connection: sa.Connection, asset: Asset) -> list[str]:
         """The places that can have an asset's data, and that a purge must not delete."""
         data = self._layout.data
         found = [path for kept in _KEPT for path in data.glob(kept) if path.stat().st_ctime >= asset.created]
-        children = sa.select(parents.c.asset).where(parents.c.parent == asset.id)
-        holders = sa.union(children, holder_ids([asset.id]))
-        translations = sa.select(parents.c.asset).where(parents.c.parent.in_(holders))
-        readers = sa.or_(jobs.c.asset == asset.id, jobs.c.asset.in_(holders), jobs.c.asset.in_(translations))
-        its_jobs = set(connection.scalars(sa.select(jobs.c.id).where(readers)))
+        its_jobs = jobs_with_data_of(connection, asset.id)
         for folders in ("work/*", "checkpoints/*"):
             found += [path for path in self._layout.runner.glob(folders) if path.stem in its_jobs]
         ingest = ["inbox files that an ingest reads"] if is_ingested_again(connection, asset.id) else []
         return sorted(str(path.relative_to(data)) for path in found) + ingest
 
-    def _find(self, query: sa.Select[tuple[object, ...]]) -> list[Asset]:
+    def _pending(self, *, is_stopped: bool) -> list[Asset]:
         with self._ports.catalogue.reading() as connection:
-            return find_assets(connection, query)
+            return awaiting_purge(connection, is_stopped=is_stopped)
 
 
 def _vacuum(database: str) -> None:

@@ -9,21 +9,17 @@ from contextlib import closing, suppress
 from dataclasses import asdict, replace
 from pathlib import Path
 
-import sqlalchemy as sa
 from sqlalchemy.exc import DBAPIError
 
 from polyshare.core.waiting import polls
 from polyshare.errors import Unavailable
 from polyshare.registry.bootstrap import build
-from polyshare.registry.catalogue.migrate import upgrade
-from polyshare.registry.catalogue.tables import assets
-from polyshare.registry.catalogue.urls import parse_url
+from polyshare.registry.catalogue import has_assets, parse_url, upgrade
 from polyshare.registry.context import Ports
-from polyshare.registry.operations.recovery.outdated import is_outdated
-from polyshare.registry.operations.recovery.rebuild import Rebuilt, empty_catalogue, rebuild
+from polyshare.registry.operations import Rebuilt, empty_catalogue, is_outdated, rebuild
 from polyshare.registry.settings import Settings
 from polyshare.stack.embedded.carry_over import carry_over
-from polyshare.stack.embedded.data_folder import hold
+from polyshare.stack.embedded.data_folder import hold_data_folder
 from polyshare.stack.embedded.parts import Stack
 from polyshare.stack.folder.database_dump import dump_postgresql
 from polyshare.stack.folder.formats import check_format, write_format
@@ -45,7 +41,7 @@ def rebuild_database(layout: Layout, *, say: Say, is_restored: bool = False) -> 
     The database of a backup that `is_restored` keeps its credentials in any case. Raises Conflict if the stack runs.
     """
     check_format(layout)
-    with hold(layout):
+    with hold_data_folder(layout):
         stack = Stack(layout, listening.choose_port(listening.functions_port(layout), exactly=False), say=say)
         if not is_restored:  # a restore can be undone: its backup stays
             stack.leave_earlier_format()
@@ -93,7 +89,7 @@ def _refill(layout: Layout, settings: Settings, say: Say) -> Rebuilt:
 
 def _save_copy(layout: Layout, ports: Ports, say: Say) -> None:
     with ports.catalogue.reading() as connection:
-        if connection.scalar(sa.select(assets.c.id).limit(1)) is None:
+        if not has_assets(connection):
             return
     copy = layout.data / "saved" / f"before-{_now()}.dump"
     try:

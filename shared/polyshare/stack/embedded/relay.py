@@ -6,8 +6,7 @@ from starlette.requests import Request
 from starlette.routing import Route as Mounted
 
 from polyshare.core.domain.assets import Caller
-from polyshare.registry.web.function import ApiFunction
-from polyshare.registry.web.route import Answer, Call, Route
+from polyshare.registry.web import Answer, ApiFunction, Call, Route
 
 PATH = "/ledger"
 

@@ -102,7 +102,7 @@ class SystemdService:
         return path
 
 
-def remove() -> bool:
+def remove_service() -> bool:
     """Stop and remove the service; the data stay. False if there is none."""
     if not _path().exists():
         return False

@@ -14,21 +14,17 @@ from dataclasses import dataclass, field
 from functools import cache
 from types import FrameType
 
-import sqlalchemy as sa
 from sqlalchemy.exc import DBAPIError
 
 from polyshare.client.profile import profile_path, save_profile
-from polyshare.core.domain.assets import Kind, State
 from polyshare.core.waiting import polls
 from polyshare.errors import PolyshareError, Unavailable, printable
 from polyshare.registry.bootstrap import build
-from polyshare.registry.catalogue.assets import find_assets
-from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.catalogue import models_in_training
 from polyshare.registry.settings import Settings
-from polyshare.registry.store.reserve import Reserve
-from polyshare.registry.store.vacuum import Vacuum
+from polyshare.registry.store import Reserve, Vacuum
 from polyshare.stack.embedded.caddy import SiteAddress
-from polyshare.stack.embedded.data_folder import hold, holder, wait_until_free
+from polyshare.stack.embedded.data_folder import hold_data_folder, holder, wait_until_free
 from polyshare.stack.embedded.parts import Stack
 from polyshare.stack.embedded.profile import make_profile, save_as_current
 from polyshare.stack.embedded.purge import Purge
@@ -58,7 +54,7 @@ class Running:
     organisation: str = "local"
 
 
-def up(
+def run_stack(
     layout: Layout,
     port: int | None,
     address: SiteAddress | None = None,
@@ -68,7 +64,7 @@ def up(
 ) -> None:
     """Run the stack until a signal ends it. Raises Conflict (already running, unsupported format) or Unavailable."""
     check_format(layout)
-    with hold(layout), _ending_by_signal():
+    with hold_data_folder(layout), _ending_by_signal():
         wanted = port or listening.functions_port(layout)
         stack = Stack(layout, listening.choose_port(wanted, exactly=port is not None), address, say)
         listening.reserve_store_port(layout, os.environ.get("POLYSHARE_STORE_PORT", ""), taken=stack.functions_port)
@@ -95,7 +91,7 @@ def up_detached(
 ) -> Running:
     """Start the stack in the background; returns when it is ready. Raises Unavailable with its error message."""
     check_format(layout)
-    with hold(layout):  # raises Conflict if it is already running
+    with hold_data_folder(layout):  # raises Conflict if it is already running
         if (format_of(layout) or FORMAT) < FORMAT:  # this can take longer than a start may
             Stack(layout, say=say).migrate()
     log = layout.log / "up.log"
@@ -125,7 +121,7 @@ def up_detached(
     raise Unavailable(f"the stack was not ready after {_START_SECONDS:.0f} s: see {layout.log}")
 
 
-def down(layout: Layout, say: Callable[[str], None] = lambda text: None) -> bool:
+def stop_stack(layout: Layout, say: Callable[[str], None] = lambda text: None) -> bool:
     """Stop the stack of a data folder, and remove erased data from the disk; False if no stack is running.
 
     Raises Unavailable if either fails.
@@ -138,21 +134,18 @@ def down(layout: Layout, say: Callable[[str], None] = lambda text: None) -> bool
                 f"the stack (process {pid}) does not stop: see {layout.log}, then kill it with kill -9 {pid}"
             )
     if _is_usable(layout):
-        with hold(layout):  # the stack may have crashed, or its purge may have failed
+        with hold_data_folder(layout):  # the stack may have crashed, or its purge may have failed
             _purge_stopped(layout, say)
     return pid is not None
 
 
 def running_trainings(layout: Layout) -> list[str]:
     """The references of the models whose programs run. A broken database must not prevent `down`, so it gives none."""
-    running = sa.select(assets).where(
-        assets.c.kind == Kind.MODEL, assets.c.state.in_((State.RUNNING, State.PUBLISHING))
-    )
     if holder(layout) is not None and any(layout.runner.glob("running/*")):
         with suppress(PolyshareError, DBAPIError):
             ports = build(Settings.read({"POLYSHARE_SETTINGS": str(layout.settings)}))
             with closing(ports.catalogue), ports.catalogue.reading() as connection:
-                return [model.reference for model in find_assets(connection, running)]
+                return [model.reference for model in models_in_training(connection)]
     return []
 
 
@@ -282,7 +275,7 @@ def main() -> None:
 
     try:
         address = SiteAddress(sys.argv[4], int(sys.argv[5]), sys.argv[6]) if len(sys.argv) > 4 else None
-        up(
+        run_stack(
             Layout.find(sys.argv[1]),
             int(sys.argv[2]) or None,
             address,

@@ -21,11 +21,11 @@ import sqlalchemy as sa
 from polyshare.core.disk.private_files import sync
 from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import Conflict, Unavailable
-from polyshare.registry.catalogue.urls import parse_url
-from polyshare.registry.ledger.node_folder import NodeFolder
-from polyshare.registry.operations.monitoring import BACKUP_MARKER
+from polyshare.registry.catalogue import parse_url
+from polyshare.registry.ledger import NodeFolder
+from polyshare.registry.operations import BACKUP_MARKER
 from polyshare.registry.settings import BACKED_UP
-from polyshare.registry.store.reserve import Reserve, Space
+from polyshare.registry.store import Reserve, Space
 from polyshare.stack.folder.database_dump import dump_postgresql
 from polyshare.stack.folder.formats import FORMAT, format_of, write_format
 from polyshare.stack.folder.layout import Layout

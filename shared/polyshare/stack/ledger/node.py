@@ -22,10 +22,9 @@ from pathlib import Path
 from polyshare.core.disk.private_files import sync
 from polyshare.core.waiting import polls
 from polyshare.errors import Misconfigured, PolyshareError, Unavailable
-from polyshare.registry.ledger.journal import Journal
-from polyshare.registry.ledger.node_folder import SOCKET, NodeFolder
+from polyshare.registry.ledger import SOCKET, Journal, NodeFolder
 from polyshare.stack.ledger.anvil import ensure_anvil
-from polyshare.verify.ledger.rpc import NodeRefused, Rpc, hexadecimal, octets
+from polyshare.verify.ledger import NodeRefused, Rpc, hexadecimal, octets
 
 OPEN_PORT = "POLYSHARE_OPEN_LEDGER_PORT"
 CHAIN_ID = 1337
@@ -80,9 +79,9 @@ def start(
 
 def isolation() -> list[str]:
     """The command prefix for a network namespace of its own; empty if the machine refuses namespaces."""
-    from polyshare.runner.sandbox.isolation.bubblewrap import find
+    from polyshare.runner.sandbox import find_bubblewrap
 
-    bubblewrap = find()
+    bubblewrap = find_bubblewrap()
     if bubblewrap is None:
         return []
     prefix = [str(bubblewrap), "--unshare-net", "--die-with-parent", "--dev-bind", "/", "/", "--"]

@@ -17,8 +17,8 @@ from pathlib import Path
 from polyshare.core.disk.private_files import write_private
 from polyshare.core.domain.tree import check_growth
 from polyshare.errors import Invalid, Mismatch
-from polyshare.registry.ledger.log import read_secret
-from polyshare.verify.ledger.notes import WITNESS, Checkpoint, Note, VerifierKey, sign, signature_line, verifier_key
+from polyshare.registry.ledger import read_secret
+from polyshare.verify.ledger import WITNESS, Checkpoint, Note, VerifierKey, sign_note, signature_line, verifier_key
 
 _LONGEST = 64 * 1024  # bytes of a request
 
@@ -61,7 +61,7 @@ class WitnessSigner:
                 return (409 if old == checkpoint.size else 422), f"{error.message}\n"
             state = {"size": checkpoint.size, "root": checkpoint.root.hex()}
             write_private(self._file(log), json.dumps(state))  # before the signature leaves
-            return 200, signature_line(*sign(note.text, self.key, self._secret.sign, time=int(time.time())))
+            return 200, signature_line(*sign_note(note.text, self.key, self._secret.sign, time=int(time.time())))
 
     def _known(self, log: VerifierKey) -> Checkpoint:
         try:
@@ -75,7 +75,7 @@ class WitnessSigner:
         return self._folder / f"{log.key.hex()}{since}.json"
 
 
-def serve(signer: WitnessSigner, host: str, port: int) -> ThreadingHTTPServer:
+def serve_witness(signer: WitnessSigner, host: str, port: int) -> ThreadingHTTPServer:
     """A server for `POST /add-checkpoint`, not yet running."""
 
     class Handler(BaseHTTPRequestHandler):

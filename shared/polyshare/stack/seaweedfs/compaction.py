@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from polyshare.core.disk.private_files import sync, write_private
 from polyshare.core.waiting import polls
 from polyshare.errors import Unavailable
-from polyshare.registry.store.volumes import Volume, list_volumes
+from polyshare.registry.store import Volume, list_volumes
 from polyshare.stack.folder.layout import Layout
 from polyshare.stack.seaweedfs import weed
 from polyshare.stack.seaweedfs.program import find_weed

@@ -17,9 +17,7 @@ from polyshare.core.api import InboxCredentials
 from polyshare.core.domain.assets import Uploader, check_name
 from polyshare.core.waiting import polls
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.registry.store.inbox_session import may_upload, may_use
-from polyshare.registry.store.keys import StaticCredentials
-from polyshare.registry.store.sign import UrlSigner
+from polyshare.registry.store import StaticCredentials, UrlSigner, may_upload, may_use
 from polyshare.stack.folder.keyring import Keyring
 from polyshare.stack.folder.layout import Layout, read_json, write_json
 from polyshare.stack.seaweedfs.weed import identities_path, identity

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 from polyshare.core import events
 from polyshare.core.disk.private_files import read_secret
-from polyshare.registry.auth.tokens import is_secret
-from polyshare.registry.operations.inbox.sources import completed_by
+from polyshare.registry.operations import completed_by
 from polyshare.registry.settings import Settings
+from polyshare.registry.web import is_secret
 
 if TYPE_CHECKING:
     from starlette.routing import Route

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any
 
 from polyshare.core.disk.private_files import sync, write_private
-from polyshare.registry.store.reserve import Space
+from polyshare.registry.store import Space
 from polyshare.stack.folder.keyring import Keyring
 from polyshare.stack.folder.layout import Layout, read_json, write_json
 from polyshare.stack.seaweedfs.program import find_weed, remember_build

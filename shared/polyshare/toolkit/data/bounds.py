@@ -36,7 +36,7 @@ class UnsetClock(NamedTuple):
     end: int
 
 
-def limits(feature: Mapping[str, Any]) -> tuple[float, float]:
+def usual_limits(feature: Mapping[str, Any]) -> tuple[float, float]:
     """A value below the first limit or above the second is far outside the feature's bounds, if it has any."""
     if feature.get("clock"):
         first, last = feature["clock"]

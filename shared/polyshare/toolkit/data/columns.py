@@ -15,10 +15,10 @@ from polyshare.toolkit.data.training import inference
 _ROWS = 10_000  # that decide the types
 
 
-def describe(path: Path, parameters: Mapping[str, str]) -> dict[str, str]:
+def describe_columns(path: Path, parameters: Mapping[str, str]) -> dict[str, str]:
     """Each column's type: number, date, time or text. Raises Unreadable."""
     options, report = Options.of(parameters), ReadingReport()
-    source, *_ = sources.find(path, path.name)
+    source, *_ = sources.find_sources(path, path.name)
     table = formats.read(source, options, report, most=_ROWS)
     return {name: _type(table, name, options, report) for name in table.columns}
 

@@ -112,7 +112,7 @@ class Numbers:
         self.span = slice(positions[0], positions[-1] + 1)
         self._features, self._options = features, options
         self._pack = struct.Struct(f"{len(features)}d").pack
-        lowest, highest = zip(*map(bounds.limits, features), strict=True)
+        lowest, highest = zip(*map(bounds.usual_limits, features), strict=True)
         self._lowest, self._highest = np.array([lowest]), np.array([highest])
         self._has_bounds = any(map(math.isfinite, (*lowest, *highest)))
         self._fillings = np.array([[feature.get("missing", np.nan) for feature in features]])

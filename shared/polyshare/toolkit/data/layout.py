@@ -37,7 +37,7 @@ _ABOUT = re.compile(
 Splits = dict[str, list[Source]]
 
 
-def rank(source: Source) -> int:
+def rank_table(source: Source) -> int:
     """The group of a file in TABLES; after those, all other files."""
     return next((at for at, group in enumerate(TABLES) if source.suffix in group), len(TABLES))
 
@@ -69,11 +69,11 @@ def named(sources: Sequence[Source], options: Options) -> list[Source]:
     return [one for one in sources if not options.files or one in found or _in_test_channel(one)]
 
 
-def tables(
+def find_tables(
     sources: Sequence[Source], report: ReadingReport, *, stated: bool = False, revision: int = REVISION
 ) -> Splits:
     """The files that can have tables or arrays, by split. `stated` files are used whatever their names."""
-    found = [one for one in sources if stated or rank(one) < len(TABLES) or one.suffix == ".npz"]
+    found = [one for one in sources if stated or rank_table(one) < len(TABLES) or one.suffix == ".npz"]
     found = [one for one in found if one.name != "dataset.json"] or found
     if revision >= _WHOLE_NAMES_SINCE:
         found = [one for one in found if not leftovers.is_unfinished(one.name)]
@@ -129,7 +129,7 @@ def _without_copies(sources: list[Source], splits: Mapping[Source, str | None], 
     """Keep one of the files that differ only in format, such as a.csv and a.parquet: that of the best rank."""
     kept = list(sources)
     originals: dict[tuple[str | None, ...], Source] = {}
-    for one in sorted(sources, key=lambda one: (rank(one), one.member is not None)):
+    for one in sorted(sources, key=lambda one: (rank_table(one), one.member is not None)):
         place = [folder for folder in one.folders if folder.lower() != one.stem]
         original = originals.setdefault((splits[one], *place, one.stem), one)
         if original is not one:

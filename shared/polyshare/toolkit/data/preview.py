@@ -30,11 +30,11 @@ def excerpt(
     path: str, name: str, partial: bool, rules: RulesWithInputs | None, charset: str | None = None
 ) -> dict[str, Any]:
     """The first cells; or with `rules`, the first rows as the model's raw columns. Raises Unreadable."""
-    splits = layout.tables(sources.find(Path(path), name), ReadingReport())
+    splits = layout.find_tables(sources.find_sources(Path(path), name), ReadingReport())
     files = splits.get("train") or splits.get("test")
     if not files:
         return {"file": ""}
-    source = min(files, key=layout.rank)
+    source = min(files, key=layout.rank_table)
     if rules is None:
         return _first_cells(source, charset, partial=partial)
     return _first_inputs(source, rules, partial=partial)

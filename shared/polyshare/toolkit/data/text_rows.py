@@ -23,7 +23,7 @@ from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
 from polyshare.toolkit.data.table import Cells, Table, flags, texts
 
-__all__ = ["Arrays", "Found", "OtherCharset", "Part", "Wanted", "beginnings", "of_documents", "read"]
+__all__ = ["Arrays", "Found", "OtherCharset", "Part", "Wanted", "beginnings", "rows_of_documents", "read_text_rows"]
 
 _OF_CELLS = ("charset", "sheet", "separator", "skip", "header", "decimal")  # the parameters that decide the cells
 _ARRAY_CELLS = 4_000_000  # that are compared at once
@@ -47,7 +47,7 @@ class Found(NamedTuple):
     words: Counter[str]
 
 
-def read(source: Source, parameters: Mapping[str, str]) -> Iterator[Part | Arrays]:
+def read_text_rows(source: Source, parameters: Mapping[str, str]) -> Iterator[Part | Arrays]:
     """A file's rows in parts. Of a workbook, it reads all sheets, unless a parameter chooses one.
 
     The `parameters` can be a program's, so those that the reader would refuse are ignored. Raises Unreadable.
@@ -69,7 +69,7 @@ def beginnings(source: Source, charset: str | None) -> list[Part]:
         return _beginnings(source, replace(_options({"charset": charset or ""}), originals=True))
 
 
-def of_documents(documents: Collection[bytes], parameters: Mapping[str, str]) -> Part:
+def rows_of_documents(documents: Collection[bytes], parameters: Mapping[str, str]) -> Part:
     """Texts that are one row each. Raises Unreadable."""
     options = _options(parameters)
     cells = [decode_text("a document", document, options.charset) for document in documents]

@@ -51,7 +51,11 @@ class Comparison:
 def files_with_answers(folder: Path, charset: str | None = None) -> list[Source]:
     """Raises Unreadable if one of them has another character set, so that its answers don't go unchecked."""
     found = []
-    files = (file for file in sources.find(folder) if file.suffix == ".npz" or layout.rank(file) < len(layout.TABLES))
+    files = (
+        file
+        for file in sources.find_sources(folder)
+        if file.suffix == ".npz" or layout.rank_table(file) < len(layout.TABLES)
+    )
     for file in islice(files, _MAX_FILES):
         try:
             names = formats.arrays(file) if file.suffix == ".npz" else _table(file, charset).columns
@@ -208,7 +212,7 @@ def _of_windows(predictor: Predictor, table: Table) -> tuple[Table, Answers]:
 
 def _named_files(table: Table, column: str, folder: Path) -> list[Source]:
     """The paths are relative to the table, or to the folder of all examples."""
-    present = {PurePosixPath(file.name): file for file in sources.find(folder)}
+    present = {PurePosixPath(file.name): file for file in sources.find_sources(folder)}
     found = []
     for row, cell in enumerate(texts(table.columns[column]).to_pylist()):
         path = PurePosixPath(cell.replace("\\", "/"))

@@ -30,7 +30,7 @@ class Given:
         if not os.path.exists(path):  # unlike Path.exists, it accepts a name that is too long
             raise Refused(f"there is no file or folder {str(path)[:300]}")
         name = name or path.resolve().name
-        return cls(name, sources.find(path, name), input)
+        return cls(name, sources.find_sources(path, name), input)
 
     @classmethod
     def in_memory(cls, name: str, content: bytes) -> Given:
@@ -41,7 +41,7 @@ class Given:
         found = layout.chosen(self.files, reader.options)
         if len(found) > 1 and not reader.options.files:
             images = [one for one in found if one.suffix in layout.IMAGES]
-            tables = {one for files in layout.tables(found, ReadingReport()).values() for one in files}
+            tables = {one for files in layout.find_tables(found, ReadingReport()).values() for one in files}
             rows = [one for one in found if one in tables or one.suffix == ".npy"]
             recordings = [one for one in found if one.suffix in sounds.SUFFIXES]
             preferred = images if takes_images(reader.inputs) else rows

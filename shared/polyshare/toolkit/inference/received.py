@@ -28,7 +28,7 @@ class Received:
         self._codes = rules.get("codes") or {}
         self._steps = rules.get("image") or []
         self._inputs, self._columns = _aligned(checked.get("columns", []), inputs)
-        self._limits = np.array(list(map(bounds.limits, self._columns))).T
+        self._limits = np.array(list(map(bounds.usual_limits, self._columns))).T
         are_named = self._inputs == [column.get("name") for column in self._columns]
         if rules.get("encoding") or are_named:  # the reader reports far values, with their places
             self._inputs = []

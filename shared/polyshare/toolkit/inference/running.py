@@ -25,7 +25,7 @@ _SHOWN_BOXES = 3  # of an image
 _INPUT_LENGTH, _CELL_LENGTH = 60, 300  # characters
 
 
-def run(session: ObservedSession, request: Mapping[str, Any], out: Path) -> dict[str, Any]:
+def run_model(session: ObservedSession, request: Mapping[str, Any], out: Path) -> dict[str, Any]:
     """Answer a request, and return the fields of hardware.run.RunResult. Raises Refused.
 
     | field of the request | meaning |

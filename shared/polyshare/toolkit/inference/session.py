@@ -58,7 +58,7 @@ class Session:
 
     def __init__(self, path: Path, target: ProviderChoice) -> None:
         """Raises Refused if the provider is not in this build or can't start here, or does not support some nodes."""
-        there = providers()
+        there = available_providers()
         if target.provider not in there:
             raise Refused(f"this build, {runtime()}, has no {target.provider}; it has {', '.join(sorted(there))}")
         if target.provider == CUDA:
@@ -159,7 +159,7 @@ class ObservedSession(Session):
         return options
 
 
-def providers() -> list[str]:
+def available_providers() -> list[str]:
     """The execution providers of this build of ONNX Runtime."""
     return list(onnxruntime.get_available_providers())
 

@@ -84,7 +84,7 @@ def prove_with(url: str, trust_root: TrustRoot, address: bytes, move: bytes | No
 
     since = trust_root.finality.block if isinstance(trust_root.finality, Validators) else 0
     with Nodes(url, admit=lambda node: check_contracts(node, trust_root)) as node:
-        return prover.prove(node, trust_root, address, since=since, move=move)
+        return prover.prove_on_node(node, trust_root, address, since=since, move=move)
 
 
 def verify(

@@ -30,12 +30,14 @@ def outcome_of(made: Attestation) -> Repeated:
     return SAME_MODEL if made.outcome == DIFFERENT and made.detail.startswith(_SAME_MODEL_DETAIL) else made.outcome
 
 
-def digest(attestation: Attestation) -> bytes:
+def attestation_digest(attestation: Attestation) -> bytes:
     """The attestation's entry on the ledger."""
     return sha256(rfc8785.dumps(msgspec.to_builtins(attestation))).digest()
 
 
-def statement(address: str, organisation: str, outcome: str, machine: Mapping[str, str], detail: str) -> bytes:
+def attestation_statement(
+    address: str, organisation: str, outcome: str, machine: Mapping[str, str], detail: str
+) -> bytes:
     """What an organisation signs about the asset with this contract."""
     named = {"asset": address.lower(), "organisation": organisation, "outcome": outcome}
     return rfc8785.dumps({**named, "machine": dict(machine), "detail": detail})
@@ -45,7 +47,9 @@ def signed_by(address: str, made: Attestation) -> bytes | None:
     """The Ed25519 key that signed an attestation. Raises Invalid, or Mismatch if it signed something else."""
     if not made.signature:
         return None
-    return signing_key(made.signature, statement(address, made.organisation, made.outcome, made.machine, made.detail))
+    return signing_key(
+        made.signature, attestation_statement(address, made.organisation, made.outcome, made.machine, made.detail)
+    )
 
 
 def check_attestations(
@@ -56,7 +60,7 @@ def check_attestations(
     Each organisation counts once, and so does each key. If the trust root names signers, only theirs count.
     """
     digests = set(recorded)
-    shown = [one for one in document.attestations if digest(one) in digests]
+    shown = [one for one in document.attestations if attestation_digest(one) in digests]
     trusted = {parse_key(line) for line in signers.values()}
     owners: dict[bytes, str] = {}
     named: dict[Repeated, set[str]] = {MATCH: set(), SAME_MODEL: set(), MISMATCH: set(), DIFFERENT: set()}
@@ -75,7 +79,7 @@ def check_attestations(
         detail += f"; the same model in other bytes: by {_few(same_model)}"
     if unsigned := (others | same_model | against) - set(owners.values()):
         detail += f"; unsigned: {_few(unsigned)}"
-    if hidden := len(digests) - len({digest(one) for one in shown}):
+    if hidden := len(digests) - len({attestation_digest(one) for one in shown}):
         detail += f"; {hidden} more on the ledger, which this document doesn't have"
     if against:
         outcome = Outcome.REFUTED

@@ -31,15 +31,15 @@ from polyshare.core.domain.metadata import Metadata, Scalar
 from polyshare.core.domain.scores import METRICS, OVERLAP, UNSEEN
 from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Invalid, Misconfigured, Mismatch, PolyshareError
+from polyshare.verify import verify_document
 from polyshare.verify.checks.aliases import check_alias, check_move
-from polyshare.verify.checks.asset import verify_document
 from polyshare.verify.checks.delivery_files import compare_folders, read_delivery
 from polyshare.verify.checks.lineage import Ancestor, Read, ancestors_of, record_at
 from polyshare.verify.checks.local_files import LocalFiles
 from polyshare.verify.checks.proof import ProofSource, ProvenState, check_block
 from polyshare.verify.checks.report import Check, CheckName, OriginCheck, Outcome, Report, describe_scores, minute
 from polyshare.verify.document import content_of
-from polyshare.verify.ledger.record import COMPLETED, Record, result_digest, revocation_digest, trust_root
+from polyshare.verify.ledger.record import COMPLETED, Record, read_trust_root, result_digest, revocation_digest
 
 _OF_TRANSLATION = "identity", "agreement"  # the claims that add to the model's, even if they are proven
 _OF_FILES = "identity", "ONNX identity"
@@ -128,7 +128,7 @@ def check_origin(document: AssetDocument) -> list[Check]:
     if not document.delivered:
         detail = f"it was delivered as {sealed[ORIGIN_CONTRACT]}, but this document lacks the origin's proofs"
         return [Check(CheckName.ORIGIN, Outcome.OPEN, detail, needed=False)]
-    root = trust_root(json.loads(str(sealed[ORIGIN_TRUST])))
+    root = read_trust_root(json.loads(str(sealed[ORIGIN_TRUST])))
     original = document.delivered.translation if document.kind == Kind.TRANSLATION.label else document.delivered.model
     own_files, original_files = content_of(document), content_of(original)
     has_same_files = own_files and original_files and own_files.root == original_files.root

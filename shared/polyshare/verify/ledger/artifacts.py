@@ -36,14 +36,14 @@ class Artifact:
 
 
 @cache
-def load(name: str) -> Artifact:
+def load_artifact(name: str) -> Artifact:
     """Read the artifact of a contract by its name."""
     return _read(resources.files("polyshare.verify.ledger") / "contracts" / f"{name}.json")
 
 
-def is_known(code: bytes, name: str, address: bytes, registry: bytes) -> bool:
+def is_known_contract(code: bytes, name: str, address: bytes, registry: bytes) -> bool:
     """Whether the code at `address` is the contract `name` of this release or an earlier one, byte for byte."""
-    return any(code == _deployed(artifact, address, registry) for artifact in (load(name), *_released(name)))
+    return any(code == _deployed(artifact, address, registry) for artifact in (load_artifact(name), *_released(name)))
 
 
 @cache

@@ -16,12 +16,12 @@ from polyshare.core.domain.assets import Kind
 from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.verify.ledger.record import Record, asset_address
 
-KIND = Kind.DATASET
+MOVE_KIND = Kind.DATASET
 _SCHEMA = "polyshare/alias/1"
 _NO_METADATA = bytes(32)
 
 
-def statement(reference: str, asset: str | None, previous: str | None, salt: str, reason: str | None) -> bytes:
+def move_statement(reference: str, asset: str | None, previous: str | None, salt: str, reason: str | None) -> bytes:
     """The text that the mover of an alias signs. The arguments are the fields of a move."""
     fields = {"schema": _SCHEMA, "reference": reference, "asset": asset, "previous": previous, "salt": salt}
     if reason is not None:
@@ -30,7 +30,7 @@ def statement(reference: str, asset: str | None, previous: str | None, salt: str
 
 
 def statement_of(move: SealedMove) -> bytes:
-    return statement(move.reference, move.asset, move.previous, move.salt, move.reason)
+    return move_statement(move.reference, move.asset, move.previous, move.salt, move.reason)
 
 
 def move_record(move: SealedMove) -> Record:
@@ -45,9 +45,9 @@ def move_record(move: SealedMove) -> Record:
         sealed["approved_by"] = move.approved_by
     commitment = sha256(rfc8785.dumps(sealed)).digest()
     previous = bytes.fromhex(move.previous[2:]) if move.previous else None
-    return Record(digest[:16], KIND, commitment, _NO_METADATA, supersedes=previous)
+    return Record(digest[:16], MOVE_KIND, commitment, _NO_METADATA, supersedes=previous)
 
 
 def move_address(move: SealedMove, trust_root: TrustRoot) -> bytes:
     """The address of a move's contract, deployed or not."""
-    return asset_address(trust_root, KIND, move_record(move).encode())
+    return asset_address(trust_root, MOVE_KIND, move_record(move).encode())

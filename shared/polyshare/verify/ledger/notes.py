@@ -194,7 +194,7 @@ def signature_line(name: str, signature: bytes) -> str:
     return f"— {name} {base64.b64encode(signature).decode()}\n"
 
 
-def sign(text: str, key: VerifierKey, signer: Callable[[bytes], bytes], *, time: int = 0) -> tuple[str, bytes]:
+def sign_note(text: str, key: VerifierKey, signer: Callable[[bytes], bytes], *, time: int = 0) -> tuple[str, bytes]:
     """A signature of a note, by a log or, at a time, by a witness."""
     identity = key_id(key.name, key.key)
     if key.key[0] == WITNESS:

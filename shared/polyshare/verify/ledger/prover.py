@@ -34,7 +34,9 @@ _BATCH = 100
 _MOST_HEADERS = 99  # after a change of the validators, to confirm it
 
 
-def prove(rpc: Rpc, trust_root: TrustRoot, address: bytes, *, since: int = 0, move: bytes | None = None) -> LedgerProof:
+def prove_on_node(
+    rpc: Rpc, trust_root: TrustRoot, address: bytes, *, since: int = 0, move: bytes | None = None
+) -> LedgerProof:
     """Prove an asset, its ancestors and its next versions, or the registry, under the newest block.
 
     For QBFT networks, also the changes of the validators after block `since`. With the address of an alias's `move`,
@@ -88,7 +90,7 @@ def newest_header(rpc: Rpc) -> Header:
     return Header.of_node(rpc.call("eth_getBlockByNumber", "latest", False))
 
 
-def validators(rpc: Rpc) -> Validators | None:
+def validators_of(rpc: Rpc) -> Validators | None:
     """The validators of the newest block; None if the chain has none, or keeps them in a contract."""
     header = newest_header(rpc)
     if not header.is_sealed or not header.validators:
@@ -144,7 +146,7 @@ def _moves(rpc: Rpc, move: bytes) -> dict[bytes, bytes]:
     """The code of a move and of the one that it supersedes. It is empty for a move that is not on the ledger."""
     codes = {move: _code(rpc, move)}
     with suppress(Invalid):
-        if previous := Record.decode(moves.KIND, record_of(codes[move])[1]).supersedes:
+        if previous := Record.decode(moves.MOVE_KIND, record_of(codes[move])[1]).supersedes:
             codes[previous] = _code(rpc, previous)
     return codes
 

@@ -65,7 +65,7 @@ def check_contracts(rpc: Rpc, trust_root: TrustRoot) -> None:
     if int(chain, 16) != trust_root.chain_id:
         raise Mismatch(f"the node at {rpc.url} is on chain {int(chain, 16)}, not {trust_root.chain_id}")
     for (name, address), code in zip(names.items(), codes, strict=True):
-        if not artifacts.is_known(octets(code), name, address, trust_root.registry):
+        if not artifacts.is_known_contract(octets(code), name, address, trust_root.registry):
             found = "differs from the contracts that this polyshare release knows" if octets(code) else "is missing"
             raise Mismatch(f"the code of {name} at {hexadecimal(address)} {found}: check the trust root and the node")
     function = selector("definitionOf(uint8)")

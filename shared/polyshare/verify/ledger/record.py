@@ -175,7 +175,7 @@ def next_head(head: bytes, address: bytes) -> bytes:
     return keccak256(head + bytes(12) + address)
 
 
-def trust_root(document: Mapping[str, Any]) -> TrustRoot:
+def read_trust_root(document: Mapping[str, Any]) -> TrustRoot:
     """Parse the trust root of settings or a profile; raises Misconfigured."""
     try:
         root = TrustRoot(
@@ -198,7 +198,7 @@ def pinned_trust_root(ledger: Mapping[str, Any]) -> TrustRoot | None:
     if not ledger.get("registry"):
         return None
     try:
-        return trust_root(ledger)
+        return read_trust_root(ledger)
     except Misconfigured as error:
         cause = error.__cause__ or error
         raise Misconfigured(f"the profile's ledger is invalid ({cause}): run polyshare trust pin") from error

@@ -42,7 +42,7 @@ REFUSED = {"empty.txt": "", "numbers.csv": "1,2\n3,4\n", "only-header.csv": "tex
 
 def _samples(path, takes):
     model = Preprocessor(path.parent, {"takes": [takes], "task": "classification"})
-    return list(media.stream(sources.find(path, path.name), model, ReadingReport(), {}))
+    return list(media.stream(sources.find_sources(path, path.name), model, ReadingReport(), {}))
 
 
 @pytest.mark.parametrize("name", TEXTS)

@@ -25,7 +25,7 @@ from polyshare.cli.use.run import _runnable
 from polyshare.client import Client
 from polyshare.client.calls.endpoint import Endpoint
 from polyshare.client.files.fetch import fetch
-from polyshare.client.integrations.exports import manifest
+from polyshare.client.integrations.exports import kserve_manifest
 from polyshare.core.disk import packs
 from polyshare.core.disk.folder import hash_sources, pack
 from polyshare.core.disk.progress import Silent
@@ -310,7 +310,7 @@ def test_translation_of_another_model_is_refused(registry: Any, client: Client, 
     pinned = trust_root_document(replace(ledger.trust_root(), finality=ledger.finality()))
     with Client(replace(client.profile, ledger=pinned)) as wary:
         assert _runnable(wary, world.model.id).id == world.translation.id
-        for use in (_runnable, manifest, Client.certificate):
+        for use in (_runnable, kserve_manifest, Client.certificate):
             with pytest.raises(errors.Mismatch, match="made from another model"):
                 use(wary, other.model.id)
 

@@ -19,13 +19,13 @@ from harness.worlds.vouched_registry import vouched_registry
 from polyshare.client import Client
 from polyshare.client.integrations.filesystem import FileSystem
 from polyshare.client.proofs import documents, ledger
-from polyshare.client.trust.audit import audit
+from polyshare.client.trust.audit import audit_registry
 from polyshare.core import api
 from polyshare.errors import Conflict, Invalid, Mismatch, NotFound, Undecided
 from polyshare.registry.catalogue.tables import aliases
 from polyshare.registry.ports import Register
 from polyshare.verify import verify
-from polyshare.verify.ledger.moves import KIND, move_record
+from polyshare.verify.ledger.moves import MOVE_KIND, move_record
 from polyshare.verify.ledger.record import trust_root_document
 
 REF = "acme/late@production"
@@ -62,7 +62,7 @@ class RegistryWithAlias:
         move = self.world.get("fetch_asset", "/acme%2Flate@production").alias.move
         move = msgspec.structs.replace(move, asset=document.address, salt=uuid.uuid4().hex * 2, **changes)
         record, chain = move_record(move), self.world.ledger
-        chain.send(chain.sign([Register(record.id, KIND, record.encode())], chain.next_nonce()).raw)
+        chain.send(chain.sign([Register(record.id, MOVE_KIND, record.encode())], chain.next_nonce()).raw)
         document.alias = api.AliasDocument(move=move, anchored=True)
         self.liar.edits["fetch_asset"] = lambda _: json.loads(msgspec.json.encode(document))
 
@@ -109,7 +109,7 @@ def test_client_follows_moves_rollbacks_and_removals(registry):
     document = registry.fetch()
     assert (document.version, document.alias.move.number) == (1, 7)
     assert registry.offline() == ("verified", {"alias": "proven"})
-    found = audit(registry.client, registry.root, lambda address: registry.client.prove(f"0x{address.hex()}"))
+    found = audit_registry(registry.client, registry.root, lambda address: registry.client.prove(f"0x{address.hex()}"))
     assert (found.count, found.problems) == (10, [])
 
 

@@ -12,7 +12,7 @@ import pytest
 
 from harness.worlds.world import World
 from polyshare.client.calls.paging import entries
-from polyshare.client.trust.audit import Audit, audit
+from polyshare.client.trust.audit import Audit, audit_registry
 from polyshare.core import api
 from polyshare.errors import Mismatch
 
@@ -47,7 +47,7 @@ def reader(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Reader:
 
 def run(reader: Any) -> Audit:
     ledger = reader.world.ledger
-    return audit(reader, replace(ledger.trust_root(), finality=ledger.finality()), ledger.prove)
+    return audit_registry(reader, replace(ledger.trust_root(), finality=ledger.finality()), ledger.prove)
 
 
 def test_complete_list_is_accepted_and_grows(reader: Reader) -> None:

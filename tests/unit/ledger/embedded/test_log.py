@@ -15,7 +15,7 @@ from harness.servers.http_server import running
 from polyshare.core.domain.tree import Tree, check, check_growth, root
 from polyshare.errors import Mismatch
 from polyshare.registry.ledger.log import HeaderLog, Standing, Witness
-from polyshare.stack.ledger.witness import WitnessSigner, serve
+from polyshare.stack.ledger.witness import WitnessSigner, serve_witness
 from polyshare.verify.ledger.notes import VerifierKey, check_checkpoint, signature_line
 
 
@@ -65,7 +65,7 @@ def test_half_a_header_of_a_crash_is_overwritten(tmp_path: Path) -> None:
 @contextmanager
 def witnessed(log: HeaderLog, signer: WitnessSigner) -> Iterator[None]:
     """Serve a witness, and have the log ask it."""
-    with running(serve(signer, "127.0.0.1", 0)) as url:
+    with running(serve_witness(signer, "127.0.0.1", 0)) as url:
         log.set_witnesses([Witness(url, signer.key)])
         yield
 

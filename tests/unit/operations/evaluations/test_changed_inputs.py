@@ -3,8 +3,8 @@
 import pytest
 
 from harness.worlds.scored_models import add_model, translation
-from polyshare.runner.translation.certificate import decode
-from polyshare.runner.translation.required_inputs import differences
+from polyshare.runner.translation.certificate import decode_certificate
+from polyshare.runner.translation.required_inputs import input_differences
 
 HEAT, DAMP = {"column": "heat"}, {"column": "damp"}
 TOWNS = [{"column": "town", "equals": "Ashby"}, {"column": "town", "equals": "Graz"}]
@@ -15,7 +15,7 @@ def promote(world, model, alias="production"):
 
 
 def certificate(*encoding, **inputs):
-    return decode(translation(encoding=encoding, **inputs)["certificate.json"])
+    return decode_certificate(translation(encoding=encoding, **inputs)["certificate.json"])
 
 
 def tensors(dtype, *shape, name="X"):
@@ -63,4 +63,4 @@ def test_an_erased_predecessor_does_not_stop_the_move(world):
     ],
 )
 def test_only_differences_that_a_caller_notices_count(before, after, wanted):
-    assert differences(before, after) == wanted
+    assert input_differences(before, after) == wanted

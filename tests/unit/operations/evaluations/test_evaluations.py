@@ -21,7 +21,7 @@ from polyshare.core.disk.progress import Silent
 from polyshare.errors import Conflict, Invalid, NotFound
 from polyshare.registry.catalogue.database import Catalogue
 from polyshare.registry.operations.reading.status import status
-from polyshare.registry.operations.recovery.check import CheckTally, check
+from polyshare.registry.operations.recovery.check import CheckTally, check_registry
 from polyshare.registry.operations.recovery.rebuild import rebuild
 
 
@@ -239,7 +239,7 @@ def test_evaluations_survive_the_loss_of_the_database(world, tmp_path):
     assert world.get("evaluate", f"/{before.id}", CAROL) == before
     assert world.get("evaluate", f"/{queued.id}", CAROL).scores == before.scores
     world.govern("visibility", dataset.id, {"visibility": "private"})  # its registrant can't read it any more
-    assert check(world.ports, CheckTally(), Silent()) == []
+    assert check_registry(world.ports, CheckTally(), Silent()) == []
 
 
 def test_pages_show_the_leaderboard_a_models_scores_and_the_details(tmp_path):

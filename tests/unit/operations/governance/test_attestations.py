@@ -18,7 +18,7 @@ from polyshare.core.domain.assets import Caller
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, Mismatch, NotFound, Unauthenticated
 from polyshare.registry.catalogue.tables import attestations, audit, writes
 from polyshare.registry.operations.recovery.rebuild import rebuild
-from polyshare.verify.checks.attestations import digest, statement
+from polyshare.verify.checks.attestations import attestation_digest, attestation_statement
 from polyshare.verify.checks.proof import ProvenState
 from polyshare.verify.ledger.headers import Header
 
@@ -55,7 +55,7 @@ def recorded(world: World, ref: str) -> list[bytes]:
 def test_the_same_model_is_an_outcome_of_its_own(world: World, model: str) -> None:
     made = [attest(world, model, outcome=outcome) for outcome in ("DIFFERENT-ENVIRONMENT", "SAME-MODEL")]
     assert [one.outcome for one in shown(world, model)] == ["DIFFERENT-ENVIRONMENT", "SAME-MODEL"]
-    assert recorded(world, model) == [digest(one) for one in made]
+    assert recorded(world, model) == [attestation_digest(one) for one in made]
 
 
 def test_readers_attest_and_the_ledger_has_the_digests(world: World, model: str) -> None:
@@ -63,7 +63,7 @@ def test_readers_attest_and_the_ledger_has_the_digests(world: World, model: str)
     mine, theirs = attest(world, model, READER), attest(world, model, CAROL, outcome="MISMATCH", detail="model.bin")
     assert (mine.organisation, theirs.organisation) == ("acme", "other")
     assert shown(world, model) == [mine, theirs]
-    assert recorded(world, model) == [digest(mine), digest(theirs)]
+    assert recorded(world, model) == [attestation_digest(mine), attestation_digest(theirs)]
     (noted, _) = world.rows(sa.select(audit).where(audit.c.action == "attest").order_by(audit.c.row))
     assert (noted.subject, noted.asset, noted.detail["outcome"]) == (READER.subject, model, "MATCH")
 
@@ -111,7 +111,7 @@ def test_signature_must_be_of_the_same_statement(world: World, model: str, tmp_p
     key = tmp_path / "key"
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
     address = world.get("fetch_asset", f"/{model}").address
-    signature = sign(key, statement(address, "acme", "MATCH", MACHINE, ""))
+    signature = sign(key, attestation_statement(address, "acme", "MATCH", MACHINE, ""))
     assert attest(world, model, signature=signature).signature == signature
     with pytest.raises(Mismatch, match="signed something else"):
         attest(world, model, signature=signature, outcome="MISMATCH")

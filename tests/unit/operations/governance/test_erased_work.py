@@ -21,7 +21,7 @@ from polyshare.registry.operations.governance.exposure import LeftReport, left_r
 from polyshare.registry.operations.jobs.cancel import cancel
 from polyshare.registry.operations.journal.changes import ErasureBegun
 from polyshare.registry.operations.reading.fetch_asset import read_file
-from polyshare.registry.operations.recovery.check import CheckTally, check
+from polyshare.registry.operations.recovery.check import CheckTally, check_registry
 from polyshare.registry.operations.recovery.rebuild import empty_catalogue, rebuild
 from polyshare.registry.operations.storage.usage import usage
 from polyshare.registry.ports import Bucket, Signed
@@ -97,7 +97,7 @@ def has_work(world, model):
 
 
 def damage(world):
-    return check(world.ports, CheckTally(), Silent())
+    return check_registry(world.ports, CheckTally(), Silent())
 
 
 def test_the_erasure_follows_each_resume_and_keeps_the_models(database):

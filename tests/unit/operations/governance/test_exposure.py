@@ -14,7 +14,7 @@ from polyshare.errors import Conflict
 from polyshare.registry.catalogue.tables import assets
 from polyshare.registry.operations.governance.exposure import exposures
 from polyshare.registry.operations.jobs.cancel import cancel
-from polyshare.registry.operations.recovery.check import CheckTally, check
+from polyshare.registry.operations.recovery.check import CheckTally, check_registry
 from polyshare.runner.sandbox.run import Finished
 
 PICKLE = "polyshare-observed/module-0a1b2c3d.pkl"
@@ -174,6 +174,6 @@ def test_check_and_page_show_it(tmp_path):
     http = HttpWorld(tmp_path)
     model = train(http.world)
     checked = CheckTally()
-    check(http.world.ports, checked, Silent())
+    check_registry(http.world.ports, checked, Silent())
     assert [exposure.model for exposure in checked.exposed] == ["acme/m@1"]
     assert PICKLE in tab(http, model, "settings")

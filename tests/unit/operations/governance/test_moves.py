@@ -14,7 +14,7 @@ from polyshare.registry.catalogue.database import Catalogue
 from polyshare.registry.catalogue.tables import aliases, writes
 from polyshare.registry.operations import journal
 from polyshare.registry.operations.journal.changes import AliasMoved
-from polyshare.registry.operations.recovery.check import CheckTally, check
+from polyshare.registry.operations.recovery.check import CheckTally, check_registry
 from polyshare.registry.operations.recovery.rebuild import rebuild
 from polyshare.verify import LocalFiles, verify_document
 from polyshare.verify.ledger.moves import move_record
@@ -62,7 +62,7 @@ def proven(world):
     """The version and the number of the alias's move. The registry must have no damage."""
     document = resolved(world)
     assert (claim(world, document).name, claim(world, document).outcome) == ("alias", "proven")
-    assert check(world.ports, CheckTally(), Silent()) == []
+    assert check_registry(world.ports, CheckTally(), Silent()) == []
     assert len(world.get("prove", "/records").records) == world.ledger.count
     return document.version, document.alias.move.number
 

@@ -94,7 +94,7 @@ def test_a_restore_gives_back_no_alias_that_was_unshared():
     promote(later, 2)
     later.govern("unshare", f"{NAME}@2", OTHER)
     with restored.catalogue.reading() as before, later.catalogue.reading() as after:
-        found = list(withdrawals.of_assets(before, after))
+        found = list(withdrawals.withdrawals_of_assets(before, after))
     for withdrawal in found:
         withdrawal.repeat(restored.ports)
     promote(restored, 3)

@@ -16,7 +16,7 @@ from polyshare.registry.catalogue import logs
 from polyshare.registry.operations.jobs.cancel import cancel
 from polyshare.registry.operations.reading.log import log_piece
 from polyshare.registry.operations.reading.status import status
-from polyshare.registry.operations.recovery.check import CheckTally, check
+from polyshare.registry.operations.recovery.check import CheckTally, check_registry
 from polyshare.registry.operations.recovery.rebuild import rebuild
 from polyshare.registry.ports import Bucket, Signed
 from polyshare.runner.jobs.record import RunRecord
@@ -102,7 +102,7 @@ def test_saved_files_are_no_model_and_follow_its_access_and_erasure(world, datas
         world.post("translate", "/", {"model": model})
     with pytest.raises(Conflict, match="no checkpoints"):
         world.model(dataset, resume=model)
-    assert check(world.ports, CheckTally(), Silent()) == []
+    assert check_registry(world.ports, CheckTally(), Silent()) == []
     world.lose_database()
     rebuild(world.ports)
     assert report_of(world, model) == ["saved/model/m"]
@@ -166,7 +166,7 @@ def test_the_checkpoints_of_a_lost_attempt_reach_the_next_ones_and_the_report(wo
         attempt.lose()
     assert "lost this job 4 times" in status(world.ports, ALICE, model).reason
     assert report_of(world, model) == list(STEP)
-    assert check(world.ports, CheckTally(), Silent()) == []
+    assert check_registry(world.ports, CheckTally(), Silent()) == []
 
 
 @pytest.mark.parametrize("stage", ["interrupted", "running", "publishing"])
@@ -209,7 +209,7 @@ def test_a_new_training_resumes_from_a_failed_one(world, dataset, model):
     assert (attempt.document.resumed_from, attempt.checkpoints()) == (model, STEP)
     attempt.complete("trained", {"m": b"2"}, STEP)
     assert world.get("fetch_asset", f"/{resumed}").lineage[0].roles == ["dataset", RESUMED]
-    assert check(world.ports, CheckTally(), Silent()) == [], "a failed ancestor refutes nothing"
+    assert check_registry(world.ports, CheckTally(), Silent()) == [], "a failed ancestor refutes nothing"
     world.model(dataset, name="long", parameters={"fail": "later"})
     world.settle()
     with pytest.raises(Invalid, match="acme/long@3 or acme/long@2"):

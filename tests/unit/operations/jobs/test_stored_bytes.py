@@ -12,7 +12,7 @@ from polyshare.core.domain.job_request import EvaluationRequest, TrainingRequest
 from polyshare.registry.catalogue.assets import read_asset
 from polyshare.registry.catalogue.tables import assets
 from polyshare.registry.operations.registration.declare import commitment_of
-from polyshare.runner.sandbox.environment import resolve
+from polyshare.runner.sandbox.environment import resolve_environment
 
 CODE = {"main.py": b"print(1)\n"}
 CODE_ROOT = "d4cd160c570444483ac523916bbea6976a51617b397554c2e33d2d74139c90df"
@@ -88,8 +88,8 @@ def test_request_of_a_translation(world, options):
         inputs["dataset"] = commitment(world, body["example"])
     expected = {
         "schema": "polyshare/translation/1",
-        "environment": resolve("uv:translator-onnx"),
-        "gate": resolve("uv:gate"),
+        "environment": resolve_environment("uv:translator-onnx"),
+        "gate": resolve_environment("uv:gate"),
         "opset": 17,
         **options,
         "inputs": inputs,
@@ -105,7 +105,7 @@ def test_request_of_an_evaluation(world):
     translated = world.post("translate", "/", {"model": model.id})
     expected = {
         "schema": "polyshare/evaluation-request/1",
-        "environment": resolve("uv:gate"),
+        "environment": resolve_environment("uv:gate"),
         "inputs": {"translation": commitment(world, translated.id), "test": commitment(world, dataset.id)},
         "parameters": {"target": "late"},
         "by": None,

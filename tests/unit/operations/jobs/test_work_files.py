@@ -19,7 +19,7 @@ from polyshare.registry.operations.governance.prune import prune
 from polyshare.registry.operations.jobs.cancel import cancel
 from polyshare.registry.operations.reading.fetch_asset import read_file
 from polyshare.registry.operations.reading.listing import listing
-from polyshare.registry.operations.recovery.check import CheckTally, check
+from polyshare.registry.operations.recovery.check import CheckTally, check_registry
 from polyshare.registry.operations.recovery.rebuild import rebuild
 from polyshare.registry.operations.storage.usage import usage
 from polyshare.registry.ports import Bucket
@@ -125,13 +125,13 @@ def test_damage_and_repair_show_no_path(http):
     model = train(world)
     (row,) = world.rows(sa.select(files).where(files.c.path == "holdout.csv"))
     world.store.delete(Bucket.BLOBS, [row.key])
-    assert list(map(str, check(world.ports, CheckTally(), Silent()))) == ["acme/m@1: work file 1 is missing"]
+    assert list(map(str, check_registry(world.ports, CheckTally(), Silent()))) == ["acme/m@1: work file 1 is missing"]
     assert "holdout" not in str(world.get("query_status", f"/{model}", BOB))
     world.dataset({"again": ROWS})
     world.settle()
     assert "holdout" not in str(world.get("query_status", f"/{model}", BOB))
     assert read(world, model, "holdout.csv") == ROWS
-    assert check(world.ports, CheckTally(), Silent()) == []
+    assert check_registry(world.ports, CheckTally(), Silent()) == []
 
 
 @pytest.mark.parametrize("ending", ["trained", "failed", "cancelled"])

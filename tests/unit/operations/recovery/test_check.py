@@ -8,7 +8,7 @@ from polyshare.core.api import Uploading
 from polyshare.core.disk import folder
 from polyshare.core.disk.progress import Silent
 from polyshare.registry.catalogue.tables import assets, files, stages
-from polyshare.registry.operations.recovery.check import CheckTally, check
+from polyshare.registry.operations.recovery.check import CheckTally, check_registry
 from polyshare.registry.operations.recovery.rebuild import rebuild
 from polyshare.registry.ports import Bucket
 
@@ -22,7 +22,7 @@ def world(tmp_path):
 
 
 def damage(world):
-    return [str(one) for one in check(world.ports, CheckTally(), Silent())]
+    return [str(one) for one in check_registry(world.ports, CheckTally(), Silent())]
 
 
 def key_of(world, asset, path):
@@ -69,7 +69,7 @@ def test_registry_with_every_kind_of_asset_is_intact(database):
     assert damage(world) == []
     world.settle(sweeps=1)
     checked = CheckTally()
-    assert check(world.ports, checked, Silent()) == []
+    assert check_registry(world.ports, checked, Silent()) == []
     assert checked.assets == len(world.rows(sa.select(assets).where(assets.c.record.is_not(None)))) >= 4
 
 
@@ -203,6 +203,6 @@ def test_interrupted_check_continues_and_forgets_nothing(world, steps):
             raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):
-        check(world.ports, checked, Silent(), interrupt)
-    assert [str(one) for one in check(world.ports, checked, Silent())] == damage(world) != []
+        check_registry(world.ports, checked, Silent(), interrupt)
+    assert [str(one) for one in check_registry(world.ports, checked, Silent())] == damage(world) != []
     assert (checked.objects, checked.assets) == (3, 3)

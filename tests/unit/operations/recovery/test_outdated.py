@@ -18,7 +18,13 @@ from polyshare.registry.catalogue import position
 from polyshare.registry.catalogue.database import Catalogue
 from polyshare.registry.catalogue.migrate import upgrade
 from polyshare.registry.catalogue.tables import advances, assets, audit, tokens
-from polyshare.registry.operations.recovery.outdated import MARKS, OutdatedDatabase, check_database, compare, mark
+from polyshare.registry.operations.recovery.outdated import (
+    MARKS,
+    OutdatedDatabase,
+    check_database,
+    compare_database,
+    mark,
+)
 from polyshare.registry.operations.recovery.rebuild import empty_catalogue, rebuild
 from polyshare.registry.ports import Bucket
 from polyshare.registry.web import FUNCTIONS
@@ -137,7 +143,7 @@ def test_a_journal_of_an_earlier_release_shows_lost_registrations(world):
     world.dataset()
     last_night = dump(world.catalogue)
     world.dataset()
-    assert (marks(world), compare(world.ports)) == ([], 0)
+    assert (marks(world), compare_database(world.ports)) == ([], 0)
     for lost, problem in ((last_night, "is older"), ({}, "is empty")):
         restore(world.catalogue, lost)
         with pytest.raises(OutdatedDatabase, match=problem):

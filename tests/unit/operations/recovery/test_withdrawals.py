@@ -20,7 +20,7 @@ class States:
 
     def repeat(self):
         with self.restored.catalogue.reading() as before, self.later.catalogue.reading() as after:
-            found = list(withdrawals.of_assets(before, after))
+            found = list(withdrawals.withdrawals_of_assets(before, after))
         for withdrawal in found:
             withdrawal.repeat(self.restored.ports)
         self.restored.settle()

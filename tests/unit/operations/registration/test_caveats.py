@@ -19,7 +19,7 @@ ADD = ["model", "add", "--dataset", "acme/parcels", "--image", "uv:tensorflow"]
 
 def warnings(image, *, gpus=1, program=None, packages=(), **parameters):
     training = {"environment": image, "limits": {"gpus": gpus}, "program": program, "parameters": parameters}
-    return idle_gpus.warnings(training, packages)
+    return idle_gpus.idle_gpu_warnings(training, packages)
 
 
 @pytest.fixture
@@ -30,11 +30,11 @@ def http(tmp_path):
     return made
 
 
-@pytest.mark.parametrize("name", [name for name in definitions.names() if definitions.translator_of(name)])
+@pytest.mark.parametrize("name", [name for name in definitions.environment_names() if definitions.translator_of(name)])
 def test_exactly_the_environments_without_cuda_get_a_warning(name):
     packages = environment.versions(f"uv:{name}")
     has_cuda = any(package.startswith("nvidia-") for package in packages) or name == "boosting-gpu"  # inside its wheel
-    pinned = definitions.pin(f"uv:{name}")
+    pinned = definitions.pin_environment(f"uv:{name}")
     assert bool(warnings(pinned)) == bool(warnings(pinned, program="train.py")) == (not has_cuda)
     assert not warnings(pinned, gpus=0)
 

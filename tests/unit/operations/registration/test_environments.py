@@ -19,7 +19,7 @@ from polyshare.registry.operations.registration.environments import pin
 from polyshare.registry.operations.registration.reserve import reserve
 from polyshare.runner.sandbox import sources
 from polyshare.runner.sandbox.definitions import files_digest
-from polyshare.runner.sandbox.environment import resolve
+from polyshare.runner.sandbox.environment import resolve_environment
 
 EARLIER = "uv:sklearn@sha256:" + "0" * 64
 
@@ -34,7 +34,7 @@ def test_organisation_can_pin_an_environment_that_it_used_before() -> None:
             assets.update().where(assets.c.id == model.id).values(request={"environment": EARLIER, "inputs": {}})
         )
     assert pin(world.ports, ALICE, EARLIER) == EARLIER
-    assert pin(world.ports, ALICE, "uv:sklearn") == resolve("uv:sklearn")
+    assert pin(world.ports, ALICE, "uv:sklearn") == resolve_environment("uv:sklearn")
     with pytest.raises(NotFound):
         pin(world.ports, CAROL, EARLIER)
 
@@ -75,14 +75,14 @@ def test_a_cluster_refuses_an_environment_until_its_image_is_pushed(images):
     build = "infra/images/build.sh"
     assert refusal.value.message.endswith(f"`{build} uv:jax {prefix} && {build} uv:translator-jax {prefix}`")
     answers["jax"] = 200
-    assert pin(world.ports, ALICE, "uv:jax") == resolve("uv:jax")
+    assert pin(world.ports, ALICE, "uv:jax") == resolve_environment("uv:jax")
 
 
 @pytest.mark.parametrize("status", [401, 403, 500])
 def test_a_registry_that_only_nodes_can_read_refuses_nothing(images, status):
     prefix, answers = images
     answers["jax"] = status
-    assert pin(on_cluster(prefix).ports, ALICE, "uv:jax") == resolve("uv:jax")
+    assert pin(on_cluster(prefix).ports, ALICE, "uv:jax") == resolve_environment("uv:jax")
 
 
 @pytest.mark.parametrize(("present", "missing"), [("gate", "translator-sklearn"), ("translator-sklearn", "gate")])
@@ -123,7 +123,7 @@ def test_definitions_are_served_to_readers_and_taken_from_an_earlier_cache(tmp_p
         connection.execute(assets.update().where(assets.c.id == model.id).values(request=request))
     assert definitions.definitions(world.ports, ALICE, model.id).environments == {}
     sources.keep(tmp_path, reference, files)
-    definitions.keep_from(world.ports, tmp_path)
+    definitions.keep_environments_from(world.ports, tmp_path)
     assert definitions.definitions(world.ports, ALICE, model.id).environments == {reference: files}
 
 

@@ -64,6 +64,6 @@ def test_excerpts_of_many_large_files_are_small() -> None:
         archive.writestr("model/data.pkl", bytes(2 * excerpts.MAX_BYTES))
     data = stream.getvalue()
     sizes = {f"{number}.pt": len(data) for number in range(1000)}
-    with excerpts.folder(sizes, lambda _, start, length: data[start : start + length], "999.pt") as folder:
-        assert model_search.find(folder, "999.pt").framework == "pytorch"
+    with excerpts.excerpt_folder(sizes, lambda _, start, length: data[start : start + length], "999.pt") as folder:
+        assert model_search.find_model(folder, "999.pt").framework == "pytorch"
         assert sum(path.stat().st_blocks * 512 for path in folder.iterdir()) < 1.2 * excerpts.MAX_BYTES

@@ -321,7 +321,7 @@ def test_a_restore_gives_back_no_rule_that_was_removed_or_replaced(change):
         prepare(world)
     retrain(later, **change)
     with restored.catalogue.reading() as before, later.catalogue.reading() as after:
-        found = list(withdrawals.of_assets(before, after))
+        found = list(withdrawals.withdrawals_of_assets(before, after))
     for withdrawal in found:
         withdrawal.repeat(restored.ports)
     assert [one.command for one in found] == ["polyshare alias retrain acme/late@production --stop"] * len(change)

@@ -13,13 +13,14 @@ from harness.worlds.world import ADMIN, World, rebuilt_on
 from polyshare.core.domain.hashing import digest_bytes
 from polyshare.registry.catalogue.database import Catalogue
 from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.operations.inbox.restored import mark_as_ingested
 from polyshare.registry.operations.inbox.sources import status_key
 from polyshare.registry.operations.recovery.rebuild import rebuild
 from polyshare.registry.operations.uploads.damage import Blob
 from polyshare.registry.ports import Bucket
 from polyshare.stack.backup.folder import Backup, Index
 from polyshare.stack.backup.objects import Copier
-from polyshare.stack.backup.restore_inbox import mark_as_ingested, restore_inbox
+from polyshare.stack.backup.restore_inbox import restore_inbox
 
 
 class Vanishing(MemoryStore):

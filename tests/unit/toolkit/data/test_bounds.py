@@ -33,7 +33,7 @@ def bounded(values, name="a", **feature):
 
 
 def far(feature, values):
-    low, high = bounds.limits(feature)
+    low, high = bounds.usual_limits(feature)
     return (np.asarray(values) < low) | (np.asarray(values) > high)
 
 
@@ -78,7 +78,7 @@ def test_bounds_are_round_and_independent_of_the_extremes(count):
     ],
 )
 def test_tiny_and_huge_columns_have_no_bounds(name, values):
-    assert bounds.limits(bounded(values, name)) == (-math.inf, math.inf)
+    assert bounds.usual_limits(bounded(values, name)) == (-math.inf, math.inf)
 
 
 @pytest.mark.parametrize(("name", "values"), [("seen", 1.7e12 + 60 * np.arange(100)), ("day", np.arange(100))])

@@ -51,7 +51,7 @@ def test_unix_time_in_another_unit_is_refused(clock, data):
 @pytest.mark.parametrize("value", [0, -999, 20231115])
 def test_clock_does_not_run_backwards(value):
     half_a_year = {"column": "a", "clock": [1.70e9, 1.717e9]}
-    assert value < bounds.limits(half_a_year)[0]
+    assert value < bounds.usual_limits(half_a_year)[0]
 
 
 def test_dates_become_unix_times(clock):

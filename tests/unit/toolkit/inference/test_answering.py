@@ -74,7 +74,7 @@ def test_outputs_of_different_shapes_need_no_pickle(tmp_path):
 
 def run_example(name, folder, packages=""):
     """The scores for the folders `test` and `answers`, in the examples' environment."""
-    prepared = environment.prepare(environment.resolve("uv:sklearn"), CACHE)
+    prepared = environment.prepare_environment(environment.resolve_environment("uv:sklearn"), CACHE)
     folders = {"SM_CHANNEL_TEST": folder / "test", "SM_CHANNEL_ANSWERS": folder / "answers", "SM_OUTPUT_DIR": folder}
     command = [prepared.programs.parent / "venv/bin/python", ROOT / "examples/scoring" / name / "score.py"]
     subprocess.run(command, env={**os.environ, **folders, "PYTHONPATH": str(packages)}, check=True)

@@ -41,7 +41,7 @@ def file(tmp_path):
 
 
 def run(model, *inputs, **more):
-    return unsandboxed.run(model, inputs, Target(PROVIDERS["cpu"]), **more)
+    return unsandboxed.run_unsandboxed(model, inputs, Target(PROVIDERS["cpu"]), **more)
 
 
 def read_csv(path):

@@ -301,23 +301,21 @@ def wait_for_scores(endpoint: Endpoint, evaluation: api.Evaluation) -> api.Evalu
 
 def _columns_of(client: Reading, dataset: str, parameters: Mapping[str, str]) -> dict[str, str]:
     """The columns of the first table that an evaluation reads. Needs the extra `tables`. Raises Invalid."""
-    from polyshare.toolkit.data import columns, layout
-    from polyshare.toolkit.data.files.sources import Source, is_clutter
-    from polyshare.toolkit.evaluation_options import reading_of
-    from polyshare.toolkit.inference.evaluation.rows import SPLITS
+    from polyshare.toolkit.inference import SPLITS, reading_of
     from polyshare.toolkit.reports import ReadingReport, Refused
+    from polyshare.toolkit.tables import Source, describe_columns, find_tables, is_clutter, rank_table
 
     document = client.checked_document(dataset)
     files = [Source(file.path, Path()) for file in client.files(document) if not is_clutter(file.path)]
     try:
-        splits = layout.tables(files, ReadingReport())
+        splits = find_tables(files, ReadingReport())
         scored = next((splits[name] for name in SPLITS if splits.get(name)), [])
-        first = min(scored, key=layout.rank, default=None)
+        first = min(scored, key=rank_table, default=None)
         if first is None:
             raise Invalid(f"{dataset} has no table, so it has no columns to show")
         # After an error, the table is still mapped into memory, and Windows can't delete it.
         with tempfile.TemporaryDirectory(prefix="polyshare-columns-", ignore_cleanup_errors=True) as folder:
             client.fetch(document, folder, paths=[first.name])
-            return columns.describe(Path(folder, first.name), reading_of(parameters))
+            return describe_columns(Path(folder, first.name), reading_of(parameters))
     except Refused as error:
         raise Invalid(str(error)) from error

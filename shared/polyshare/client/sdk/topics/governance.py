@@ -196,7 +196,7 @@ class Governance(Reading):
             machine: The class of the machine, as 1 to 20 properties.
             detail: A comment of up to 1,000 characters.
         """
-        from polyshare.verify.checks.attestations import statement
+        from polyshare.verify.checks import attestation_statement
 
         document = ref if isinstance(ref, api.AssetDocument) else self.document(ref)
         body = api.Attest(outcome=outcome, machine=dict(machine), detail=detail)
@@ -206,7 +206,7 @@ class Governance(Reading):
             from polyshare.client.auth.signing import signer
 
             by = signer(body.organisation)
-            body.signature = make(Path(sign), statement(document.address, by, outcome, machine, detail))
+            body.signature = make(Path(sign), attestation_statement(document.address, by, outcome, machine, detail))
         return self._govern(document.id, "attest", api.Attestation, body)
 
     def conform(self, translation: str, statement: api.Statement) -> api.Conformance:

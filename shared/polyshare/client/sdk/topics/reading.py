@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from polyshare.client.serving.model import Model
     from polyshare.core.domain.changes import Changes
     from polyshare.core.domain.listing import FileList, ListedFile
-    from polyshare.runner.translation.certificate import Certificate
+    from polyshare.runner.translation import Certificate
     from polyshare.toolkit.inference import Answers
     from polyshare.verify import ProofSource, Report
 
@@ -208,13 +208,13 @@ class Reading(Queries):
 
     def certificate(self, ref: str) -> Certificate:
         """The certificate of a translation, or of a model's newest one. Raises Conflict if there is none."""
-        from polyshare.runner.translation.certificate import decode
+        from polyshare.runner.translation import decode_certificate
 
         document = self.translation(ref) or self.checked_document(ref)
         if document.kind != "translation":  # a model can contain any file
             raise Conflict(why_untranslated(document, ref))
         with self.open(document, "certificate.json", allow_revoked=True) as file:
-            return decode(file.read())
+            return decode_certificate(file.read())
 
     def checked_document(
         self, ref: str | api.AssetDocument, *, proven: bool = True, max_age: float | None = None

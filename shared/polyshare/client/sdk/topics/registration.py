@@ -23,7 +23,7 @@ from polyshare.errors import Invalid
 
 if TYPE_CHECKING:
     from polyshare.client import Client
-    from polyshare.runner.local.trial import Trial
+    from polyshare.runner.local import Trial
 
 
 class Registration(Translation, Reading):

@@ -61,12 +61,12 @@ class Translation(Queries):
             disk: The disk limit of each run, in bytes.
         """
         from polyshare.client.registration import translation_example, translation_packages
-        from polyshare.runner.jobs import requested_signature
+        from polyshare.runner.jobs import check_signature, load_signature
 
         if isinstance(signature, str | PathLike):
-            signature = requested_signature.load(Path(signature))
+            signature = load_signature(Path(signature))
         described = dict(signature or {})
-        requested_signature.check(described, file)
+        check_signature(described, file)
         progress, document = progress or default_progress(), self.document(model)
         if requirements is None:
             packages = translation_packages.of_pickle(self._connection, document, file, described, progress)

@@ -21,7 +21,7 @@ _SHUTDOWN_SECONDS = 25  # by default, Kubernetes kills a container after 30
 _log = logging.getLogger("polyshare")
 
 
-def reserve(host: str, port: int, *, only_loopback: bool) -> socket.socket:
+def reserve_port(host: str, port: int, *, only_loopback: bool) -> socket.socket:
     """Bind an address, which refuses connections until `run`. The host "" means all. Raises Conflict, Misconfigured."""
     has_ipv6 = ":" in host or (not host and socket.has_dualstack_ipv6())
     listener = socket.socket(socket.AF_INET6 if has_ipv6 else socket.AF_INET)
@@ -43,7 +43,7 @@ def reserve(host: str, port: int, *, only_loopback: bool) -> socket.socket:
     return listener
 
 
-def run(listener: socket.socket, current: Callable[[], Model], token: str) -> None:
+def run_server(listener: socket.socket, current: Callable[[], Model], token: str) -> None:
     """Answer requests until a signal arrives."""
     telemetry = Telemetry(os.environ)
     application = Application(current, token, telemetry)

@@ -61,9 +61,17 @@ from polyshare.registry.operations.revocation import lock_and_revoke
 from polyshare.registry.operations.rule import translates
 from polyshare.registry.operations.same_files import twins_of
 from polyshare.registry.operations.usable import check_usable
-from polyshare.verify.checks.delivery import check_delivered, check_recall, family_of, problem_of, proven_state
-from polyshare.verify.checks.delivery_files import check_manifest, inherited_metadata, naming_recalls
-from polyshare.verify.ledger.record import Record, trust_root, trust_root_document
+from polyshare.verify.checks import (
+    check_delivered,
+    check_manifest,
+    check_recall,
+    family_of,
+    inherited_metadata,
+    naming_recalls,
+    problem_of,
+    proven_state,
+)
+from polyshare.verify.ledger import Record, read_trust_root, trust_root_document
 
 _LONGEST_REASON = 1000  # characters, as of any revocation
 _OF_REQUEST = "dtype", "max_loss", "own_outputs"  # the fields that decide whether a translation stands for its model
@@ -250,7 +258,7 @@ def _newest_evidence(asset: Asset, newer: Delivered) -> dict[str, Any]:
     if earlier.translation.address == newer.translation.address:
         scores = {one.address: one for one in (*earlier.scores, *newer.scores)}
         newer = msgspec.structs.replace(newer, move=newer.move or earlier.move, scores=list(scores.values()))
-    sealed_root = trust_root(json.loads(str(Metadata.from_json(asset.metadata)[ORIGIN_TRUST])))
+    sealed_root = read_trust_root(json.loads(str(Metadata.from_json(asset.metadata)[ORIGIN_TRUST])))
     is_verified = check_delivered(newer, sealed_root).verdict == "verified"
     evidence: dict[str, Any] = msgspec.to_builtins(newer if is_verified else earlier)
     return evidence

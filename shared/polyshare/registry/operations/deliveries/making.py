@@ -34,11 +34,8 @@ from polyshare.registry.operations.reading.prove import trust
 from polyshare.registry.operations.rule import GOVERNABLE, caller_values, models_of, translates
 from polyshare.registry.operations.uploads.stored_files import main_files
 from polyshare.registry.operations.usable import check_answers, check_usable, is_usable
-from polyshare.verify.checks.delivery import revocations_in
-from polyshare.verify.checks.delivery_files import documents_of, encode_delivery
-from polyshare.verify.checks.proof import ProvenState
-from polyshare.verify.ledger.headers import Header
-from polyshare.verify.ledger.record import trust_root
+from polyshare.verify.checks import ProvenState, documents_of, encode_delivery, revocations_in
+from polyshare.verify.ledger import Header, read_trust_root
 
 
 def deliver(ports: Ports, caller: Caller, reference: str, body: Deliver) -> Delivery:
@@ -124,7 +121,7 @@ def _recall(ports: Ports, asset: Asset) -> Recall:
     address = asset.on_ledger[1]
     recall = Recall(address=address, revoked=revocation_of(asset), proof=prove(ports, address))
     state = ProvenState(recall.proof, Header(recall.proof.block.header))
-    if not revocations_in(recall, state.asset, trust_root(ports.settings.trust_root)):
+    if not revocations_in(recall, state.asset, read_trust_root(ports.settings.trust_root)):
         raise Unavailable(f"the recall of {asset.reference} is not on the ledger yet: try again")
     return recall
 

@@ -24,7 +24,7 @@ from polyshare.registry.operations.access import organisation_of
 from polyshare.registry.operations.audit import note
 from polyshare.registry.operations.registration.received import lock_origins
 from polyshare.registry.ports import Bucket
-from polyshare.verify.ledger.record import trust_root, trust_root_document
+from polyshare.verify.ledger import read_trust_root, trust_root_document
 
 _FOLDER = "0-origins/"  # in the journal; it sorts before all ids, as that of `inbox.receipts` does
 _LONGEST_TRUST_ROOT = 12_000  # bytes; it must fit into a metadata field
@@ -87,7 +87,7 @@ def set_trust(ports: Ports, caller: Caller, body: TrustOrigin) -> TrustedOrigins
 def trusted_roots(connection: sa.Connection, organisation: str, ledger: str) -> dict[str, TrustRoot]:
     """By the trusted organisations on a ledger, in the order in which they were pinned."""
     query = sa.select(origins).filter_by(organisation=organisation, ledger=ledger).order_by(origins.c.at)
-    return {row.origin: trust_root(row.trust_root) for row in connection.execute(query) if row.trust_root}
+    return {row.origin: read_trust_root(row.trust_root) for row in connection.execute(query) if row.trust_root}
 
 
 def remember_recalls(
@@ -109,7 +109,7 @@ def restore(ports: Ports) -> None:
             _save(connection, entry)
 
 
-def copy_from(source: sa.Connection, ports: Ports) -> None:
+def copy_origins(source: sa.Connection, ports: Ports) -> None:
     """For a restore: adopt the origins and the recalls in another catalogue."""
     with ports.catalogue.transaction() as connection:
         for row in source.execute(sa.select(origins)):
@@ -122,7 +122,7 @@ def _checked_root(body: TrustOrigin) -> dict[str, object]:
     for key in body.signers.values():
         parse_key(key)
     try:
-        root = trust_root(msgspec.to_builtins(body.trust_root) | {"signers": body.signers})
+        root = read_trust_root(msgspec.to_builtins(body.trust_root) | {"signers": body.signers})
     except Misconfigured as error:
         raise Invalid("the trust root is malformed: the origin gets it with polyshare trust show --json") from error
     if root.finality is None:

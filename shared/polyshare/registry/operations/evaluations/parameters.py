@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from polyshare.errors import Invalid
-from polyshare.toolkit import evaluation_options
+from polyshare.toolkit import inference
 
 
 def check_parameters(parameters: Mapping[str, str]) -> None:
     """Raises Invalid for a parameter that the evaluator would refuse."""
     try:
-        evaluation_options.check_parameters(parameters)
-    except evaluation_options.Failure as failure:
+        inference.check_parameters(parameters)
+    except inference.Failure as failure:
         raise Invalid(str(failure)) from failure

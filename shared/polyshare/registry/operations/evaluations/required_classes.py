@@ -12,7 +12,7 @@ from polyshare.core.domain.selection import few
 from polyshare.errors import Invalid
 from polyshare.registry.catalogue.assets import Asset
 from polyshare.registry.operations.evaluations.views import usable_on
-from polyshare.toolkit.evaluation_options import items_of
+from polyshare.toolkit.inference import items_of
 
 
 def scored_classes(

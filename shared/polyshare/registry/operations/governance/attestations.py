@@ -25,14 +25,14 @@ from polyshare.registry.operations import journal
 from polyshare.registry.operations.access import find, organisation_of
 from polyshare.registry.operations.audit import note
 from polyshare.registry.operations.journal.changes import Attested
-from polyshare.verify.ledger.record import MOST_ATTESTATIONS
+from polyshare.verify.ledger import MOST_ATTESTATIONS
 
 _MOST_OF_ONE = 20  # per organisation and asset
 
 
 def attest(ports: Ports, caller: Caller, reference: str, body: Attest) -> Attestation:
     """Record a statement. The same one again returns the first. Raises Invalid, Mismatch, Conflict, Erased."""
-    from polyshare.verify.checks.attestations import signed_by  # late: the function's other routes need no verifier
+    from polyshare.verify.checks import signed_by  # late: the function's other routes need no verifier
 
     organisation = organisation_of(caller, body.organisation, role=Role.READER)
     now = ports.clock.now()
@@ -112,7 +112,7 @@ def _essence(made: Attestation) -> tuple[object, ...]:
 
 
 def _queue(connection: sa.Connection, ports: Ports, asset: str, number: int, made: Attestation) -> None:
-    from polyshare.verify.checks.attestations import digest
+    from polyshare.verify.checks import attestation_digest
 
-    entry = {"id": asset.replace("-", ""), "digest": digest(made).hex()}
+    entry = {"id": asset.replace("-", ""), "digest": attestation_digest(made).hex()}
     queue_write(connection, asset, "attest", entry, after=[asset], now=ports.clock.now(), number=number)

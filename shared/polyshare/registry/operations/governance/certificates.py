@@ -14,8 +14,7 @@ from polyshare.registry.context import Ports
 from polyshare.registry.operations.evaluations.pins import served_translation
 from polyshare.registry.operations.reading.fetch_asset import read_file
 from polyshare.registry.operations.uploads.stored_files import StoredFiles
-from polyshare.runner.translation.certificate import Certificate, decode
-from polyshare.runner.translation.required_inputs import differences
+from polyshare.runner.translation import Certificate, decode_certificate, input_differences
 
 _FILE = "certificate.json"
 _LARGEST = 16 * 1024 * 1024  # bytes
@@ -27,7 +26,7 @@ def input_warnings(ports: Ports, caller: Caller, previous: Asset, model: Asset, 
     after = before and served_certificate(ports, caller, model)
     if before is None or after is None:
         return []
-    found = differences(before, after)
+    found = input_differences(before, after)
     if not found:
         return []
     served = f"{previous.reference}, which {alias_reference(model, alias)} served until now"
@@ -47,7 +46,7 @@ def certificate_of(ports: Ports, translation: str) -> Certificate:
     file = stored.find(ports, [_FILE]).get(_FILE)
     if file is None:
         raise Erased(f"the translation {translation} was erased")
-    return decode(stored.read(ports, file, _LARGEST))
+    return decode_certificate(stored.read(ports, file, _LARGEST))
 
 
 def served_certificate(ports: Ports, caller: Caller, model: Asset) -> Certificate | None:
@@ -60,5 +59,5 @@ def served_certificate(ports: Ports, caller: Caller, model: Asset) -> Certificat
 def readable_certificate(ports: Ports, caller: Caller, translation: str) -> Certificate | None:
     """None if the caller can't read it, or the store is down."""
     with suppress(PolyshareError, msgspec.MsgspecError):
-        return decode(read_file(ports, caller, translation, _FILE, limit=_LARGEST))
+        return decode_certificate(read_file(ports, caller, translation, _FILE, limit=_LARGEST))
     return None

@@ -89,7 +89,7 @@ def wider_translations(connection: sa.Connection, model: Asset, now: float) -> d
     return found
 
 
-def undecided(connection: sa.Connection, now: float) -> list[tuple[str, str]]:
+def undecided_translations(connection: sa.Connection, now: float) -> list[tuple[str, str]]:
     """The translations of format 2 that differ from their models, each with the command that its owner can run."""
     shared = sa.exists().where(grants.c.asset == models.c.id).correlate(models)
     differs = assets.c.access.is_(None) & (shared | (models.c.visibility != assets.c.visibility))

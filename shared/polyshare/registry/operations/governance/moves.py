@@ -24,8 +24,7 @@ from polyshare.registry.catalogue.writes import queue_write
 from polyshare.registry.context import Ports
 from polyshare.registry.operations import journal
 from polyshare.registry.operations.journal.changes import MoveRecorded
-from polyshare.verify.ledger.moves import KIND, move_address, move_record, statement_of
-from polyshare.verify.ledger.record import trust_root
+from polyshare.verify.ledger import MOVE_KIND, move_address, move_record, read_trust_root, statement_of
 
 _KEY = aliases.c.organisation, aliases.c.name, aliases.c.alias
 _others = aliases.alias()
@@ -79,7 +78,7 @@ def seal(
         _check_signature(move, signed)
     columns = {
         "id": str(uuid.UUID(bytes=move_record(move).id)),
-        "address": "0x" + move_address(move, trust_root(ports.settings.trust_root)).hex(),
+        "address": "0x" + move_address(move, read_trust_root(ports.settings.trust_root)).hex(),
         "sealed": msgspec.to_builtins(move),
     }
     _queue(connection, ports, move, last, is_anchored=False)
@@ -155,6 +154,6 @@ def _queue(
     """The previous move must be on the ledger first: otherwise its contract never learns of its successor."""
     record = move_record(move)
     move_id = str(uuid.UUID(bytes=record.id))
-    entry = {"id": record.id.hex(), "kind": KIND, "record": record.encode().hex(), MOVE_ENTRY: True}
+    entry = {"id": record.id.hex(), "kind": MOVE_KIND, "record": record.encode().hex(), MOVE_ENTRY: True}
     after = [previous.id] if previous else []
     queue_write(connection, move_id, "register", entry, after=after, now=ports.clock.now(), is_anchored=is_anchored)

@@ -20,7 +20,7 @@ from polyshare.registry.operations.governance.exposure import model_ids
 from polyshare.registry.operations.governance.leaks import field_of, read_end
 from polyshare.registry.operations.uploads.stored_files import stored_paths
 from polyshare.registry.operations.usable import is_usable, why_other_answers
-from polyshare.runner.sandbox.sources import releases_with
+from polyshare.runner.sandbox import releases_with
 from polyshare.toolkit.reports import MESSAGES
 
 _GUESSED_CHARSET = re.compile(r"is not UTF-8, and is read as ([\w-]+)")  # a notice of release 0.8.0 and earlier ones

@@ -35,7 +35,7 @@ from polyshare.registry.operations.jobs.results import fail
 from polyshare.registry.operations.jobs.trust import trust_in
 from polyshare.registry.operations.registration import job_limits
 from polyshare.registry.operations.usable import Unusable
-from polyshare.runner.jobs.sizing import fit, useful_cores
+from polyshare.runner.jobs import fit_limits, useful_cores
 
 _log = logging.getLogger("polyshare")
 ATTEMPTS = 3  # after platform failures; a failed training is not repeated
@@ -172,7 +172,7 @@ def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset
     training = asset.training_request
     chosen, estimates = _chosen_limits(asset), job_limits.estimates(connection, asset.id)
     maxima = job_limits.maxima(ports.settings, row.action)
-    limits = fit(chosen, estimates, maxima)
+    limits = fit_limits(chosen, estimates, maxima)
     useful = useful_cores(chosen, estimates) if row.action is Action.TRAIN else 1
     linked = sa.select(parents.c.parent).where(parents.c.asset == asset.id)
     read = sa.or_(files.c.asset == asset.id, files.c.asset.in_(linked)) & files.c.part.not_in(("report", WORK))
@@ -231,7 +231,7 @@ def _backlog(connection: sa.Connection, row: JobRow, asset: Asset) -> int:
 def _needs_turing(connection: sa.Connection, asset: Asset) -> bool:
     """Whether a training uses the CUDA wheels of its environment. Its own packages can replace PyTorch."""
     # Imported here because it loads httpx, which slows the start of a function.
-    from polyshare.runner.sandbox.cuda import needs_turing
+    from polyshare.runner.sandbox import needs_turing
 
     request = asset.job_request
     if request is None or not needs_turing(request["environment"]):

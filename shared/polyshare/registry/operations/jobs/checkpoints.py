@@ -14,7 +14,7 @@ from polyshare.errors import NotFound
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.uploads.blobs import Stored, prefix
 from polyshare.registry.ports import Bucket
-from polyshare.runner.jobs.launcher.file_kinds import is_log_or_table
+from polyshare.runner.jobs import is_log_or_table
 
 
 class Saved(NamedTuple):

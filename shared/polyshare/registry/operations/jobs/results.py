@@ -48,8 +48,8 @@ from polyshare.registry.operations.uploads.blobs import Stored
 from polyshare.registry.operations.uploads.lifecycle import collect, drop
 from polyshare.registry.operations.webhooks.queue import announce
 from polyshare.registry.operations.withholding import withhold
-from polyshare.runner.jobs.record import dependencies_on
-from polyshare.verify.ledger.record import COMPLETED, FAILED
+from polyshare.runner.jobs import dependencies_on
+from polyshare.verify.ledger import COMPLETED, FAILED
 
 
 @dataclass(frozen=True, slots=True)

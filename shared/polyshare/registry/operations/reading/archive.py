@@ -30,7 +30,7 @@ def proven_archive(ports: Ports, caller: Caller, reference: str) -> tuple[AssetD
 
 def proven_document(ports: Ports, caller: Caller, reference: str) -> tuple[AssetDocument, bytes]:
     """The document with a current proof, even of a revoked asset, and its form as polyshare.json."""
-    from polyshare.verify.checks.versions import outcome_nodes  # late: the function's other routes need no verifier
+    from polyshare.verify.checks import outcome_nodes  # late: the function's other routes need no verifier
 
     def result_of(version: str) -> RelativeResult | None:
         try:

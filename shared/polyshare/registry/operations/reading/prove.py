@@ -17,7 +17,7 @@ from polyshare.registry.catalogue.tables import aliases, assets
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.access import find
 from polyshare.registry.operations.reading.fetch_asset import chain
-from polyshare.verify.ledger.record import Record, clone_code, trust_root, trust_root_document
+from polyshare.verify.ledger import Record, clone_code, read_trust_root, trust_root_document
 
 _PAGE = 500
 
@@ -26,7 +26,7 @@ def trust(ports: Ports) -> TrustRootDocument:
     """The trust root according to this registry, with those who vouch for the ledger's blocks now."""
     finality = ports.ledger().finality()
     root = msgspec.structs.asdict(chain(ports)) | trust_root_document(
-        replace(trust_root(ports.settings.trust_root), finality=finality)
+        replace(read_trust_root(ports.settings.trust_root), finality=finality)
     )
     return decoding.convert(root, TrustRootDocument)
 
@@ -61,7 +61,7 @@ def contract(ports: Ports, caller: Caller, reference: str) -> ContractState:
     if asset.address is None or asset.record is None:
         raise Conflict(f"{reference} is {asset.state}: it has no contract yet")
     state = ports.ledger().asset(bytes.fromhex(asset.address[2:]))
-    root = trust_root(ports.settings.trust_root)
+    root = read_trust_root(ports.settings.trust_root)
     known = state.code == clone_code(root.definitions[asset.kind.definition], asset.record)
     answer = ContractState(
         id=asset.id,

@@ -31,9 +31,8 @@ from polyshare.registry.operations.reading.fetch_asset import document_of
 from polyshare.registry.operations.rule import standing
 from polyshare.registry.operations.uploads import damage
 from polyshare.registry.operations.uploads.damage import Blob
-from polyshare.verify.checks.report import CheckName, Outcome
-from polyshare.verify.checks.steps import Steps
-from polyshare.verify.ledger.record import clone_code, trust_root
+from polyshare.verify.checks import CheckName, Outcome, Steps
+from polyshare.verify.ledger import clone_code, read_trust_root
 
 _THREADS = 4
 _PAGE = 500  # rows
@@ -71,7 +70,7 @@ class CheckTally(msgspec.Struct):
     suspect: list[Suspect] = []
 
 
-def check(
+def check_registry(
     ports: Ports, checked: CheckTally, progress: Progress, on_step: Callable[[], None] = lambda: None
 ) -> list[Damage]:
     """Continue a check to its end, and return all damage. Marks the damaged blobs, so that an upload repairs them.
@@ -200,7 +199,7 @@ def _ledger_problems(ports: Ports, asset: Asset, read: Callable[[bytes], AssetSt
     """What the ledger has lost, and revocations that the catalogue hides."""
     record, address = asset.on_ledger
     state = read(bytes.fromhex(address[2:]))
-    definition = trust_root(ports.settings.trust_root).definitions[asset.kind.definition]
+    definition = read_trust_root(ports.settings.trust_root).definitions[asset.kind.definition]
     if asset.anchored is not None and state.code != clone_code(definition, record):
         yield "the ledger lacks its record"
         return
@@ -220,7 +219,7 @@ def _refuted_claims(ports: Ports, asset: Asset, read: Callable[[bytes], AssetSta
             (current,) = standing(connection, registrant, [get_asset(connection, asset.id)])
             check_content(connection, current, asset.id, allow_revoked=True)
             document = document_of(connection, ports, registrant, current)
-        steps = Steps(document, [], trust_root(ports.settings.trust_root))
+        steps = Steps(document, [], read_trust_root(ports.settings.trust_root))
     except Erased:  # with its model
         return []
     except (Invalid, msgspec.ValidationError) as error:

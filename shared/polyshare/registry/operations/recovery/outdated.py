@@ -58,7 +58,7 @@ def check_database(ports: Ports, *, has_store: bool = True) -> None:
         position.set_compared(connection, incarnation)
 
 
-def compare(ports: Ports) -> int:
+def compare_database(ports: Ports) -> int:
     """The newest mark. Raises OutdatedDatabase if the database is behind the journal. Changes nothing."""
     marked = newest_mark(ports.store())  # first, because both numbers grow meanwhile
     with ports.catalogue.reading() as connection:
@@ -73,7 +73,7 @@ def compare(ports: Ports) -> int:
 
 def is_outdated(ports: Ports) -> bool:
     try:
-        compare(ports)
+        compare_database(ports)
     except OutdatedDatabase:
         return True
     return False
@@ -107,7 +107,7 @@ def newest_mark(store: Store) -> int:
 def _compare_or_withdraw(ports: Ports) -> int:
     """As `compare`. A failure withdraws the note of an earlier success, so that all functions and `doctor` see it."""
     try:
-        return compare(ports)
+        return compare_database(ports)
     except OutdatedDatabase:
         with ports.catalogue.transaction(flushed=False) as connection:
             position.set_compared(connection, None)

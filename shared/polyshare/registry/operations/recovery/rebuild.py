@@ -59,7 +59,7 @@ from polyshare.registry.operations.registration import lost_versions
 from polyshare.registry.operations.registration.ledger_results import queue_result
 from polyshare.registry.operations.registration.register import queue_registration
 from polyshare.registry.operations.revocation import queue_revocation
-from polyshare.verify.ledger.record import FAILED, result_digest
+from polyshare.verify.ledger import FAILED, result_digest
 
 _LOST_REASON = "the ledger has this revocation, but a restore has lost its reason"
 _log = logging.getLogger("polyshare")

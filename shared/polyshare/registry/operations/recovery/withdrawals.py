@@ -28,7 +28,7 @@ from polyshare.registry.catalogue.locks import lock_asset
 from polyshare.registry.catalogue.moves import CURRENT_MOVES, Move, gains_of
 from polyshare.registry.catalogue.retraining import RULES, read_rule, rules_of
 from polyshare.registry.catalogue.stages import last_among
-from polyshare.registry.catalogue.tables import assets, evaluation_grants, tokens, webhooks
+from polyshare.registry.catalogue.tables import assets, deliveries, evaluation_grants, tokens, webhooks
 from polyshare.registry.context import Ports
 from polyshare.registry.operations import journal
 from polyshare.registry.operations.evaluations import pins
@@ -45,8 +45,8 @@ from polyshare.registry.operations.registration.register import last_version
 from polyshare.registry.operations.retraining.rules import retrain
 from polyshare.registry.operations.rule import ACKNOWLEDGED
 
-REGISTERED = sa.select(assets.c.id).where(ACKNOWLEDGED, assets.c.record.is_not(None)).order_by(assets.c.created)
-_VERSIONS = REGISTERED.add_columns(*assets.c["organisation", "name", "owner", "visibility"]).where(
+_REGISTERED = sa.select(assets.c.id).where(ACKNOWLEDGED, assets.c.record.is_not(None)).order_by(assets.c.created)
+_VERSIONS = _REGISTERED.add_columns(*assets.c["organisation", "name", "owner", "visibility"]).where(
     assets.c.name.is_not(None)
 )
 
@@ -60,14 +60,14 @@ class Withdrawal:
     repeat: Callable[[Ports], object] = lambda ports: None
 
 
-def of_assets(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdrawal]:
+def withdrawals_of_assets(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdrawal]:
     """In an order in which they can be repeated: erasures are last, because they also change other assets."""
-    known = set(later.scalars(REGISTERED))
+    known = set(later.scalars(_REGISTERED))
     yield from _ended_rules(earlier, later)
     yield from _of_aliases(earlier, later)
     yield from _lost_privacy(earlier, later)
     erasures = []
-    for asset_id in filter(known.__contains__, earlier.scalars(REGISTERED).all()):
+    for asset_id in filter(known.__contains__, earlier.scalars(_REGISTERED).all()):
         before = get_asset(earlier, asset_id)
         after = get_asset(later, asset_id)
         yield from _recalls(earlier, later, before, after)
@@ -79,7 +79,12 @@ def of_assets(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdraw
     yield from erasures
 
 
-def of_credentials(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdrawal]:
+def forget_lost_deliveries(connection: sa.Connection) -> None:
+    """Delete the rows of deliveries whose assets the restored registry doesn't have."""
+    connection.execute(deliveries.delete().where(deliveries.c.asset.not_in(_REGISTERED)))
+
+
+def withdrawals_of_credentials(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdrawal]:
     """The tokens, webhooks and people that have lost rights."""
     valid_tokens = {(row.digest, row.role) for row in later.execute(sa.select(tokens))}
     for token in earlier.execute(sa.select(tokens)):
@@ -133,7 +138,7 @@ def _goes_back(earlier: sa.Connection, move: Move, holder: Asset) -> bool:
 
 def _lost_privacy(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdrawal]:
     """The names whose next versions must not get more readers than the versions that the restore loses."""
-    known = set(earlier.scalars(REGISTERED))
+    known = set(earlier.scalars(_REGISTERED))
     newest = {}  # by name and registrant
     for version in later.execute(_VERSIONS):
         newest[version.organisation, version.name, version.owner] = version

@@ -14,7 +14,7 @@ from polyshare.registry.context import Ports
 from polyshare.registry.operations.reading.fetch_asset import read_file
 from polyshare.registry.operations.reading.origin import inputs_by_role
 from polyshare.registry.operations.uploads.stored_files import stored_paths
-from polyshare.runner.jobs import idle_gpus
+from polyshare.runner.jobs import idle_gpu_warnings
 
 _MAX_REQUIREMENTS_BYTES = 1024 * 1024
 
@@ -26,7 +26,7 @@ def training_warnings(ports: Ports, caller: Caller, model: str) -> list[str]:
         return []
     added = _own_packages(ports, model, training)
     unmet = _requirements_warnings(ports, caller, model, training, added)
-    return [*unmet, *idle_gpus.warnings(training, added), *_resume_warnings(ports, model, training)]
+    return [*unmet, *idle_gpu_warnings(training, added), *_resume_warnings(ports, model, training)]
 
 
 def gpu_warnings(ports: Ports, model: str) -> list[str]:
@@ -34,7 +34,7 @@ def gpu_warnings(ports: Ports, model: str) -> list[str]:
     training = _training(ports, model)
     if training is None:
         return []
-    return idle_gpus.warnings(training, _own_packages(ports, model, training))
+    return idle_gpu_warnings(training, _own_packages(ports, model, training))
 
 
 def _training(ports: Ports, model: str) -> TrainingRequest | None:
@@ -66,10 +66,10 @@ def _requirements_warnings(
     if not training.get("source"):
         return []
     from polyshare.core.domain import requirements  # late: they load the sandbox
-    from polyshare.runner.jobs import packages
+    from polyshare.runner.jobs import unmet_warnings
 
     try:
         data = read_file(ports, caller, model, requirements.FILE, part="source", limit=_MAX_REQUIREMENTS_BYTES)
     except (NotFound, Erased):
         return []
-    return packages.unmet_warnings(requirements.lines_of(data), training["environment"], "won't be", added)
+    return unmet_warnings(requirements.lines_of(data), training["environment"], "won't be", added)

@@ -32,21 +32,26 @@ def keep(ports: Ports, asset: Asset) -> None:
             _store(ports, reference, files)
 
 
-def keep_from(ports: Ports, cache: Path) -> None:
+def keep_environments_from(ports: Ports, cache: Path) -> None:
     """Store the definitions that only a runner's cache has, if a record names them."""
-    from polyshare.runner.sandbox import sources
+    from polyshare.runner.sandbox import (
+        find_definition,
+        has_unreleased,
+        read_definition,
+        releases_with,
+    )
 
-    if not sources.has_unreleased(cache):  # saves a search of all records
+    if not has_unreleased(cache):  # saves a search of all records
         return
-    for reference in named(ports):
-        if _is_stored(ports, reference) or sources.releases_with(reference) or _shipped(reference):
+    for reference in environments_in_use(ports):
+        if _is_stored(ports, reference) or releases_with(reference) or _shipped(reference):
             continue
-        if folder := sources.find(cache, reference):
-            _store(ports, reference, sources.read(folder))
+        if folder := find_definition(cache, reference):
+            _store(ports, reference, read_definition(folder))
             ports.store().flush(Bucket.JOURNAL)
 
 
-def named(ports: Ports) -> list[str]:
+def environments_in_use(ports: Ports) -> list[str]:
     """The pinned `uv:` environments that any record names."""
     references = [assets.c.request[field].as_string() for field in _FIELDS]
     query = sa.union(*(sa.select(reference).where(reference.like("uv:%@sha256:%")) for reference in references))
@@ -69,9 +74,11 @@ def _named_by(asset: Asset) -> list[str]:
 
 
 def _shipped(reference: str) -> Mapping[str, str] | None:
-    from polyshare.runner.sandbox import sources  # late: only assets with jobs need it
+    from polyshare.runner.sandbox import (  # late: only assets with jobs need it
+        shipped_definition,
+    )
 
-    return sources.shipped(reference)
+    return shipped_definition(reference)
 
 
 def _is_stored(ports: Ports, reference: str) -> bool:

@@ -24,7 +24,7 @@ def pin(ports: Ports, caller: Caller, image: str) -> str:
     So does any other that an asset or a reservation of the caller's organisations uses.
     """
     # This file imports the sandbox late because it loads httpx, which slows the start of a function.
-    from polyshare.runner.sandbox.sources import releases_with
+    from polyshare.runner.sandbox import releases_with
 
     try:
         return pin_current(ports, image)
@@ -48,11 +48,11 @@ def _is_used(ports: Ports, caller: Caller, image: str) -> bool:
 
 def pin_current(ports: Ports, image: str) -> str:
     """As `pin`, without the environments of earlier releases. Raises Invalid for a registry that is not permitted."""
-    from polyshare.runner.sandbox.environment import check_pull, resolve
+    from polyshare.runner.sandbox import check_pull, resolve_environment
 
     if ports.settings.image_registries is None:
         check_pull(image, ports.settings.registries, Destinations("public", ports.resolve))
-    pinned = resolve(image, ports.settings.image_registries)
+    pinned = resolve_environment(image, ports.settings.image_registries)
     check_published(ports.settings, pinned)
     return pinned
 
@@ -65,8 +65,8 @@ def check_published(settings: Settings, pinned: str) -> None:
 
 @functools.cache  # only what passes: an image that was missing is looked for again
 def _check_image(pinned: str, prefix: str, registries: str) -> None:
-    from polyshare.runner.jobs.argo.images import EnvironmentImage
-    from polyshare.runner.sandbox.image_tags import is_missing
+    from polyshare.runner.jobs import EnvironmentImage
+    from polyshare.runner.sandbox import is_missing
 
     image = EnvironmentImage.of(pinned, prefix)
     if is_missing(str(image), registries.split(","), _REGISTRY_SECONDS):
@@ -75,6 +75,6 @@ def _check_image(pinned: str, prefix: str, registries: str) -> None:
 
 def describe(image: str) -> Environment:
     """Raises Invalid or NotFound. Jobs have the platform of the functions: the same machine, or the same base image."""
-    from polyshare.runner.jobs.packages import describe_here
+    from polyshare.runner.jobs import describe_here
 
     return describe_here(image)

@@ -40,7 +40,7 @@ from polyshare.registry.operations.registration.declare import Declaration, comm
 from polyshare.registry.operations.registration.environments import check_published
 from polyshare.registry.operations.registration.scorers import pin_scorer
 from polyshare.registry.operations.rule import ACKNOWLEDGED, PARTNER, caller_values, models_of
-from polyshare.runner.translation.translators import GATE
+from polyshare.runner.translation import GATE
 
 _DECISIVE = ("schema", "environment", "inputs", "parameters", "by", "least_rows", "blind")  # fields of a request
 
@@ -198,11 +198,11 @@ def _request(
 ) -> EvaluationRequest:
     """The job's request, to which the evaluation's record commits."""
     # Imported here because it loads httpx, which slows the start of a function.
-    from polyshare.runner.sandbox.environment import resolve
+    from polyshare.runner.sandbox import resolve_environment
 
     request: EvaluationRequest = {
         "schema": EVALUATION_SCHEMA,
-        "environment": resolve(GATE),
+        "environment": resolve_environment(GATE),
         "inputs": {role: commitment_of(one) for role, one in inputs.items()},
         "parameters": grant.terms.parameters if grant else body.parameters,
         "by": body.by,
@@ -213,7 +213,7 @@ def _request(
     }
     if scorer:
         request["scorer"] = _scorer_request(scorer)
-        request["scorer_environment"] = resolve(scorer.image)
+        request["scorer_environment"] = resolve_environment(scorer.image)
     return request
 
 

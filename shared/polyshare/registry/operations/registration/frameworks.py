@@ -12,21 +12,21 @@ from polyshare.registry.catalogue.assets import Asset
 from polyshare.registry.catalogue.files import MAIN, WORK, file_rows
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.uploads.stored_files import StoredFiles
-from polyshare.runner.jobs import requested_signature
-from polyshare.runner.translation import excerpts, isolated_find
+from polyshare.runner.jobs import laid_over
+from polyshare.runner.translation import ReadExcerpt, excerpt_folder, find_model_isolated
 
 _MAX_LISTED = 100_000
 _WAIT_SECONDS = 20
 _searches = threading.Semaphore(2)  # their excerpts take half of a function's /tmp
 
 
-def detect(sizes: Mapping[str, int], read: excerpts.Read, file: str | None = None) -> str | None:
+def detect(sizes: Mapping[str, int], read: ReadExcerpt, file: str | None = None) -> str | None:
     """The framework of the model among some files; None if it is unclear. Raises Invalid if `file` is no model."""
     if not _searches.acquire(timeout=_WAIT_SECONDS):
         raise Unavailable("the registry is busy with the files of other models: repeat the request")
     try:
-        with excerpts.folder(sizes, read, file) as folder:
-            return isolated_find.find(folder, file).framework
+        with excerpt_folder(sizes, read, file) as folder:
+            return find_model_isolated(folder, file).framework
     except Invalid:
         if file:
             raise
@@ -48,4 +48,4 @@ def detect_stored(
         return stored.read(ports, listed[path], length, offset)
 
     sizes = {path: found.size for path, found in listed.items()}
-    return detect(*requested_signature.laid_over(signature, sizes, read), file or signature.get("model") or None)
+    return detect(*laid_over(signature, sizes, read), file or signature.get("model") or None)

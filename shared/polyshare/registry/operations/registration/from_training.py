@@ -21,7 +21,7 @@ from polyshare.registry.context import Ports
 from polyshare.registry.operations.access import check_work_reader, is_work_reader
 from polyshare.registry.operations.rule import READABLE, caller_values
 from polyshare.registry.operations.uploads.stored_files import stored_paths
-from polyshare.runner.translation.translators import Translator
+from polyshare.runner.translation import Translator
 from polyshare.toolkit.pickled import versions
 
 

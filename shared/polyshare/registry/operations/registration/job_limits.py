@@ -15,7 +15,7 @@ from polyshare.errors import Invalid
 from polyshare.registry.catalogue.statements import in_list, one_of
 from polyshare.registry.catalogue.tables import assets, files, parents
 from polyshare.registry.settings import Settings
-from polyshare.runner.jobs import sizing
+from polyshare.runner.jobs import LIMIT_OPTIONS, estimate_limits
 
 _JOBS = {
     RegisterModel: (Action.TRAIN, "a training"),
@@ -41,7 +41,8 @@ def requested(
         if value > allowed.get(name, value):
             raise Invalid(
                 f"{job} can have at most {allowed[name]} "
-                f"{name.replace('_', ' ')} here, not {value}: lower {sizing.OPTIONS.get(name, 'POLYSHARE_JOB_LIMITS')}"
+                f"{name.replace('_', ' ')} here, not {value}: "
+                f"lower {LIMIT_OPTIONS.get(name, 'POLYSHARE_JOB_LIMITS')}"
                 f', or ask the operator to raise "{name}" in POLYSHARE_JOB_MAXIMA'
             )
     return limits
@@ -59,7 +60,7 @@ def chosen(body: RegisterModel | Translate | Evaluate) -> dict[str, float]:
 
 def maxima(settings: Settings, action: Action) -> dict[str, int]:
     """The operator's maxima. A translation always gets the smallest defaults, which its converters need."""
-    least = sizing.estimate(0) if action is Action.TRANSLATE else {}
+    least = estimate_limits(0) if action is Action.TRANSLATE else {}
     if least and settings.job_seconds:
         least["wall_seconds"] = settings.job_seconds
     return {name: max(int(most), least.get(name, 0)) for name, most in settings.job_maxima.items() if most is not None}
@@ -71,7 +72,7 @@ def estimates(connection: sa.Connection, asset: str) -> dict[str, int]:
 
 
 def _estimate(connection: sa.Connection, inputs: Collection[str]) -> dict[str, int]:
-    return sizing.estimate(int(connection.scalar(_expanded_size(), {"inputs": inputs}) or 0))
+    return estimate_limits(int(connection.scalar(_expanded_size(), {"inputs": inputs}) or 0))
 
 
 @cache

@@ -58,7 +58,7 @@ from polyshare.registry.operations.rule import READABLE, caller_values
 from polyshare.registry.operations.uploads.reuse import reusable
 from polyshare.registry.operations.uploads.stored_files import stored_paths
 from polyshare.registry.settings import Settings
-from polyshare.runner.jobs import requested_signature
+from polyshare.runner.jobs import check_signature
 
 
 def register_model(
@@ -171,7 +171,7 @@ def _declare_with_copies(
 
 
 def _translation(ports: Ports, caller: Caller, body: RegisterModel) -> TranslationDefaults:
-    requested_signature.check(body.signature or {}, body.file, own_outputs=body.own_outputs)
+    check_signature(body.signature or {}, body.file, own_outputs=body.own_outputs)
     choices = translation_choices(body.file, body.signature, own_outputs=body.own_outputs)
     if body.visibility_like is not None:  # every door names the repeated model there
         choices = repeated_choices(ports, caller, body.visibility_like, choices)

@@ -10,7 +10,7 @@ from polyshare.errors import Invalid
 
 def check_packages(paths: Iterable[str]) -> None:
     """Raises Invalid unless a job can install the wheels among these files. The job itself checks a client's lock."""
-    from polyshare.runner.jobs.launcher.install import LOCK  # late: that module would slow the function's start
+    from polyshare.runner.jobs import LOCK  # late: that module would slow the function's start
 
     listed = list(paths)
     if LOCK in listed:

@@ -34,7 +34,7 @@ from polyshare.registry.operations.uploads.blobs import Stored
 from polyshare.registry.operations.withholding import withhold
 from polyshare.registry.ports import Bucket
 from polyshare.toolkit.model_files.onnx_operators import Refused, check_translation
-from polyshare.verify.ledger.record import COMPLETED
+from polyshare.verify.ledger import COMPLETED
 
 
 def lock_origins(connection: sa.Connection, organisation: str) -> None:
@@ -120,9 +120,7 @@ def publish(connection: sa.Connection, ports: Ports, model: Asset, translation: 
 
 
 def _result(ports: Ports, translation: Asset, stored: Sequence[Stored]) -> JobEnded:
-    from polyshare.runner.jobs.record import (
-        RunRecord,  # late: it loads the sandbox's modules, which slows a function's start
-    )
+    from polyshare.runner.jobs import RunRecord
 
     assert translation.delivered is not None
     original = translation.delivered.translation.result

@@ -57,7 +57,7 @@ from polyshare.registry.operations.uploads.reuse import drop_damaged, drop_erase
 from polyshare.registry.operations.uploads.source_copies import source_copies
 from polyshare.registry.operations.uploads.stored_files import StoredFiles
 from polyshare.registry.operations.withholding import withhold
-from polyshare.verify.ledger.record import Record, asset_address, trust_root
+from polyshare.verify.ledger import Record, asset_address, read_trust_root
 
 _CHECK_SECONDS = 20.0  # in one request
 _UPLOAD = sa.select(uploads).where(uploads.c.id == sa.bindparam("asset"))
@@ -324,7 +324,7 @@ def _frozen(connection: sa.Connection, ports: Ports, row: Asset, contents: Conte
         environment=bytes.fromhex(request["environment"].rpartition(":")[2]) if request else None,
         opset=request["opset"] if request and request["schema"] == TRANSLATION_SCHEMA else None,
     ).encode()
-    address = asset_address(trust_root(ports.settings.trust_root), row.kind.definition, record)
+    address = asset_address(read_trust_root(ports.settings.trust_root), row.kind.definition, record)
     return {
         "version": version,
         "supersedes": before.id if before else None,

@@ -50,9 +50,8 @@ from polyshare.registry.operations.registration.register import progress
 from polyshare.registry.operations.rule import PARTNER, READABLE, caller_values, is_offered
 from polyshare.registry.operations.uploads.stored_files import stored_paths
 from polyshare.registry.operations.usable import with_revoked_source
-from polyshare.runner.jobs import requested_signature
-from polyshare.runner.translation.options import REDUCED, ConversionOptions
-from polyshare.runner.translation.translators import GATE, TRANSLATORS, Translator, named
+from polyshare.runner.jobs import check_signature, chooses_translator
+from polyshare.runner.translation import GATE, REDUCED, TRANSLATORS, ConversionOptions, Translator, translator_named
 
 # The fields of a request that decide its result.
 _DECISIVE = (
@@ -194,7 +193,7 @@ def _with_choices_of_training(body: Translate, model: Asset) -> Translate:
 def _check_options(body: Translate) -> None:
     ConversionOptions(dtype=body.dtype, max_loss=body.max_loss, charset=body.charset)  # checks them
     if body.signature is not None:
-        requested_signature.check(body.signature, body.file, own_outputs=body.own_outputs)
+        check_signature(body.signature, body.file, own_outputs=body.own_outputs)
 
 
 def _update_pin(ports: Ports, model: str) -> None:
@@ -236,7 +235,7 @@ def _dataset(connection: sa.Connection, caller: Caller, body: Translate, model: 
 def _translator(ports: Ports, caller: Caller, model: Asset, body: Translate) -> Translator:
     """Raises Invalid if no translator supports the model's framework and the requested opset."""
     checkpoint = spare_checkpoint(ports, caller, model, body)
-    translator = named(_framework(ports, model, body.file, body.signature or {}, checkpoint))
+    translator = translator_named(_framework(ports, model, body.file, body.signature or {}, checkpoint))
     if body.opset is not None and body.opset > translator.opset:
         raise Invalid(
             f"opset {body.opset} is not supported for {translator.frameworks[0]} models: use {translator.opset} or less"
@@ -253,12 +252,12 @@ def _request(
 ) -> TranslationRequest:
     """The job's request, to which the translation's record commits."""
     # Imported here because it loads httpx, which slows the start of a function.
-    from polyshare.runner.sandbox.environment import resolve
+    from polyshare.runner.sandbox import resolve_environment
 
     return {
         "schema": TRANSLATION_SCHEMA,
-        "environment": resolve(translator.environment),
-        "gate": resolve(GATE),
+        "environment": resolve_environment(translator.environment),
+        "gate": resolve_environment(GATE),
         **_options(body, translator),
         **translation_choices(body.file, body.signature, own_outputs=body.own_outputs),
         **from_training,
@@ -352,7 +351,7 @@ def _framework(
     ports: Ports, model: Asset, file: str | None, signature: Mapping[str, Any], work: Collection[str]
 ) -> str | None:
     """The framework by the request, the model's metadata, or else its files. A training has searched its files."""
-    if file or requested_signature.chooses_translator(signature):
+    if file or chooses_translator(signature):
         return detect_stored(ports, model, file, signature, work) or signature.get("framework")
     stated = str(Metadata.from_json(model.result_metadata or model.metadata).values().get("framework") or "")
     if stated:

@@ -22,7 +22,7 @@ from polyshare.registry.operations.governance.alias_history import held_at, hist
 from polyshare.registry.operations.governance.certificates import readable_certificate
 from polyshare.registry.operations.reading.status import status
 from polyshare.registry.operations.retraining.rules import acting_admin
-from polyshare.runner.translation.required_inputs import breaking_changes
+from polyshare.runner.translation import breaking_changes
 
 _MOST_ROUNDS = 30  # that are shown
 

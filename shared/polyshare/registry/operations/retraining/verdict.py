@@ -22,7 +22,7 @@ from polyshare.registry.operations.governance.certificates import certificate_of
 from polyshare.registry.operations.governance.leaks import row_values_of
 from polyshare.registry.operations.governance.succession import Succession
 from polyshare.registry.operations.retraining.rules import Outdated, acting_admin, lock_round, save_round
-from polyshare.runner.translation.required_inputs import breaking_changes
+from polyshare.runner.translation import breaking_changes
 
 _MOVER = " (retraining rule)"  # follows the admin's name in the alias's history; no token can have this name
 

@@ -25,13 +25,7 @@ from polyshare.registry.web.files.form_files import FormFiles, path_of
 from polyshare.registry.web.files.form_registration import organisation_in
 from polyshare.registry.web.files.streams import LARGEST_STREAM
 from polyshare.registry.web.route import Call
-from polyshare.verify.checks.delivery_files import (
-    LARGEST_DELIVERY,
-    check_manifest,
-    decode_delivery,
-    documents_of,
-    naming_recalls,
-)
+from polyshare.verify.checks import LARGEST_DELIVERY, check_manifest, decode_delivery, documents_of, naming_recalls
 
 _KINDS = {MODEL_FOLDER: Kind.IMPORTED_MODEL, ONNX_FOLDER: Kind.TRANSLATION}
 

@@ -17,7 +17,7 @@ from polyshare.registry.catalogue.migrate import revision_of
 from polyshare.registry.catalogue.tables import REVISION
 from polyshare.registry.context import Ports
 from polyshare.registry.store.disk import DISK_IS_FULL
-from polyshare.verify.ledger.record import trust_root
+from polyshare.verify.ledger import read_trust_root
 
 CACHE_SECONDS = 2.0
 _log = logging.getLogger("polyshare")
@@ -74,7 +74,7 @@ def _database(ports: Ports) -> None:
 
 
 def _trust_root(ports: Ports) -> None:
-    trust_root(ports.settings.trust_root)
+    read_trust_root(ports.settings.trust_root)
 
 
 def _file(name: str, ports: Ports) -> None:

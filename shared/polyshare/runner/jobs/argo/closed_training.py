@@ -69,7 +69,7 @@ class ClosedTraining:
 
     def _start(self) -> bool:
         """Fetch and verify the inputs, and start the run. False if the attempt has ended."""
-        scratch.remove(self._place.work)
+        scratch.remove_scratch(self._place.work)
         self._place.work.mkdir()
         fetched = steps.fetch(self._job, self._client, self._place)
         if fetched is None:

@@ -82,7 +82,7 @@ class Step:
             return
         if work.exists():  # the step is repeated: end the runs of its lost pod
             self._api().delete(JOBS, labels=f"polyshare.job={self._job.id}")
-            scratch.remove(work)
+            scratch.remove_scratch(work)
         work.mkdir()
         steps.perform(self._job, self._client, place)
 

@@ -39,7 +39,7 @@ class EnvironmentImage:
     def is_current(self) -> bool:
         """Whether this release builds it."""
         try:
-            return self == self.of(environment.resolve(f"uv:{self.name}"), self.prefix)
+            return self == self.of(environment.resolve_environment(f"uv:{self.name}"), self.prefix)
         except NotFound:
             return False
 

@@ -91,7 +91,7 @@ class Volume:
         return replace(run, mounts=(*run.mounts, *mounts))
 
     def remove_temporary_folders(self) -> None:
-        scratch.remove(self.temporary)
+        scratch.remove_scratch(self.temporary)
 
 
 def manifest(run: Run, name: str, cluster: Cluster, volume: Volume) -> dict[str, Any]:

@@ -10,7 +10,7 @@ import re
 from polyshare.core.domain.assets import Action
 from polyshare.core.domain.job import Job
 
-LIMITS = "polyshare-queues"  # the ConfigMap
+QUEUE_LIMITS = "polyshare-queues"  # the ConfigMap
 TRAININGS, SHORT_JOBS, INGESTS, GPUS = "trainings", "short-jobs", "ingests", "gpus"
 _TURN_MINUTES = 60
 

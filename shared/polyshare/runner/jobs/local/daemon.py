@@ -34,8 +34,8 @@ from polyshare.runner.jobs.local.spool import SpooledJob, make_spool, read_entri
 from polyshare.runner.jobs.sizing import Capacity
 from polyshare.runner.jobs.steps import Place, give_up, perform
 from polyshare.runner.sandbox import cuda, environment, machine
-from polyshare.runner.sandbox.choose import choose
-from polyshare.runner.sandbox.gpus import GraphicsCard, cards, gpus
+from polyshare.runner.sandbox.choose import choose_sandbox
+from polyshare.runner.sandbox.gpus import GraphicsCard, gpu_cards, gpus
 from polyshare.runner.sandbox.isolation import container
 from polyshare.runner.sandbox.run import Sandbox
 from polyshare.runner.sandbox.supervision import scratch
@@ -133,7 +133,7 @@ class Daemon:
             container.remove_leftovers(self._owner)
         for folder in ("work", "running"):
             if (self._spool / folder).is_dir():
-                scratch.remove(self._spool / folder)
+                scratch.remove_scratch(self._spool / folder)
             (self._spool / folder).mkdir(mode=0o700)
         (self._spool / "checkpoints").mkdir(mode=0o700, exist_ok=True)
         self._inputs_cache.clear()  # it is never synced, so a power failure can damage it
@@ -167,7 +167,7 @@ class Daemon:
         for folder, since in self._orphaned.items():
             if now - since > _NEXT_ATTEMPT:
                 try:
-                    scratch.remove(folder)
+                    scratch.remove_scratch(folder)
                 except Unavailable as error:
                     _log.warning("job %s: %s", folder.name, error.message)
 
@@ -217,7 +217,7 @@ class Daemon:
             try:
                 container.remove_leftovers(self._owner_of(name))
                 if (self._spool / "work" / name).exists():
-                    scratch.remove(self._spool / "work" / name)
+                    scratch.remove_scratch(self._spool / "work" / name)
             except Unavailable as error:
                 _log.warning("job %s: %s", name, error.message)
         self._schedule.release(name)
@@ -250,7 +250,7 @@ class Daemon:
 
     def _sandbox(self, entry: SpooledJob, reference: str) -> Sandbox:
         """Raises Overloaded, so that the job waits, while a container of an earlier attempt remains."""
-        sandbox = choose(reference, self._owner_of(entry.name), trusted=entry.job.is_trusted)
+        sandbox = choose_sandbox(reference, self._owner_of(entry.name), trusted=entry.job.is_trusted)
         if isinstance(sandbox, container.Container):
             container.remove_leftovers(sandbox.owner)
         return sandbox
@@ -268,7 +268,7 @@ class Daemon:
 
         try:
             if work.exists():  # left by a killed process
-                scratch.remove(work)
+                scratch.remove_scratch(work)
             work.mkdir(mode=0o700)
             place = Place(
                 work,
@@ -285,8 +285,8 @@ class Daemon:
                 give_up(entry.job, client, place, self._lack_of_gpus(entry))
             elif tries.failures < MOST_FAILURES:
                 if perform(entry.job, client, place, cancelled=cancelled):
-                    scratch.remove(checkpoints)
-                    scratch.remove(JobFolders(work, checkpoints).state)
+                    scratch.remove_scratch(checkpoints)
+                    scratch.remove_scratch(JobFolders(work, checkpoints).state)
             else:
                 give_up(entry.job, client, place, f"the runner gave up after {MOST_FAILURES} tries: {tries.reason}")
             if self._ending:  # the daemon was stopped
@@ -301,7 +301,7 @@ class Daemon:
             sys.exit(1)
         finally:
             try:
-                scratch.remove(work)
+                scratch.remove_scratch(work)
             except Unavailable:
                 _log.exception("job %s", name)
 
@@ -312,7 +312,8 @@ class Daemon:
         has = f"this machine has {len(usable) or 'none'}"
         if usable == self._gpus:
             return f"{needs}, but {has} that jobs can use: train with a lower --gpus, or elsewhere"
-        return f"{needs}, but {has} that its environment can use. {cuda.problem(self._cards)}: {cuda.TRAINING_ADVICE}"
+        problem = cuda.old_gpu_problem(self._cards)
+        return f"{needs}, but {has} that its environment can use. {problem}: {cuda.TRAINING_ADVICE}"
 
 
 def main() -> None:
@@ -325,7 +326,7 @@ def main() -> None:
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(message)s")
     logging.getLogger("httpx").setLevel(logging.WARNING)  # it logs presigned URLs
     os.umask(0o022)  # sandboxes read mounted files with another uid; the spool itself is private
-    daemon = Daemon(chosen.spool, chosen.cache, chosen.slots, gpus(), cards())
+    daemon = Daemon(chosen.spool, chosen.cache, chosen.slots, gpus(), gpu_cards())
 
     def end(_number: int, _frame: FrameType | None) -> None:
         daemon.stop()

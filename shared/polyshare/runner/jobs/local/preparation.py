@@ -36,7 +36,7 @@ def install(training: Job, cache: Path, parent: int) -> None:
     try:
         if translator and shutil.disk_usage(cache).free >= needed:
             for reference in (GATE, f"uv:{translator}"):
-                environment.prepare(environment.resolve(reference), cache)
+                environment.prepare_environment(environment.resolve_environment(reference), cache)
     except (PolyshareError, OSError) as error:
         _log.warning("job %s: the translation will have to install its environments: %s", training.id, error)
     except KeyboardInterrupt:

@@ -15,13 +15,12 @@ from polyshare.core.domain.channels import PACKAGES
 from polyshare.core.domain.row_values import is_named_as_table
 from polyshare.runner.jobs.row_search import files
 from polyshare.runner.jobs.row_search.values import COMMON_ROWS, Value, Word, folded, value_of, words_of
-from polyshare.toolkit.data import layout
-from polyshare.toolkit.data.files.sources import Source, is_clutter
 from polyshare.toolkit.model_files.formats import PRETRAINED_WEIGHTS
 from polyshare.toolkit.reports import Unreadable
+from polyshare.toolkit.tables import Source, is_about_data, is_clutter
 
 if TYPE_CHECKING:
-    from polyshare.toolkit.data.text_rows import Arrays, Part
+    from polyshare.toolkit.tables import Arrays, Part
 
 _CPU_SECONDS = 60  # after which the rest of the data stays unread
 _LEAST_FOUND = 0.9  # the share of a collection's values that the data must have, if its origin is unknown
@@ -98,7 +97,7 @@ class Data:
         return {value for value in values if self.rows[value] < COMMON_ROWS}
 
     def _add(self, part: Part | Arrays, values: set[Value]) -> None:
-        from polyshare.toolkit.data.text_rows import Wanted
+        from polyshare.toolkit.tables import Wanted
 
         texts = [value for value in values if isinstance(value, str)]
         numbers = [value for value in values if isinstance(value, float) and not math.isnan(value)]
@@ -124,25 +123,25 @@ class Data:
 
     def _of_file(self, source: Source, documents: list[bytes]) -> Iterator[Part | Arrays]:
         """Adds to the `documents` a short .txt file that is one line, or that lies in a folder and is no table."""
-        from polyshare.toolkit.data import text_rows  # late: it is slow to import, and an image can lack Arrow
+        from polyshare.toolkit.tables import read_text_rows  # late: it is slow, and an image can lack Arrow
 
         text = _short_text(source)
         if len(text.strip().splitlines()) == 1:  # a dataset can have too many to read each as a table
             documents.append(text)
             return
         try:
-            yield from text_rows.read(files.unpacked(source), self._parameters)
+            yield from read_text_rows(files.unpacked(source), self._parameters)
         except Unreadable:
             if not (text and source.folders):
                 raise
             documents.append(text)
 
     def _of_documents(self, documents: list[bytes]) -> Iterator[Part]:
-        from polyshare.toolkit.data import text_rows
+        from polyshare.toolkit.tables import OtherCharset, rows_of_documents
 
         try:
-            yield text_rows.of_documents(documents, self._parameters)
-        except text_rows.OtherCharset:
+            yield rows_of_documents(documents, self._parameters)
+        except OtherCharset:
             self.is_complete = False
 
 
@@ -155,7 +154,7 @@ def _short_text(source: Source) -> bytes:
 
 
 def _is_no_data(source: Source) -> bool:
-    return not is_named_as_table(source.name) and (layout.is_about_data(source) or is_clutter(source.name))
+    return not is_named_as_table(source.name) and (is_about_data(source) or is_clutter(source.name))
 
 
 def _data_files(folder: str, prefix: str, *, is_of_model: bool) -> Iterator[Source]:

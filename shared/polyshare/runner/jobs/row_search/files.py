@@ -6,10 +6,9 @@ import mimetypes
 from contextlib import suppress
 from pathlib import PurePosixPath
 
-from polyshare.toolkit.data.files import sources
-from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.model_files import content
 from polyshare.toolkit.reports import Unreadable
+from polyshare.toolkit.tables import Source, find_sources
 
 _OTHER_COMPRESSIONS = (".bz2", ".xz")  # pandas reads and writes these too
 _LARGEST_UNPACKED = 128 * 1024**2  # bytes of such a file
@@ -20,7 +19,7 @@ def members_or_itself(source: Source) -> list[Source]:
     """The members of a zip archive. An archive that can't be opened stays one file, which can't be read either."""
     if source.name.lower().endswith(".zip"):
         with suppress(Unreadable):
-            return sources.find(source.path, source.name)
+            return find_sources(source.path, source.name)
     return [source]
 
 

@@ -17,9 +17,9 @@ from polyshare.runner.jobs.row_search import files
 from polyshare.runner.jobs.row_search.data import Data
 from polyshare.runner.jobs.row_search.suspects import MANY, UNREAD, Suspect, are_codes, of_collection, telling_cells
 from polyshare.runner.jobs.row_search.values import COMMON_ROWS, Value, Word, value_of
-from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.model_files import content
 from polyshare.toolkit.model_files.formats import format_of
+from polyshare.toolkit.tables import Source
 
 Column = Sequence[str | float]
 
@@ -115,12 +115,12 @@ def _of_source(packed: Source, charset: str | None) -> Iterator[Table | Suspect]
     is_text = b"\0" not in head and _SEVERAL_CELLS.search(head) is not None
     if not (named_as_table or is_text or head.startswith((*_READ_BINARIES, *_WIDE_TEXTS))):
         return
-    from polyshare.toolkit.data import layout, text_rows  # late: the reader is slow to import
+    from polyshare.toolkit.tables import TABLES, OtherCharset, beginnings, rank_table  # late: they are slow to import
 
     try:
-        parts = text_rows.beginnings(source, charset)
-    except text_rows.OtherCharset:
-        if layout.rank(source) < len(layout.TABLES):
+        parts = beginnings(source, charset)
+    except OtherCharset:
+        if rank_table(source) < len(TABLES):
             yield UNREAD
         return
     except Exception:  # most texts are no tables

@@ -9,7 +9,7 @@ from pathlib import Path
 from polyshare.core.disk.folder_cache import FolderCache
 from polyshare.runner.jobs import sizing
 from polyshare.runner.sandbox import environment
-from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox.choose import choose_sandbox
 from polyshare.runner.sandbox.run import Prepared, Sandbox
 
 TRANSLATION_RUNS = 3  # at a time, with one thread each: converter, gate, native run
@@ -24,8 +24,8 @@ class Place:
     cache: Path  # for prepared environments
     cores: frozenset[int] = frozenset()
     gpus: tuple[Path, ...] = field(default=(), kw_only=True)  # device files of the job's own GPUs
-    sandbox: Callable[[str], Sandbox] = choose
-    prepare: Callable[[str, Path, Callable[[str], None]], Prepared] = environment.prepare
+    sandbox: Callable[[str], Sandbox] = choose_sandbox
+    prepare: Callable[[str, Path, Callable[[str], None]], Prepared] = environment.prepare_environment
     builder: str = BUILDER
     concurrent: bool = True  # whether runs of a job can be parallel
     spare_cores: tuple[int, ...] = ()  # for a job that can use more than its own

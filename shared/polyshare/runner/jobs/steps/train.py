@@ -67,7 +67,7 @@ def _continue_log(attempt: Attempt) -> GrowingLog:
     """The log lasts with the state, because a registry that stops doesn't receive its last lines."""
     path = log_path(attempt.layout.state)
     for folder in path.parent.glob("scratch-*"):  # of a sandbox that was killed
-        scratch.remove(folder)
+        scratch.remove_scratch(folder)
     return GrowingLog(attempt.remote, path)
 
 
@@ -156,7 +156,7 @@ def _supply_packages(attempt: Attempt, environment: Prepared) -> None:
     try:
         cache.fill((document.organisation, "unpacked", document.channels[PACKAGES]), layout.unpacked, unpack)
     except Invalid:
-        scratch.remove(layout.unpacked)
+        scratch.remove_scratch(layout.unpacked)
 
 
 def _publish(attempt: Attempt, finished: Finished) -> CompleteJob:

@@ -103,7 +103,7 @@ class _Runs:
             if pinned.startswith(reference + "@"):
                 return pinned
         model = self._attempt.layout.channel("model")
-        framework = isolated_find.find(model, self._options.file, self._options.signature).framework
+        framework = isolated_find.find_model_isolated(model, self._options.file, self._options.signature).framework
         raise pipeline.TranslationFailed(
             f"the files are a {framework} model, but the metadata has another framework: "
             f"register the model with framework={framework}"

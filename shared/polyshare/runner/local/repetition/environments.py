@@ -17,7 +17,11 @@ def provide(stored: Callable[[], Definitions], reference: str, cache: Path, *, t
 
     Its lock can name any package, and installing that can run code outside the sandbox. So the user must agree.
     """
-    if reference.startswith("oci:") or environment.is_installed(reference, cache) or sources.find(cache, reference):
+    if (
+        reference.startswith("oci:")
+        or environment.is_installed(reference, cache)
+        or sources.find_definition(cache, reference)
+    ):
         return
     try:
         files = stored().environments[reference]

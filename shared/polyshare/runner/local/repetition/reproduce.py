@@ -35,7 +35,7 @@ from polyshare.runner.local.repetition.run import RECORDED_START, Recorded, Repe
 from polyshare.runner.local.repetition.same_model import Comparison
 from polyshare.runner.sandbox.environment import machine_class
 from polyshare.runner.translation.options import ConversionOptions
-from polyshare.verify.checks.attestations import DIFFERENT, MATCH, MISMATCH, SAME_MODEL
+from polyshare.verify.checks import DIFFERENT, MATCH, MISMATCH, SAME_MODEL
 from polyshare.verify.document import files_of, job_request_of
 
 _STEP = re.compile(r"(?:checkpoint|ckpt|epoch|step)[-_=]?(\d+)")  # checkpoint-500/…, epoch=1-step=500.ckpt

@@ -23,7 +23,7 @@ from polyshare.runner.local.job import LocalJob, first_gpus, local_job, some_cor
 from polyshare.runner.local.registry import RegistryClient
 from polyshare.runner.local.repetition.files import Folder
 from polyshare.runner.local.repetition.stamps import Stamps
-from polyshare.runner.sandbox.environment import prepare
+from polyshare.runner.sandbox.environment import prepare_environment
 from polyshare.runner.sandbox.limits import Limits
 from polyshare.runner.sandbox.run import Finished, Prepared, Run
 from polyshare.verify.document import files_of, inputs_of
@@ -107,7 +107,7 @@ class Recorded:
 
     def _run(self, job: LocalJob) -> None:
         request = self.request
-        prepared = prepare(request["environment"], self.cache, self.say)
+        prepared = prepare_environment(request["environment"], self.cache, self.say)
         if request["schema"] == TRAINING_SCHEMA:
             invocation = replace(contract.Invocation.of(request), registered=self._registered())
             finished = job.run(prepared, invocation, self.limits, self.cores)
@@ -115,7 +115,7 @@ class Recorded:
                 raise Conflict(f"the training fails here: {finished.reason}")
             return
         if "scorer_environment" in request:
-            self._run_scorer(job, prepared, prepare(request["scorer_environment"], self.cache, self.say))
+            self._run_scorer(job, prepared, prepare_environment(request["scorer_environment"], self.cache, self.say))
             return
         run = evaluation.run_of(prepared, job.layout, request, self.limits, job.log)
         finished = job.execute(replace(run, cores=some_cores(self.cores)))

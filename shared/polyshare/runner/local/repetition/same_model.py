@@ -87,7 +87,7 @@ class Comparison:
             raise
         except (Invalid, TranslationFailed) as error:
             return Finding(False, [f"only the repeated model translates: {error.message[:300]}"])
-        native = isolated_find.find(self.registered.root, file, signature)
+        native = isolated_find.find_model_isolated(self.registered.root, file, signature)
         their_result, our_result = (read_certificate(one / "certificate.json") for one in (theirs, ours))
         name = "the model" if native.file == "." else native.file
         if (their_result.onnx.digest, their_result.onnx.data) != (our_result.onnx.digest, our_result.onnx.data):
@@ -118,7 +118,7 @@ class Comparison:
             return None
         for place in (pair.registered, str(PurePosixPath(pair.registered).parent)):
             with suppress(Invalid):
-                if _is_part(pair.registered, isolated_find.find(self.registered.root, place)):
+                if _is_part(pair.registered, isolated_find.find_model_isolated(self.registered.root, place)):
                     return place
         return None
 

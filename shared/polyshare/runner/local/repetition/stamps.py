@@ -16,8 +16,8 @@ from pathlib import Path
 from typing import IO, Any
 
 from polyshare.runner.jobs.launcher.pairing import STAMP
-from polyshare.toolkit.data.files import zips
 from polyshare.toolkit.model_files import content
+from polyshare.toolkit.tables import check_directory, check_member
 
 # The texts before an id in the files of Keras, skops, MLflow, CatBoost and TensorFlow, and in paths.
 _BEFORE_ID = re.compile(rb"(?i)((__id__|object_id|(run|model|experiment)_?(uu|gu)?id)[\\\"' :=]{1,6}| at |/)(m-)?$")
@@ -59,8 +59,8 @@ class Stamps:
     def _are_like_archives(self, registered: IO[bytes], repeated: IO[bytes]) -> bool:
         ids: _Ids = set()
         try:
-            zips.check_directory(registered)
-            zips.check_directory(repeated)
+            check_directory(registered)
+            check_directory(repeated)
             with zipfile.ZipFile(registered) as theirs, zipfile.ZipFile(repeated) as ours:
                 if theirs.infolist()[0].header_offset:  # another reader would take what stands before the archive
                     return False
@@ -71,8 +71,8 @@ class Stamps:
                         continue
                     if their.file_size > max(our.file_size, _MAX_BYTES):
                         return False
-                    zips.check_member(theirs, their)
-                    zips.check_member(ours, our)
+                    check_member(theirs, their)
+                    check_member(ours, our)
                     with theirs.open(their) as first, ours.open(our) as second:
                         if not self._are_like_streams(first, second, our.file_size, ids):
                             return False

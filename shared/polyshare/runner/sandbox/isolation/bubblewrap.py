@@ -81,7 +81,7 @@ def probe() -> Bubblewrap:
 
     Raises errors.Unavailable with the reason, and the commands that fix it; Overloaded if it may work later.
     """
-    binary = find()
+    binary = find_bubblewrap()
     if binary is None:
         raise Unavailable(f"{_NONE}: bubblewrap 0.7 or newer is not installed. {remedy(installed=False)}")
     sandbox = Bubblewrap(binary, "root" if _is_real_root() else "user")
@@ -260,7 +260,7 @@ class _First:
         return self._pid
 
 
-def find() -> Path | None:
+def find_bubblewrap() -> Path | None:
     """The installed bubblewrap. The system's comes first: it can create namespaces that other programs are refused."""
     for folder in ("/usr/bin", "/bin", os.path.dirname(sys.executable), *os.get_exec_path()):
         found = shutil.which("bwrap", path=folder)

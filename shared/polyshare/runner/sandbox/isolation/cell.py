@@ -59,6 +59,7 @@ COMMAND = (
     "from polyshare.runner.sandbox.isolation.cell import main\n"
     "main()",
 )  # fmt: skip
+CLOSE_NETWORK = f"from {__name__} import close_network; close_network()"  # a program that fails where no cell works
 _SET_DUMPABLE = 4  # see prctl(2)
 _SHM = Path("/dev/shm")  # noqa: S108
 _TERMINATION_MESSAGE = "/dev/termination-log"  # a kubelet mounts this file, and anybody can write to it

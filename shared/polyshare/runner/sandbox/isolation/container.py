@@ -52,7 +52,7 @@ _NOT_STARTED = (126, 127)  # exit codes of an engine that can't run the command
 Engine = tuple[str, ...]  # the program, and options for another runtime if the default one fails
 
 
-def probe(owner: str = "none") -> Container:
+def probe_engine(owner: str = "none") -> Container:
     """The first engine that can run a container, preferably with limits.
 
     Raises errors.Unavailable with the error of each, and how to get one; Overloaded if one did not answer.
@@ -71,7 +71,7 @@ def resolve(image: str) -> str:
 
     Raises NotFound if there is no such image, Unavailable if no engine works.
     """
-    engine = probe().engine
+    engine = probe_engine().engine
     digest = _local_digest(engine, image)
     if digest is None:
         answer = pull(engine, image)
@@ -87,14 +87,14 @@ def resolve(image: str) -> str:
 def has(image: str) -> bool:
     """Whether an engine has an image, so that it needs no pull."""
     try:
-        return _find(probe().engine, image) is not None
+        return _find(probe_engine().engine, image) is not None
     except Unavailable:
         return False
 
 
 def prepare(reference: str, progress: Callable[[str], None]) -> Prepared:
     """Pull a pinned image if needed. Raises Unavailable if that fails now, or no engine works."""
-    engine = probe().engine
+    engine = probe_engine().engine
     image = reference.removeprefix("oci:")
     found = _find(engine, image)
     if found is None:
@@ -190,7 +190,7 @@ class Container:
         name = f"polyshare-{secrets.token_hex(8)}"
         with ExitStack() as stack:
             own = Path(tempfile.mkdtemp(prefix="scratch-", dir=run.log.parent))
-            stack.callback(scratch.remove, own)
+            stack.callback(scratch.remove_scratch, own)
             temporary, home = own / "tmp", own / "home"
             for folder in (temporary, home):
                 folder.mkdir()

@@ -135,10 +135,10 @@ def beside(file: Path) -> Iterator[Path]:
     try:
         yield folder
     finally:
-        remove(folder)
+        remove_scratch(folder)
 
 
-def remove(folder: Path) -> None:
+def remove_scratch(folder: Path) -> None:
     """Remove a folder with any content: unreadable folders, a million files, paths longer than the maximum.
 
     It needs no programs, because the images of a job's steps have none. Raises errors.Unavailable.

@@ -99,7 +99,7 @@ class Source:
         return data
 
 
-def find(path: Path, name: str = "") -> list[Source]:
+def find_sources(path: Path, name: str = "") -> list[Source]:
     """A file, or the files below a folder, sorted. Their names start with `name`. Archives count as folders."""
     if not path.is_dir():
         return _members(Source(name or path.name, path))

@@ -68,7 +68,7 @@ class Dataset:
         sample_files = samples.find(chosen, options, images=images)
         self.has_images = any(files[0].suffix in layout.IMAGES for files in sample_files.values())
         other_files = [] if self.has_images else _beside_samples(chosen, sample_files)
-        splits = layout.tables(other_files, self.report, stated=bool(options.files))
+        splits = layout.find_tables(other_files, self.report, stated=bool(options.files))
         layout.check_training(sample_files.get("train", []), options, are_samples=True)
         layout.check_training(splits.get("train", []), options)
         array_files, table_files = _arrays_and_tables(splits)
@@ -278,7 +278,7 @@ def _files_in(channels: Path) -> list[Source]:
     for split in SPLITS:
         if (channels / split).is_dir():
             prefix = "" if split == "train" else split
-            found += sources.find(channels / split, prefix)
+            found += sources.find_sources(channels / split, prefix)
     return found
 
 

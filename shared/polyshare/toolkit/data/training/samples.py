@@ -23,7 +23,7 @@ def find(sources: Sequence[Source], options: Options, *, images: bool) -> layout
     """The files of one sample each, by split; none if the data are tables. `images`: whether the trainer takes them."""
     pictures = layout.samples(sources, layout.IMAGES)
     classes = _classes(pictures)
-    has_tables = any(layout.rank(one) < layout.DOUBTFUL_RANK or one.suffix in layout.ARRAYS for one in sources)
+    has_tables = any(layout.rank_table(one) < layout.DOUBTFUL_RANK or one.suffix in layout.ARRAYS for one in sources)
     prefers_images = images and classes.total() >= _MIN_IMAGES and options.target is None
     if len(classes) > 1 and (prefers_images or not has_tables):
         if not images:

@@ -70,7 +70,7 @@ class Tables:
         self.options, self.report = options, report
         self.tables: dict[str, list[Table]] = {}
         self.labels: dict[str, list[np.ndarray]] = {}
-        self._best_rank = min(map(layout.rank, splits["train"]))
+        self._best_rank = min(map(layout.rank_table, splits["train"]))
 
         training = self._read_training(splits["train"])
         first = training[0]
@@ -226,7 +226,7 @@ class Tables:
         """Read the files. Those of a less likely format are optional: beside CSV files, a .txt file can be anything."""
         found = []
         for source in sources:
-            required = bool(self.options.files) or layout.rank(source) <= self._best_rank
+            required = bool(self.options.files) or layout.rank_table(source) <= self._best_rank
             notes = ReadingReport()  # kept only if the file can be read
             try:
                 table = formats.read(source, self.options, notes, expected)
@@ -234,7 +234,7 @@ class Tables:
             except Unreadable as error:
                 if required:
                     raise
-                if layout.rank(source) < layout.DOUBTFUL_RANK:
+                if layout.rank_table(source) < layout.DOUBTFUL_RANK:
                     raise Unreadable(f"{error}. To leave out this file, use --param files=PATTERN") from error
                 self.report.warn(f"a file is not used: {error}")
             else:

@@ -34,7 +34,7 @@ def answer(model: Path, data: Path, request: ScoringRequest, trained: Sequence[P
     with reported_as("model"):
         predictor = Predictor(model / "model.onnx", request.rules, threads=1)  # as many as a job has cores
     with reported_as("data"):
-        files = sources.find(data)
+        files = sources.find_sources(data)
     report = Totals()
     rows = 0
     for file in files:

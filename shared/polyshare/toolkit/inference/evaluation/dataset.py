@@ -34,7 +34,7 @@ def read(folder: Path, predictor: Predictor, request: ScoringRequest, report: Re
 
 
 def files_in(folder: Path) -> list[Source]:
-    return sources.find(folder / "test" if (folder / "test").is_dir() else folder)
+    return sources.find_sources(folder / "test" if (folder / "test").is_dir() else folder)
 
 
 def _rows(
@@ -45,7 +45,7 @@ def _rows(
         _refuse_columns(request, "files in the folders of their classes")
         layout.check_training(in_folders.get("train", []), options, are_samples=True)
         return samples.of_folders(_first_split(in_folders), predictor, request, report)
-    splits = layout.tables(files, report, stated="files" in request.parameters)
+    splits = layout.find_tables(files, report, stated="files" in request.parameters)
     if not splits:
         raise _no_data(files, predictor)
     layout.check_training(splits.get("train", []), options)
@@ -71,7 +71,7 @@ def _in_class_folders(files: Sequence[Source], predictor: Predictor, request: Sc
         suffixes = (".txt",)
     media = layout.samples(files, suffixes)
     classes = {one.folders[-1] for found in media.values() for one in found}
-    has_tables = any(layout.rank(one) < layout.DOUBTFUL_RANK or one.suffix in layout.ARRAYS for one in files)
+    has_tables = any(layout.rank_table(one) < layout.DOUBTFUL_RANK or one.suffix in layout.ARRAYS for one in files)
     if len(classes) > 1 or (classes and not has_tables):
         return media
     try:
@@ -82,7 +82,7 @@ def _in_class_folders(files: Sequence[Source], predictor: Predictor, request: Sc
 
 def _has_a_text_in_each_file(files: Sequence[Source]) -> bool:
     """Whether the data are folders of .txt files, as the IMDb reviews are, and not tables with that suffix."""
-    if any(layout.rank(one) < layout.DOUBTFUL_RANK for one in files):
+    if any(layout.rank_table(one) < layout.DOUBTFUL_RANK for one in files):
         return False
     texts = [one for found in layout.samples(files, (".txt",)).values() for one in found]
     return 1 < len({one.folders[-1] for one in texts}) < len(texts)

@@ -107,7 +107,7 @@ def _fingerprints_of_both(
 def _training_files(folder: Path, reading: ReadingRules) -> list[Source]:
     """The files of a dataset without those that a training holds out."""
     try:
-        files = [one for one in sources.find(folder) if one.folders[:1] != ("test",)]
+        files = [one for one in sources.find_sources(folder) if one.folders[:1] != ("test",)]
     except Unreadable:  # a damaged archive, which the user's own code may have ignored
         return []
     files = [replace(one, name=one.name.removeprefix("train/")) for one in files]
@@ -115,14 +115,14 @@ def _training_files(folder: Path, reading: ReadingRules) -> list[Source]:
     with suppress(Unreadable):  # the parameter can concern another dataset of this model
         files = layout.named(files, options)
     revision = reading.get("layout", 1)
-    tables = layout.tables(files, ReadingReport(), stated=bool(options.files), revision=revision)
+    tables = layout.find_tables(files, ReadingReport(), stated=bool(options.files), revision=revision)
     others = [one for one in files if not _is_table(one)]
     samples = [one for one, split in layout.splits_of(others, revision).items() if split in (None, "train")]
     return list(dict.fromkeys([*tables.get("train", []), *samples]))
 
 
 def _is_table(source: Source) -> bool:
-    return layout.rank(source) < len(layout.TABLES)
+    return layout.rank_table(source) < len(layout.TABLES)
 
 
 def _in_same_files(scored: Sequence[Source], trained: Sequence[Source], rows: LabelledRows) -> tuple[int, np.ndarray]:

@@ -143,7 +143,7 @@ class EvaluationTables:
             return [stated]
         sources = next(splits[split] for split in SPLITS if splits.get(split))
         with suppress(Unreadable):  # the file can need the layout of the training
-            if self._first_part(min(sources, key=layout.rank), self._options).find(stated):
+            if self._first_part(min(sources, key=layout.rank_table), self._options).find(stated):
                 return [stated]
         return list(dict.fromkeys(items_of(stated)))
 
@@ -179,7 +179,7 @@ class EvaluationTables:
     def _guess(self, splits: layout.Splits, everything: Sequence[Source]) -> str:
         """The column that the trainers would choose."""
         sources = splits.get("train") or next(iter(splits.values()))
-        table = self._first_part(min(sources, key=layout.rank), self._options)
+        table = self._first_part(min(sources, key=layout.rank_table), self._options)
         tests = [self._first_part(source, self._options) for source in splits.get("test", [])[:1]]
         dropped = set(map(table.need, self._options.drop))
         usable = [name for name in table.columns if name not in dropped]
@@ -188,7 +188,7 @@ class EvaluationTables:
         return name
 
     def _first_labelled(self, splits: layout.Splits) -> list[_File]:
-        best_rank = min(layout.rank(source) for sources in splits.values() for source in sources)
+        best_rank = min(layout.rank_table(source) for sources in splits.values() for source in sources)
         for split in SPLITS:
             if files := self._labelled(splits.get(split, []), best_rank):
                 return files
@@ -197,14 +197,14 @@ class EvaluationTables:
     def _labelled(self, sources: Sequence[Source], best_rank: int) -> list[_File]:
         """Read the files. Those of a less likely format are optional: beside CSV files, a .txt file can be anything."""
         found = []
-        for source in sorted(sources, key=layout.rank):
-            is_required = layout.rank(source) == best_rank
+        for source in sorted(sources, key=layout.rank_table):
+            is_required = layout.rank_table(source) == best_rank
             try:
                 file = self._first_pass(source, is_required=is_required)
             except Unreadable as error:
                 if is_required:
                     raise
-                tell = self._report.omit if layout.rank(source) < layout.DOUBTFUL_RANK else self._report.warn
+                tell = self._report.omit if layout.rank_table(source) < layout.DOUBTFUL_RANK else self._report.warn
                 tell(f"a file is not used: {error}")
             else:
                 if file is not None:
@@ -222,7 +222,7 @@ class EvaluationTables:
             if name is None and pieces:
                 raise Unreadable(f"the rows from {table.where(0)} on have no column {self._targets[0]!r}: add it")
             if name is None:
-                if is_required or layout.rank(source) < layout.DOUBTFUL_RANK:
+                if is_required or layout.rank_table(source) < layout.DOUBTFUL_RANK:
                     self._unlabelled[source] = table.head(0)
                 return None
             if self._first is None:

@@ -105,7 +105,7 @@ def _images_and_sounds(files: Sequence[Source], model: Preprocessor, report: Rea
 def _tables(files: Sequence[Source], report: ReadingReport, *, stated: bool) -> list[Source]:
     """The files that contain tables, in their original order."""
     others = [one for one in files if not any(one.suffix in known for known in SUFFIXES.values())]
-    splits = layout.tables(others, report, stated=stated)
+    splits = layout.find_tables(others, report, stated=stated)
     tables = {one for split in splits.values() for one in split}
     return [one for one in others if one in tables]
 

@@ -88,16 +88,16 @@ class Registered:
         channels = sorted(json.loads(os.environ["SM_CHANNELS"]), key=lambda name: name != "train")
         folders = [Path(os.environ["SM_INPUT_DIR"], "data", name) for name in channels]
         data = [folder for folder in folders if folder.name != "base" and not any(folder.glob("*.safetensors"))]
-        return [file for folder in data for file in sources.find(folder)]
+        return [file for folder in data for file in sources.find_sources(folder)]
 
     def _of_tables(self) -> Iterator[RawTable]:
-        files = [file for file in self._files if layout.rank(file) < len(layout.TABLES)]
+        files = [file for file in self._files if layout.rank_table(file) < len(layout.TABLES)]
         if (
             not files and not self.images and not self.sounds
         ):  # recordings are often named by their time, without a suffix
             files = [file for file in self._files if file.suffix not in layout.ARRAYS]
         splits = layout.splits_of(files)
-        files.sort(key=lambda file: (layout.rank(file), splits[file] not in (None, "train")))
+        files.sort(key=lambda file: (layout.rank_table(file), splits[file] not in (None, "train")))
         by_header: dict[tuple[str, ...], list[Table]] = {}
         for file in files[:_MAX_FILES]:
             try:

@@ -25,7 +25,7 @@ def main() -> None:
         options = json.loads(Path(args.options).read_text("utf-8"))
         for given in options["inputs"]:
             given["path"] = str(paths.real(given["path"]))
-        found = running.run(observed(Path(args.onnx), options), options, out)
+        found = running.run_model(observed(Path(args.onnx), options), options, out)
     except Refused as error:
         exchange.fail(out, str(error))
     (out / "ran.json").write_text(json.dumps(found), "utf-8")

@@ -95,7 +95,7 @@ def make(model: Preprocessor, inputs: list[dict[str, Any]], real: list[Named], s
 
 
 def _samples(model: Preprocessor, task: Task, folder: Path) -> list[media.Sample]:
-    files = sources.find(folder)
+    files = sources.find_sources(folder)
     if not files or not all(one.suffix in layout.ARRAYS for one in files):
         return list(media.stream(files, model, ReadingReport(), task.reading, test_data.MAX_ROWS))
     arrays = test_data.read(folder, replace(task, example=True)).rows or {}

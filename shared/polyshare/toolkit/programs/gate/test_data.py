@@ -108,7 +108,7 @@ def _read_files(
             if any(piece.arrays[name].shape[1:] != rows.shape[1:] for name, rows in first.items()):
                 raise Unreadable(f"{source.name} has rows of another size than earlier files")
         except Unreadable as error:
-            if is_example and (layout.rank(source) != 2 or len(files) == 1):  # a .txt file can be anything
+            if is_example and (layout.rank_table(source) != 2 or len(files) == 1):  # a .txt file can be anything
                 raise
             ignored.append(str(error)[:400])
             continue
@@ -119,7 +119,7 @@ def _read_files(
 
 def files(folder: Path, reader: Reader) -> list[sources.Source]:
     """The files with the test data, or else with the training data. Raises Unreadable."""
-    found = sources.find(folder)
+    found = sources.find_sources(folder)
     takes_sounds = reader.takes_sounds and not reader.refuses_sounds
     for suffixes, is_taken in ((layout.IMAGES, takes_images(reader.inputs)), (sounds.SUFFIXES, takes_sounds)):
         samples = [one for one in found if one.suffix in suffixes]
@@ -129,7 +129,7 @@ def files(folder: Path, reader: Reader) -> list[sources.Source]:
     is_stated = len(found) == 1
     with suppress(Unreadable):  # the test channel lacks the files that were chosen for training
         found, is_stated = layout.chosen(found, reader.options), is_stated or bool(reader.options.files)
-    splits = layout.tables(found, ReadingReport(), stated=is_stated)
+    splits = layout.find_tables(found, ReadingReport(), stated=is_stated)
     tables = set(splits.get("test") or splits.get("train") or ())
     chosen = [one for one in found if one in tables or one.suffix == ".npy"]
     if not chosen:

@@ -74,7 +74,7 @@ def _without_missing_days(block: Value, names: Sequence[str], units: Sequence[st
 
 
 def _is_error_code(block: Value, features: Features, options: Options) -> Value:
-    lowest, highest = zip(*map(bounds.limits, features), strict=True)
+    lowest, highest = zip(*map(bounds.usual_limits, features), strict=True)
     is_far = (block < lowest) | (block > highest)
     is_code = abs(block) >= (np.inf if options.is_valid(bounds.HUGE) else bounds.HUGE)
     codes = [code for code in bounds.CODES if not options.is_valid(code)]

@@ -1,4 +1,4 @@
-"""The fields of signature.json that say how a model is used. polyshare.runner.translation.description has checked them."""
+"""The fields of signature.json that say how a model is used. runner/translation/description.py has checked them."""
 
 from __future__ import annotations
 

@@ -78,7 +78,7 @@ def make(session: Session, rules: Rules, data: Path | None) -> Made:
 
 def _registered(data: Path | None, most: int) -> list[Source]:
     """Some intact images from all over the data."""
-    files = [file for file in sources.find(data) if file.suffix in layout.IMAGES] if data else []
+    files = [file for file in sources.find_sources(data) if file.suffix in layout.IMAGES] if data else []
     intact = []
     for file in files[:: len(files) // most + 1]:
         with suppress(Unreadable):
