@@ -38,6 +38,7 @@ from polyshare.registry.operations.webhooks.subscriptions import MOST_WEBHOOKS, 
 from polyshare.registry.settings import Settings
 from polyshare.runner.translation.certificate import Certificate
 from polyshare.stack.embedded.choices import CHOICES
+from polyshare.verify.checks import asset as verifier
 from tools.definitions import Definition
 
 FOLDER = ROOT / "docs" / "reference"
@@ -168,7 +169,7 @@ def _python() -> Iterator[str]:
     )
     yield "## polyshare.verify"
     yield "These functions need no registry. [verify.md](../verify.md) explains the report."
-    for function in functions(verify):
+    for function in functions(verifier):
         yield from _function(function, f"verify.{function.node.name}")
     yield from _errors()
     yield from _types()
@@ -210,7 +211,7 @@ def _types() -> Iterator[str]:
     )
     waiting: list[type] = [Profile, verify.LocalFiles]
     waiting += [
-        kind for owner in (Client, verify) for one in functions(owner) for kind in one.classes(one.node.returns)
+        kind for owner in (Client, verifier) for one in functions(owner) for kind in one.classes(one.node.returns)
     ]
     found: dict[type, list[str]] = {}
     while waiting:

@@ -6,11 +6,16 @@ from polyshare.client.sdk.topics.credentials import Credentials
 from polyshare.client.sdk.topics.deliveries import Deliveries
 from polyshare.client.sdk.topics.evaluation import Evaluation
 from polyshare.client.sdk.topics.governance import Governance
+from polyshare.client.sdk.topics.queries import Queries
+from polyshare.client.sdk.topics.reading import Reading
 from polyshare.client.sdk.topics.registration import Registration
 from polyshare.client.sdk.topics.subscriptions import Subscriptions
+from polyshare.client.sdk.topics.translation import Translation
 
 
-class Client(Registration, Evaluation, Governance, Deliveries, Credentials, Subscriptions):
+class Client(
+    Registration, Translation, Queries, Reading, Evaluation, Governance, Deliveries, Credentials, Subscriptions
+):
     """A client of one registry. Methods raise polyshare.errors.PolyshareError.
 
     These arguments mean the same in all methods that don't describe them.

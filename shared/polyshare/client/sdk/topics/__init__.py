@@ -1,5 +1,5 @@
-"""The methods of `Client`, in one class for each topic. A topic inherits from those whose methods it calls.
+"""The methods of `Client`, in one class for each topic. Each topic inherits only from `Session`.
 
-A method makes a single request, combines other methods, or calls a module such as `reading`, `proofs` or
-`registration`. Methods import those three late, so that commands such as `polyshare list` start fast.
+A method makes a single request, combines other methods, or calls a package such as `fetching`, `proofs` or
+`registration`. It imports that package late, so that commands such as `polyshare list` start fast.
 """

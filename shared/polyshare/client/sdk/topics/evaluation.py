@@ -6,12 +6,12 @@ import tempfile
 from collections.abc import Mapping, Sequence
 from os import PathLike
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from polyshare.client.calls.endpoint import Endpoint, segment
 from polyshare.client.calls.plain_values import parameter_texts, plain_values
 from polyshare.client.files.notebook import default_progress
-from polyshare.client.sdk.topics.reading import Reading
-from polyshare.client.sdk.topics.translation import Translation
+from polyshare.client.sdk.topics.session import Session
 from polyshare.core import api
 from polyshare.core.disk.progress import Progress
 from polyshare.core.domain.assets import Kind, Reference, State, reference_of
@@ -20,10 +20,13 @@ from polyshare.core.domain.values import flat_parameters
 from polyshare.core.waiting import FOREVER, polls
 from polyshare.errors import Conflict, Invalid, NotFound
 
+if TYPE_CHECKING:
+    from polyshare.client import Client
+
 _FIRST_PAUSE, _LONGEST_PAUSE = 0.1, 2.0  # seconds between two requests
 
 
-class Evaluation(Translation, Reading):
+class Evaluation(Session):
     """An evaluation is a model's scores on a dataset, which the platform measures and records on the ledger."""
 
     def evaluate(
@@ -59,8 +62,8 @@ class Evaluation(Translation, Reading):
             wait: Wait for the training, the translation and the scores. A model without a translation gets one.
         """
         if wait:
-            model = _wait_for_translation(self, model)
-            against = against and _wait_for_translation(self, against)
+            model = _wait_for_translation(self._client, model)
+            against = against and _wait_for_translation(self._client, against)
         body = api.Evaluate(
             model=model,
             dataset=dataset,
@@ -174,7 +177,7 @@ class Evaluation(Translation, Reading):
             evaluations=count, least_rows=least_rows, parameters=parameter_texts(parameters), scorer=scorer
         )
         if show_columns:
-            terms.columns = _columns_of(self, ref, terms.parameters)
+            terms.columns = _columns_of(self._client, ref, terms.parameters)
         body = api.Share(organisation=organisation, expires=expires, evaluate_only=terms)
         return self._govern(ref, "share", api.Grants, body)
 
@@ -276,7 +279,7 @@ def _split_alias(reference: str) -> tuple[str, str]:
     return reference.partition("@")[0], alias
 
 
-def _wait_for_translation(client: Evaluation, model: str) -> str:
+def _wait_for_translation(client: Client, model: str) -> str:
     """Wait until a model is trained and translated. Raises Conflict if its training fails.
 
     Returns a reference to this version, because its name can get a newer version meanwhile.
@@ -299,7 +302,7 @@ def wait_for_scores(endpoint: Endpoint, evaluation: api.Evaluation) -> api.Evalu
     return evaluation
 
 
-def _columns_of(client: Reading, dataset: str, parameters: Mapping[str, str]) -> dict[str, str]:
+def _columns_of(client: Client, dataset: str, parameters: Mapping[str, str]) -> dict[str, str]:
     """The columns of the first table that an evaluation reads. Needs the extra `tables`. Raises Invalid."""
     from polyshare.toolkit.inference import SPLITS, reading_of
     from polyshare.toolkit.reports import ReadingReport, Refused

@@ -8,9 +8,10 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from polyshare.client.calls import queries
 from polyshare.client.calls.endpoint import segment
 from polyshare.client.sdk.topics.evaluation import as_list, wait_for_scores
-from polyshare.client.sdk.topics.reading import Reading
+from polyshare.client.sdk.topics.session import Session
 from polyshare.core import api
 from polyshare.core.domain import decoding
 from polyshare.core.domain.assets import Visibility
@@ -18,7 +19,7 @@ from polyshare.core.domain.row_values import Reveal
 from polyshare.errors import Conflict, Forbidden, NotFound
 
 
-class Governance(Reading):
+class Governance(Session):
     """Only an asset's registrant and its organisation's admins can govern it. Others get Forbidden."""
 
     def share(
@@ -198,7 +199,7 @@ class Governance(Reading):
         """
         from polyshare.verify.checks import attestation_statement
 
-        document = ref if isinstance(ref, api.AssetDocument) else self.document(ref)
+        document = ref if isinstance(ref, api.AssetDocument) else queries.document(self._connection, ref)
         body = api.Attest(outcome=outcome, machine=dict(machine), detail=detail)
         body.organisation = organisation or self.profile.organisation
         if sign is not None:

@@ -13,7 +13,7 @@ from polyshare.client.calls.endpoint import segment
 from polyshare.client.fetching.untranslated import why_untranslated
 from polyshare.client.files.notebook import default_progress
 from polyshare.client.profile import Profile
-from polyshare.client.sdk.topics.queries import Queries
+from polyshare.client.sdk.topics.session import Session
 from polyshare.core import api
 from polyshare.core.api.logs import LogReader, resumed_trainings
 from polyshare.core.disk.progress import Progress
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from polyshare.verify import ProofSource, Report
 
 
-class Reading(Queries):
+class Reading(Session):
     """Reading checks documents and files against the pinned ledger, and raises Mismatch if they differ."""
 
     def fetch(
@@ -117,8 +117,8 @@ class Reading(Queries):
 
         Raises Forbidden for a training unless you can read all its inputs.
         """
-        status = self.status(ref)
-        document = self.document(status.id) if status.finished and status.report else None
+        status = queries.status(self._connection, ref)
+        document = queries.document(self._connection, status.id) if status.finished and status.report else None
         report = document.report if document else ()
         logs = sorted(file.path for file in report if file.path.endswith(".log") and "/" not in file.path)
         if document is None or not logs:
@@ -151,7 +151,7 @@ class Reading(Queries):
 
         Those of the trainings that it has resumed come first, if you can read them.
         """
-        trainings = resumed_trainings(self.log_piece, self.status(ref).id)
+        trainings = resumed_trainings(self.log_piece, queries.status(self._connection, ref).id)
         return tuple(step for training in trainings for step in read_metrics(self.log(training)))
 
     def translation(self, ref: str | api.AssetDocument) -> api.AssetDocument | None:
@@ -271,7 +271,7 @@ class Reading(Queries):
         return verify(
             Path(path),
             root,
-            client=self,
+            client=self._client,
             source=source,
             progress=progress or default_progress(),
             partial=partial,

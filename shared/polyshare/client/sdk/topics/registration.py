@@ -7,12 +7,11 @@ from contextlib import ExitStack
 from dataclasses import replace
 from os import PathLike
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, Any
 
 from polyshare.client.files.notebook import default_progress
 from polyshare.client.registration.training_options import LocalTraining, Training, keywords_of
-from polyshare.client.sdk.topics.reading import Reading
-from polyshare.client.sdk.topics.translation import Translation
+from polyshare.client.sdk.topics.session import Session
 from polyshare.core import api
 from polyshare.core.advice import systems
 from polyshare.core.disk import archives
@@ -22,11 +21,10 @@ from polyshare.core.domain.selection import Selection
 from polyshare.errors import Invalid
 
 if TYPE_CHECKING:
-    from polyshare.client import Client
     from polyshare.runner.local import Trial
 
 
-class Registration(Translation, Reading):
+class Registration(Session):
     """Registration raises Conflict if the name belongs to another kind of asset, or you can't read that name."""
 
     def add_dataset(
@@ -139,7 +137,7 @@ class Registration(Translation, Reading):
                 allow_revoked=allow_revoked,
             )
         if example is not None:
-            self.translate(imported.id, example=example, allow_revoked=allow_revoked, progress=progress)
+            self._client.translate(imported.id, example=example, allow_revoked=allow_revoked, progress=progress)
         return imported
 
     @keywords_of(Training)
@@ -176,7 +174,7 @@ class Registration(Translation, Reading):
         folder = None if training.folder is None else Path(training.folder)
         with unpacked(training) as ready:
             planned = plan(self._connection, ready, progress)
-            return start_trial(cast("Client", self), planned, folder, progress)
+            return start_trial(self._client, planned, folder, progress)
 
     def edit(
         self,

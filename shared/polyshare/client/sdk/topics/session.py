@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from dataclasses import replace
 from types import TracebackType
-from typing import Self, TypeVar
+from typing import TYPE_CHECKING, Self, TypeVar, cast
 
 from polyshare.client.calls.cache import Cache
 from polyshare.client.calls.connection import Connection
 from polyshare.client.calls.endpoint import segment
 from polyshare.client.profile import Profile
+
+if TYPE_CHECKING:
+    from polyshare.client import Client
 
 _T = TypeVar("_T")
 
@@ -45,6 +48,11 @@ class Session:
 
     def close(self) -> None:
         self._endpoint.connections.close()
+
+    @property
+    def _client(self) -> Client:
+        """The whole client, for the few methods that call another topic."""
+        return cast("Client", self)
 
     def _govern(self, ref: str, action: str, kind: type[_T], body: object) -> _T:
         return self._endpoint.call("POST", "govern", f"{segment(ref)}/{action}", kind, body)

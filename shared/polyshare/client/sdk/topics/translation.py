@@ -9,12 +9,12 @@ from pathlib import Path
 from typing import Any, Literal
 
 from polyshare.client.files.notebook import default_progress
-from polyshare.client.sdk.topics.queries import Queries
+from polyshare.client.sdk.topics.session import Session
 from polyshare.core import api
 from polyshare.core.disk.progress import Progress
 
 
-class Translation(Queries):
+class Translation(Session):
     """A translation is a model's ONNX file with its certificate of agreement."""
 
     def translate(
@@ -67,7 +67,8 @@ class Translation(Queries):
             signature = load_signature(Path(signature))
         described = dict(signature or {})
         check_signature(described, file)
-        progress, document = progress or default_progress(), self.document(model)
+        progress = progress or default_progress()
+        document = self._client.document(model)
         if requirements is None:
             packages = translation_packages.of_pickle(self._connection, document, file, described, progress)
         else:
