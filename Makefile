@@ -46,15 +46,15 @@ PYTEST := $(BIN)/pytest -n auto --dist loadfile --no-loadscope-reorder --max-wor
 # Tests often wait for the processes that they start: on small machines, two workers share a core.
 WORKERS ?= $(shell n=$$(getconf _NPROCESSORS_ONLN); echo $$((n < 5 ? 2 * n : n)))
 
-test: .make/dev  ## the quick tests, and one training on a real registry: 5 to 6 minutes on 2 cores
-	$(WITH_PIP_SETTINGS) $(PYTEST) -n $(WORKERS) -m 'not slow and not exhaustive' --junit-xml .make/durations/$@.xml $(TESTS)
+test: .make/dev  ## the quick tests, and one training on a real registry (PART=client, for example, selects those of one part)
+	$(WITH_PIP_SETTINGS) $(PYTEST) -n $(WORKERS) -m 'not slow and not exhaustive' --junit-xml .make/durations/$@.xml $(PART:%=tests/unit/%) $(TESTS)
 
 test-slow: setup-dev .make/stores  ## the tests that need servers, sandboxes or environments (TESTS=… selects some)
 	$(WITH_PIP_SETTINGS) $(PYTEST) -n $(WORKERS) -m 'slow and not exhaustive' --timeout 900 --junit-xml .make/durations/$@.xml $(TESTS)
 
 # The modules that a client on Windows never runs. In all others, mypy finds the names that Windows lacks.
-NOT_ON_WINDOWS := ^functions/ polyshare/(operations|page|toolkit/observer|toolkit/programs|stack/ledger|runner/local)/ stack/(?!layout). \
-  jobs/(local/|row_search/__main__|argo/offline|launcher/(child|repeatable)|files|outputs) sandbox/(isolation/|supervision/|environment|install) data/preview isolated_find serving/hook web/process
+NOT_ON_WINDOWS := ^functions/ polyshare/(registry|page|toolkit/observer|toolkit/programs|runner/local)/ stack/(?!folder/layout). \
+  jobs/(local/|row_search/__main__|argo/offline|launcher/(child|repeatable)|files|outputs) sandbox/(isolation/|supervision/|environment|install) data/preview isolated_find serving/hook
 
 lint: setup-dev  ## style, types for Linux and for Windows, and the layers of imports
 	$(BIN)/ruff check .

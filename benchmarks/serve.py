@@ -24,9 +24,9 @@ import psutil
 from benchmarks.measure import Row, median, row
 from benchmarks.stack import stack
 from harness.machines import packages
-from harness.machines.machine import wait_until
 from harness.paths import BIN, CACHE, ROOT
 from harness.servers.http_server import free_port
+from harness.waiting import wait_until
 
 ROUNDS, SECONDS, CHANGES = 3, 3.0, 20
 REF = "local/forest@production"

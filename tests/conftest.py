@@ -1,4 +1,7 @@
-"""Fixtures shared by several folders."""
+"""Fixtures shared by several folders.
+
+They import the library only when a test requests them, so that the tests of one part load no other part.
+"""
 
 from __future__ import annotations
 
@@ -26,18 +29,16 @@ from harness.machines.shared_stack import (  # noqa: F401
 )
 from harness.paths import BIN, CACHE, STARTUP
 from harness.seed import SEED
-from harness.servers import job_platform, postgres_server
-from harness.servers.postgres_server import MakeDatabase
 from harness.skips import pytest_make_collect_report, pytest_runtest_makereport  # noqa: F401
 from harness.variants import pytest_pycollect_makeitem  # noqa: F401
-from harness.worlds import quick_catalogues
-from polyshare.registry.catalogue.migrate import upgrade
-from polyshare.runner.jobs.steps import Place
-from polyshare.runner.sandbox import definitions
 from tools.suites import resume
 
 if TYPE_CHECKING:
     from playwright.sync_api import Browser
+
+    from harness.servers import job_platform, postgres_server
+    from harness.servers.postgres_server import MakeDatabase
+    from polyshare.runner.jobs.steps import Place
 
 # By default, the garbage collector runs after 700 new objects, and takes a large part of the tests' time.
 gc.set_threshold(50_000)
@@ -53,10 +54,6 @@ os.environ.setdefault("PYTHONPATH", str(STARTUP))
 
 # A script's background jobs ignore SIGINT, and the processes that tests interrupt would inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
-
-quick_catalogues.install()
-# Each registered job hashes its environment, and the library does not change during a run.
-definitions.library_files = functools.cache(definitions.library_files)
 
 hypothesis.settings.register_profile("seeded", derandomize=not SEED, deadline=None)
 hypothesis.settings.load_profile("seeded")
@@ -105,8 +102,17 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
 
 
 def pytest_collection_finish() -> None:
-    """Keep the garbage collector away from the imported modules: each full collection would take a second."""
-    gc.freeze()
+    """Speed up the parts that the collected tests use."""
+    if "polyshare.registry" in sys.modules:
+        from harness.worlds import quick_catalogues
+
+        quick_catalogues.install()
+    if {"polyshare.registry", "polyshare.runner"} & sys.modules.keys():
+        from polyshare.runner.sandbox import definitions
+
+        # Each registered job hashes its environment, and the library does not change during a run.
+        definitions.library_files = functools.cache(definitions.library_files)
+    gc.freeze()  # otherwise each full collection would search the imported modules for a second
 
 
 @pytest.fixture(scope="module")
@@ -127,6 +133,8 @@ def browser(slow: None) -> Iterator[Browser]:
 @pytest.fixture
 def platform() -> Iterator[job_platform.Platform]:
     """The platform services that a job's steps use."""
+    from harness.servers import job_platform
+
     with job_platform.serving() as running:
         yield running
 
@@ -139,6 +147,8 @@ def client() -> Iterator[httpx.Client]:
 
 @pytest.fixture
 def place(slow: None, tmp_path: Path) -> Place:
+    from polyshare.runner.jobs.steps import Place
+
     work = tmp_path / "work"
     work.mkdir()
     return Place(work, CACHE)
@@ -147,6 +157,9 @@ def place(slow: None, tmp_path: Path) -> Place:
 @pytest.fixture(scope="session")
 def postgres(slow: None) -> Iterator[postgres_server.Server]:
     """A PostgreSQL server shared by all tests, with the migrated database `migrated` as a template."""
+    from harness.servers import postgres_server
+    from polyshare.registry.catalogue.migrate import upgrade
+
     with postgres_server.server() as running:
         running.make_database("migrated")
         upgrade(running.url("migrated"))

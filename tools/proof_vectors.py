@@ -11,7 +11,7 @@ import threading
 from dataclasses import replace
 from pathlib import Path
 
-from harness.proofs.vectors import with_history, write_vector
+from harness.proofs.making_vectors import with_history, write_vector
 from harness.worlds.ledger_world import chain
 from harness.worlds.proven_world import ProvenWorld
 from polyshare.registry.ledger.log import Witness

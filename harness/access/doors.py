@@ -146,7 +146,7 @@ DOORS = {
     "translate GET /{ref}/conformance": Door("standing"),
     "translate POST /{ref}/conformance": Door(
         "warned", (), CONFORM
-    ),  # tests/unit/operations/governance/test_conformance.py opens it
+    ),  # tests/unit/registry/operations/governance/test_conformance.py opens it
 }
 
 

@@ -4,8 +4,8 @@ import json
 import subprocess
 
 from harness.documentation.manual import blocks
-from harness.machines.machine import wait_until
 from harness.paths import ROOT
+from harness.waiting import wait_until
 from harness.worlds.served_model import served
 
 

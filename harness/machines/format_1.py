@@ -16,10 +16,11 @@ from importlib.metadata import distributions
 from pathlib import Path
 from typing import Any
 
-from harness.machines.machine import Machine, choose_port, wait_until
+from harness.machines.machine import Machine, choose_port
 from harness.machines.releases import RELEASES, checkout, environ
 from harness.paths import BIN, CACHE
 from harness.servers.postgres_server import Server
+from harness.waiting import wait_until
 from polyshare.registry.bootstrap import open_store
 from polyshare.registry.format_1.former import Former
 from polyshare.registry.ledger.keys import load_key

@@ -9,8 +9,7 @@ import signal
 import socket
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -20,6 +19,7 @@ import psutil
 
 from harness.machines import forked
 from harness.paths import CACHE
+from harness.waiting import wait_until
 from polyshare import Client
 from polyshare.client import Profile
 from polyshare.registry.ledger.node_folder import NodeFolder
@@ -32,8 +32,6 @@ if TYPE_CHECKING:
     from mypy_boto3_s3 import S3Client
 
 PARTS = ("store", "chain", "functions", "runner")
-_PAUSE_FACTOR = 5  # of the time that a check takes
-_SHORTEST_PAUSE, _LONGEST_PAUSE = 0.05, 1.0  # seconds
 _run_process = partial(subprocess.run, capture_output=True, text=True, check=False)
 _reservations: list[socket.socket] = []
 
@@ -187,18 +185,6 @@ def _reserve(port: int) -> bool:
 
 def polyshare_command() -> str:
     return str(Path(sys.executable).with_name("polyshare"))
-
-
-def wait_until(true: Callable[[], object], seconds: float = 60.0, what: str = "it did not come true") -> None:
-    """A costly check, such as a command, is repeated less often: it would take the CPU from the work that it awaits."""
-    deadline = time.monotonic() + seconds
-    while True:
-        started = time.monotonic()
-        if true():
-            return
-        assert time.monotonic() < deadline, f"{what} after {seconds:g} s"
-        pause = _PAUSE_FACTOR * (time.monotonic() - started)
-        time.sleep(min(max(pause, _SHORTEST_PAUSE), _LONGEST_PAUSE))
 
 
 def s3(key: Any) -> S3Client:

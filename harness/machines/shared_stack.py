@@ -4,26 +4,32 @@ An idle registry uses about 4% of a core. So the files that use it run first, an
 puts its files on one of `stores.KINDS` instead of the embedded store.
 """
 
+from __future__ import annotations
+
 import os
 from collections.abc import Iterator
 from contextlib import ExitStack
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import pytest
 
-from harness.machines.machine import Machine
-from harness.servers.stores import emulating
+if TYPE_CHECKING:
+    from harness.machines.machine import Machine
 
 _SETTINGS = {
     "POLYSHARE_HUNG_SECONDS": "86400",  # the purge of a settled erasure would stop the store during another test
     "POLYSHARE_FAILED_SIGN_IN_LIMIT": "0",  # generated requests have many failed sign-ins
 }
-_RUNNING = pytest.StashKey[Machine]()
+_RUNNING = pytest.StashKey["Machine"]()
 _FILES = pytest.StashKey[set[Path]]()
 
 
 @pytest.fixture(scope="session")
 def shared_machine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Machine]:
+    from harness.machines.machine import Machine  # late, because all tests load this module
+    from harness.servers.stores import emulating
+
     with ExitStack() as started:
         settings = dict(_SETTINGS)
         if kind := os.environ.get("TEST_STORE"):

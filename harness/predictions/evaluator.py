@@ -8,13 +8,12 @@ import pytest
 from harness.paths import VECTORS
 from harness.samples.echo_model import echo_model, naming_model, operator_model
 from harness.samples.parcels import text, write
-from polyshare.runner.hardware.model_folder import read_certificate
 from polyshare.toolkit.inference.evaluation.evaluating import evaluate
 from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest
 
 STORED = VECTORS / "translation-format-2"
-RULES = read_certificate(STORED / "certificate.json").rules()
+RULES = json.loads((VECTORS / "rules-format-2.json").read_bytes())  # those of its certificate
 SCORES, NUMBER = {"X": ("float32", 2)}, {"x": ("float64", 1)}
 
 

@@ -13,9 +13,9 @@ from typing import Any
 
 import httpx
 
-from harness.machines.machine import wait_until
 from harness.paths import ROOT
 from harness.servers.http_server import free_port
+from harness.waiting import wait_until
 from polyshare.stack.supervision.listening import answers
 
 PROGRAM = ROOT / ".make/keycloak/bin/kc.sh"

@@ -16,9 +16,10 @@ from pathlib import Path
 import httpx
 import pytest
 
-from harness.machines.machine import choose_port, wait_until
+from harness.machines.machine import choose_port
 from harness.paths import ROOT
 from harness.servers.http_server import QuietHandler, listening
+from harness.waiting import wait_until
 from polyshare.registry.bootstrap import open_store
 from polyshare.registry.settings import Settings
 from polyshare.registry.store.probe import Service

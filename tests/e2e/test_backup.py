@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from harness.machines.machine import Machine, s3, wait_until
+from harness.machines.machine import Machine, s3
+from harness.waiting import wait_until
 
 
 @pytest.mark.exhaustive

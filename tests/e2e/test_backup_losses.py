@@ -9,7 +9,8 @@ import threading
 
 import pytest
 
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
+from harness.waiting import wait_until
 from polyshare.core.disk.progress import Silent
 from polyshare.errors import Conflict
 from polyshare.registry.operations.recovery.check import CheckTally

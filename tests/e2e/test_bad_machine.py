@@ -11,8 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from harness.machines.machine import PARTS, Machine, wait_until
+from harness.machines.machine import PARTS, Machine
 from harness.machines.small_disk import fill, mounted
+from harness.waiting import wait_until
 
 pytestmark = pytest.mark.slow
 MIB = 1024**2

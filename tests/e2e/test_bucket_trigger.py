@@ -16,8 +16,9 @@ import pytest
 from boto3.s3.transfer import TransferConfig
 from botocore.exceptions import ClientError
 
-from harness.machines.machine import Machine, s3, wait_until
+from harness.machines.machine import Machine, s3
 from harness.servers.upload_keys import assert_only_uploads
+from harness.waiting import wait_until
 from polyshare.client import Client
 from polyshare.core.api import InboxCredentials
 from polyshare.core.domain.assets import Visibility

@@ -12,7 +12,8 @@ from typing import Any
 
 import pytest
 
-from harness.machines.machine import Machine, polyshare_command, wait_until
+from harness.machines.machine import Machine, polyshare_command
+from harness.waiting import wait_until
 
 
 @pytest.fixture

@@ -14,8 +14,9 @@ import pytest
 from botocore.config import Config
 from botocore.exceptions import ClientError, ConnectionError, HTTPClientError
 
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.machines.small_disk import fill, mounted, mounted_ext4
+from harness.waiting import wait_until
 from polyshare.errors import PolyshareError, TooLarge
 from polyshare.registry.store.disk import free_bytes
 from polyshare.registry.store.volumes import list_volumes

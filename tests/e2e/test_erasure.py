@@ -16,7 +16,8 @@ from pathlib import Path
 import pytest
 
 from harness.access.planted import unzipped
-from harness.machines.machine import PARTS, Machine, s3, wait_until
+from harness.machines.machine import PARTS, Machine, s3
+from harness.waiting import wait_until
 from polyshare.registry.catalogue.stages import ERASURE_COMPLETE, PURGED
 from polyshare.stack.seaweedfs.weed import index_draft
 

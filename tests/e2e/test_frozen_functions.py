@@ -6,9 +6,10 @@ from pathlib import Path
 import psutil
 import pytest
 
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.paths import ROOT
 from harness.servers.faas import freezing
+from harness.waiting import wait_until
 from polyshare.stack.supervision.timer import post_sweep
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]

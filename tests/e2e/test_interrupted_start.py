@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from harness.machines.machine import Machine, polyshare_command, wait_until
+from harness.machines.machine import Machine, polyshare_command
+from harness.waiting import wait_until
 
 
 @pytest.mark.exhaustive

@@ -10,9 +10,10 @@ import httpx
 import pytest
 import yaml
 
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.paths import ROOT
 from harness.servers.http_server import free_port
+from harness.waiting import wait_until
 from polyshare.stack.backup.folder import INDEX
 
 pytestmark = pytest.mark.slow

@@ -12,8 +12,9 @@ from pathlib import Path
 
 import pytest
 
-from harness.machines.machine import Machine, s3, wait_until
+from harness.machines.machine import Machine, s3
 from harness.paths import ROOT
+from harness.waiting import wait_until
 from polyshare.client import Client
 
 NIGHTS, BAD_NIGHT, ERASED_NIGHT = 30, 10, 20

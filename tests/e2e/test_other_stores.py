@@ -11,10 +11,11 @@ import httpx
 import pytest
 from azure.storage.blob import CorsRule
 
-from harness.machines.machine import Machine, polyshare_command, wait_until
+from harness.machines.machine import Machine, polyshare_command
 from harness.paths import ROOT
 from harness.samples.folders import write
 from harness.servers.stores import KINDS, emulating, new_name
+from harness.waiting import wait_until
 from polyshare.registry.operations.inbox.sources import SINCE
 from polyshare.registry.ports import Bucket
 from polyshare.registry.store.probe import as_store

@@ -8,8 +8,9 @@ from contextlib import closing
 import httpx
 import pytest
 
-from harness.machines.machine import Machine, s3, wait_until
+from harness.machines.machine import Machine, s3
 from harness.servers import postgres_server
+from harness.waiting import wait_until
 
 pytestmark = pytest.mark.slow
 

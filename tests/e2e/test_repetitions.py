@@ -8,8 +8,9 @@ from dataclasses import dataclass
 
 import pytest
 
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.samples.parcels import write
+from harness.waiting import wait_until
 from polyshare.errors import Mismatch
 from polyshare.verify.document import signed_by
 

@@ -8,10 +8,11 @@ import time
 import pytest
 
 from harness.documentation.retraining import follow_tutorial
-from harness.machines.machine import Machine, s3, wait_until
+from harness.machines.machine import Machine, s3
 from harness.samples.parcels import changed, parcels, text, write
 from harness.seed import SEED
 from harness.servers.receiver import receiving
+from harness.waiting import wait_until
 
 pytestmark = pytest.mark.timeout(1800)
 

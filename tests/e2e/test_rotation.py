@@ -6,10 +6,11 @@ import httpx
 import pytest
 
 from harness.documentation.manual import blocks
-from harness.machines.machine import Machine, s3, wait_until
+from harness.machines.machine import Machine, s3
 from harness.paths import ROOT
 from harness.servers.receiver import receiving
 from harness.servers.seaweedfs import s3_store
+from harness.waiting import wait_until
 from polyshare.errors import PolyshareError
 from polyshare.registry.ports import Bucket
 from polyshare.stack.folder.keyring import Keyring

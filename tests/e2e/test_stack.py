@@ -15,7 +15,8 @@ import httpx
 import psutil
 import pytest
 
-from harness.machines.machine import PARTS, Machine, choose_port, polyshare_command, wait_until
+from harness.machines.machine import PARTS, Machine, choose_port, polyshare_command
+from harness.waiting import wait_until
 from polyshare.stack.doctor.machine import examine
 from polyshare.stack.embedded.data_folder import holder
 from polyshare.stack.folder.keyring import Keyring

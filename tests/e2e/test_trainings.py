@@ -8,8 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.samples.parcels import parcels, text, write
+from harness.waiting import wait_until
 from polyshare.errors import Unavailable
 from polyshare.stack.embedded.up import running_trainings
 

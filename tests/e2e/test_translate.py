@@ -11,8 +11,9 @@ from typing import Any
 import pandas as pd
 import pytest
 
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.paths import TRANSLATION
+from harness.waiting import wait_until
 
 _NOT_LINUX = """
 import sys, sysconfig, polyshare.cli

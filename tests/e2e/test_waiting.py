@@ -8,9 +8,10 @@ from urllib.parse import urlsplit
 import pytest
 
 from harness.clients.fleet import Line, devices, meter, watcher
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.servers.pooler import pooler
 from harness.servers.served import FunctionHost
+from harness.waiting import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.anyio]
 REF = "local/rules@production"

@@ -6,9 +6,10 @@ import pytest
 from cloudevents.http import from_http
 from standardwebhooks import Webhook
 
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.paths import ROOT
 from harness.servers.receiver import receiving
+from harness.waiting import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 

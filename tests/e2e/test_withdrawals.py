@@ -6,7 +6,8 @@ import pytest
 from botocore.exceptions import ClientError
 from msgspec.structs import replace
 
-from harness.machines.machine import Machine, s3, wait_until
+from harness.machines.machine import Machine, s3
+from harness.waiting import wait_until
 from polyshare import Client
 from polyshare.client import Profile
 from polyshare.errors import Unauthenticated

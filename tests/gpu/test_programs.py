@@ -9,7 +9,8 @@ from contextlib import suppress
 import numpy as np
 import pytest
 
-from harness.machines.machine import choose_port, polyshare_command, wait_until
+from harness.machines.machine import choose_port, polyshare_command
+from harness.waiting import wait_until
 from polyshare.runner.hardware.providers import PROVIDERS, Target
 from polyshare.runner.local.gpu_check import try_chain
 from polyshare.runner.sandbox.gpus import gpus, models

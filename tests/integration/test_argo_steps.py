@@ -23,10 +23,10 @@ from harness.cluster import kubelet
 from harness.cluster.kube_stub import Kube
 from harness.cluster.kube_stub import serving as serving_kube
 from harness.cluster.world import manifests
-from harness.machines.machine import wait_until
 from harness.paths import CACHE
 from harness.samples import costs, wheels
 from harness.servers.job_platform import Platform
+from harness.waiting import wait_until
 from harness.worlds.scored_models import ROWS, translation
 from polyshare.core.domain.job import NO_ROOM as GIVES_UP_TURN
 from polyshare.core.domain.job import Job

@@ -10,8 +10,9 @@ from PIL import Image
 
 from harness.documentation.devices import download_jar, shell
 from harness.documentation.manual import blocks
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.paths import ROOT
+from harness.waiting import wait_until
 
 pytestmark = pytest.mark.timeout(1800)
 

@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 import sqlalchemy as sa
 
-from harness.machines.machine import wait_until
 from harness.paths import BIN, ROOT
 from harness.servers.postgres_server import NOBODY
+from harness.waiting import wait_until
 
 SCRIPT = ROOT / "infra/terraform/modules/database/start.sh"
 

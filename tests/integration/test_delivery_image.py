@@ -8,9 +8,9 @@ import subprocess
 import httpx
 import pytest
 
-from harness.machines.machine import wait_until
 from harness.machines.packages import python
 from harness.servers.http_server import free_port
+from harness.waiting import wait_until
 from harness.worlds.sites import PRODUCTION, two_sites
 from polyshare.verify import verify
 

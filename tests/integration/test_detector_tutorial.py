@@ -9,9 +9,10 @@ import pytest
 
 from harness.documentation.devices import shell
 from harness.documentation.manual import blocks
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.paths import ROOT
 from harness.translation import workshop
+from harness.waiting import wait_until
 
 pytestmark = [pytest.mark.exhaustive, pytest.mark.timeout(1800)]
 

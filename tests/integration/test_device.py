@@ -12,8 +12,9 @@ import pytest
 
 from harness.documentation.devices import download_jar, shell
 from harness.documentation.manual import blocks
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.paths import ROOT
+from harness.waiting import wait_until
 from polyshare.runner.translation import model_search
 from tests.translation.tables import device
 

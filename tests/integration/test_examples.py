@@ -13,7 +13,8 @@ import pytest
 from nbclient import NotebookClient
 
 from harness.documentation.manual import blocks
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
+from harness.waiting import wait_until
 from harness.worlds.served_model import served
 
 ROOT = Path(__file__).parents[2]

@@ -13,8 +13,8 @@ from pathlib import Path
 import psutil
 import pytest
 
-from harness.machines.machine import wait_until
 from harness.servers.http_server import free_port
+from harness.waiting import wait_until
 from harness.worlds.ledger_world import Assets, Chain, chain
 from polyshare.core.domain.assets import Kind
 from polyshare.errors import Misconfigured, Unavailable

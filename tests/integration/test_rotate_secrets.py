@@ -14,9 +14,10 @@ import pytest
 from botocore.exceptions import ClientError
 
 from harness.documentation.manual import blocks
-from harness.machines.machine import s3, wait_until
+from harness.machines.machine import s3
 from harness.paths import ROOT
 from harness.servers.receiver import receiving
+from harness.waiting import wait_until
 from harness.worlds.http_world import ISSUER, HttpWorld
 from polyshare.core import events
 from polyshare.core.events import BrokerBus, Event, EventTokens

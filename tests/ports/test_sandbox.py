@@ -18,8 +18,8 @@ import psutil
 import pytest
 
 from harness.attackers.sandbox_attacks import ATTACKS, Ended, attack, bare, check
-from harness.machines.machine import wait_until
 from harness.paths import ROOT
+from harness.waiting import wait_until
 from polyshare.runner.sandbox.isolation import bubblewrap, host
 from polyshare.runner.sandbox.limits import Limits
 from polyshare.runner.sandbox.run import HOME, Mount, Prepared, Run

@@ -11,9 +11,9 @@ import psutil
 import pytest
 
 from harness.attackers.sandbox_attacks import bare
-from harness.machines.machine import wait_until
 from harness.paths import ROOT
 from harness.samples.folders import write
+from harness.waiting import wait_until
 from polyshare.runner.sandbox.choose import choose_sandbox
 from polyshare.runner.sandbox.isolation import bubblewrap, landlock
 from polyshare.runner.sandbox.isolation.process import PlainProcess

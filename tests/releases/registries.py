@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 
 from harness.machines import releases
-from harness.machines.machine import wait_until
+from harness.waiting import wait_until
 from polyshare.errors import PolyshareError
 from polyshare.stack.folder.layout import read_json
 

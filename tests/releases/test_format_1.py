@@ -17,8 +17,9 @@ import sqlalchemy as sa
 from msgspec import convert, to_builtins
 
 from harness.machines.format_1 import Cluster, Embedded
-from harness.machines.machine import polyshare_command, wait_until
+from harness.machines.machine import polyshare_command
 from harness.proofs.verdicts import in_javascript
+from harness.waiting import wait_until
 from polyshare import Client
 from polyshare.client import Profile
 from polyshare.client.proofs.successor import follow

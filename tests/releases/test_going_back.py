@@ -10,8 +10,9 @@ import pytest
 
 from harness.documentation.manual import blocks
 from harness.machines import releases
-from harness.machines.machine import Machine, polyshare_command, wait_until
+from harness.machines.machine import Machine, polyshare_command
 from harness.paths import ROOT
+from harness.waiting import wait_until
 from polyshare.stack.folder.formats import FORMAT, format_of
 from polyshare.stack.folder.layout import Layout, read_json
 from tests.releases import registries

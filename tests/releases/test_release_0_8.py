@@ -8,7 +8,8 @@ import pytest
 
 from harness.documentation.manual import blocks
 from harness.machines import releases
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
+from harness.waiting import wait_until
 from harness.worlds.served_model import served
 from tests.releases import registries
 

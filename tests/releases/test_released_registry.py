@@ -15,8 +15,9 @@ from typing import Any
 import pytest
 
 from harness.machines import releases
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.paths import CACHE
+from harness.waiting import wait_until
 from polyshare.runner.sandbox import sources
 from polyshare.stack.folder.formats import FORMAT
 from polyshare.stack.folder.layout import read_json

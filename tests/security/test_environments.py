@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.paths import CACHE, ROOT
 from harness.samples.parcels import write
+from harness.waiting import wait_until
 from polyshare.runner.sandbox import environment, sources
 
 

@@ -14,8 +14,9 @@ from pathlib import Path
 import httpx
 import pytest
 
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.servers.job_platform import Platform, serving
+from harness.waiting import wait_until
 from polyshare.errors import Invalid
 from polyshare.runner.jobs import steps
 from polyshare.runner.jobs.remote import read_document

@@ -14,10 +14,10 @@ from pathlib import Path
 import psutil
 import pytest
 
-from harness.machines.machine import wait_until
 from harness.paths import CACHE
 from harness.servers.job_platform import Platform
 from harness.servers.local_runner import daemon
+from harness.waiting import wait_until
 from polyshare.core.domain.job import Job
 from polyshare.runner.jobs.local import MOST_FAILURES, LocalRunner
 from polyshare.runner.sandbox import environment

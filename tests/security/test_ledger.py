@@ -10,8 +10,9 @@ from typing import Any
 import httpx
 import pytest
 
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.paths import ROOT
+from harness.waiting import wait_until
 from polyshare.stack.folder.layout import read_json
 
 ADDRESS = "0x" + "11" * 20

@@ -14,9 +14,10 @@ from harness.access import marked
 from harness.access.doors import DOORS
 from harness.access.marked import FORMATS, MARK, marks_in
 from harness.access.planted import Planted, unzipped
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
 from harness.samples.folders import write
 from harness.seed import SEED
+from harness.waiting import wait_until
 from polyshare.errors import Conflict
 
 pytestmark = pytest.mark.slow

@@ -35,7 +35,7 @@ COMMAND_DOORS_WITHOUT_OPTION = {
     "show": f"{MODEL} --kserve",
 }
 SANDBOXED_DOORS = {"reproduce", "conform"}  # and `model add --trial`: see the last test
-FOLLOWERS = {"serve"}  # and `fetch --watch`: see tests/unit/serving/test_hints.py
+FOLLOWERS = {"serve"}  # and `fetch --watch`: see tests/unit/client/serving/test_hints.py
 OPEN_COMMANDS = {
     "list": "",
     "show": MODEL,
@@ -103,7 +103,7 @@ OTHER_METHODS = {
     *("set_visibility", "share", "share_to_evaluate", "unshare", "people", "set_role"),
     *("create_token", "tokens", "revoke_token", "inbox_credentials", "invitation", "issuer", "web_link"),
     *("add_webhook", "webhooks", "test_webhook", "remove_webhook"),
-    *("deliver", "import_delivery", "trust_origin", "origins"),  # see tests/unit/deliveries/test_recalls.py
+    *("deliver", "import_delivery", "trust_origin", "origins"),  # see tests/unit/cli/deliveries/test_recalls.py
     *("chain", "close", "profile", "proofs", "trust_root", "trusted"),
 }
 

@@ -37,7 +37,7 @@ complete_job POST /{job}/outputs
 complete_job POST /{job}/checkpoints
 complete_job POST /{job}/complete
 query_status GET /
-# Totals for publishers: see tests/unit/operations/storage/test_usage.py.
+# Totals for publishers: see tests/unit/registry/operations/storage/test_usage.py.
 catalogue GET /usage
 # The ledger, which is public.
 prove GET /trust-root
@@ -71,10 +71,10 @@ register_dataset POST /{id}/confirm
 register_model POST /delivery
 register_model POST /{id}/urls
 register_model POST /{id}/confirm
-# Aliases, for those who can both use and govern a version: see tests/unit/integrations/huggingface/test_refs.py.
+# Aliases, for those who can both use and govern a version: see tests/unit/registry/huggingface/test_refs.py.
 hf POST /api/{kind}/{org}/{name}/tag/{revision}
 hf DELETE /api/{kind}/{org}/{name}/tag/{revision}
-# No asset. Events are tested in tests/unit/operations/webhooks.
+# No asset. Events are tested in tests/unit/registry/operations/webhooks.
 webhooks GET /
 webhooks POST /
 webhooks POST /{webhook}/test

@@ -10,7 +10,7 @@ from contextlib import ExitStack, contextmanager
 import pytest
 import uvicorn
 
-from harness.machines.machine import wait_until
+from harness.waiting import wait_until
 from harness.worlds.http_world import HttpWorld
 from polyshare.core.http.connection import LimitedProtocol
 from polyshare.core.http.unsent import UnsentAnswers

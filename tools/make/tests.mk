@@ -29,7 +29,7 @@ costs: setup-dev  ## the CPU time of each test of CI, and the number of branches
 # Under coverage, another user can't write the data file, and forked processes can hang.
 UNMEASURABLE := --ignore tests/e2e/test_ordinary_user.py \
   --deselect tests/e2e/test_working_copy.py::test_processes_fetch_into_one_folder \
-  --deselect tests/unit/sandbox/test_environment.py::test_installation_that_was_killed_leaves_nothing
+  --deselect tests/unit/runner/sandbox/test_environment.py::test_installation_that_was_killed_leaves_nothing
 
 coverage: setup-dev  ## the lines and branches that the quick and the slow tests reach, also in the processes that they start (TESTS=… selects some)
 	$(BIN)/coverage erase

@@ -13,7 +13,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from harness.proofs.vectors import with_history, write_vector
+from harness.proofs.making_vectors import with_history, write_vector
 from harness.worlds.proven_world import ProvenWorld
 from polyshare.core.api import AssetDocument
 from polyshare.core.domain.trust_root import TrustRoot, Validators

@@ -4,7 +4,8 @@ import json
 from dataclasses import replace
 
 from harness.documentation.sites import follow_tutorial
-from harness.machines.machine import Machine, wait_until
+from harness.machines.machine import Machine
+from harness.waiting import wait_until
 from polyshare.verify.ledger.record import trust_root_document
 
 

@@ -10,8 +10,8 @@ import time
 
 import pytest
 
-from harness.machines.machine import wait_until
 from harness.machines.packages import python
+from harness.waiting import wait_until
 from harness.worlds.served_model import LABELS, REF, ROWS, late_registry, served
 
 pytestmark = pytest.mark.slow

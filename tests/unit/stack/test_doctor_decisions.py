@@ -9,7 +9,6 @@ from typing import Any
 import pytest
 
 from harness.cluster import cluster_api
-from polyshare.cli import main
 from polyshare.core.transport.kubernetes import KubernetesApi
 from polyshare.stack.doctor.api_server import SocketAddress, allows
 from polyshare.stack.doctor.cluster_gpus import describe_gpus, gpu_types
@@ -203,9 +202,3 @@ def test_variables_as_hcl() -> None:
         'network     = { cilium = true, callers = ["a", "b"] }',
         r'settings    = { gpu_types = "{\"t4\": \"$${x}\"}" }',
     ]
-
-
-@pytest.mark.parametrize("option", ["--end-to-end", "--probe-image=busybox", "--namespace=polyshare"])
-def test_options_need_cluster(option: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["doctor", option]) != 0
-    assert "goes with --cluster" in capsys.readouterr().err

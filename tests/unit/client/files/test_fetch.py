@@ -21,11 +21,9 @@ from harness.machines.systems import posix_only
 from harness.servers.scripted_registry import status
 from harness.worlds.proven_world import ProvenWorld
 from polyshare import errors
-from polyshare.cli.use.run import _runnable
 from polyshare.client import Client
 from polyshare.client.calls.endpoint import Endpoint
 from polyshare.client.files.fetch import fetch
-from polyshare.client.integrations.exports import kserve_manifest
 from polyshare.core.disk import packs
 from polyshare.core.disk.folder import hash_sources, pack
 from polyshare.core.disk.progress import Silent
@@ -298,21 +296,6 @@ def test_document_is_checked_before_a_file_of_it_is_opened(registry: Any, client
     pinned = trust_root_document(replace(ledger.trust_root(), finality=ledger.finality()))
     with Client(replace(client.profile, ledger=pinned)) as wary, pytest.raises(errors.Mismatch, match="content root"):
         wary.open(wary.document(world.dataset.id), "test/b.csv")
-
-
-def test_translation_of_another_model_is_refused(registry: Any, client: Client, tmp_path: Path) -> None:
-    ledger = FakeLedger()
-    world, other = ProvenWorld(tmp_path / "a", ledger), ProvenWorld(tmp_path / "b", ledger)
-    for made in (world.model, world.translation, other.model):
-        registry.documents[made.id] = msgspec.to_builtins(world.proven(made))
-
-    registry.translation = world.translation.id
-    pinned = trust_root_document(replace(ledger.trust_root(), finality=ledger.finality()))
-    with Client(replace(client.profile, ledger=pinned)) as wary:
-        assert _runnable(wary, world.model.id).id == world.translation.id
-        for use in (_runnable, kserve_manifest, Client.certificate):
-            with pytest.raises(errors.Mismatch, match="made from another model"):
-                use(wary, other.model.id)
 
 
 def test_only_a_translation_has_a_certificate(registry: Any, client: Client, tmp_path: Path) -> None:

@@ -6,12 +6,10 @@ from dataclasses import replace
 
 import pytest
 
-from harness.samples.folders import Meanwhile, read, write
-from polyshare.cli import main
+from harness.samples.folders import Meanwhile, write
 from polyshare.client.registration.next_metadata import fields_of
 from polyshare.core.disk import packs
 from polyshare.core.domain.assets import Caller, Role
-from polyshare.core.domain.hashing import SMALLEST_PART
 from polyshare.core.domain.inheritance import DERIVED, stated
 from polyshare.errors import Conflict, Invalid
 
@@ -33,18 +31,6 @@ def card(**fields):
 
 def test_no_field_of_the_registry_is_inherited():
     assert stated(dict.fromkeys(DERIVED)) == {}
-
-
-@pytest.mark.parametrize("command", [("dataset", "add"), ("model", "import")])
-def test_a_fetched_folder_keeps_its_metadata(alice, source, tmp_path, command, capsys):
-    first = [f"--meta={name}={value}" for name, value in FIELDS.items()]
-    assert main([*command, str(source), "--name", "acme/data", *first, "--meta=origin=s3://old"]) == 0
-    out = write(alice.fetch("acme/data", tmp_path / "out").folder, {"a.csv": "2"})
-    assert main([*command, str(out), "--name", "acme/data", "--meta", "description=the rows", "--unset", "rows"]) == 0
-    assert metadata(alice) == {"licence": "CC-BY-NC-4.0", "description": "the rows"}
-    notes = capsys.readouterr().err
-    assert "(--unset removes one): licence\n" in notes
-    assert "doesn't have: origin\n" in notes
 
 
 def test_only_the_changed_lines_of_a_card_replace_fields(alice, source, tmp_path):
@@ -88,19 +74,6 @@ def test_a_commit_of_a_hub_client_keeps_the_metadata(server, alice, source):
         server.call("hf", "POST", "/api/datasets/acme/data/commit/main", line.encode(), headers=headers).status == 200
     )
     assert metadata(alice, "acme/data@2") == FIELDS | {"tags": "b"}
-
-
-def test_an_edit_transfers_no_file(server, alice, source, tmp_path):
-    write(
-        source, {f"{number}.txt": str(number) for number in range(packs.FEWEST)} | {"large": "x" * (SMALLEST_PART + 1)}
-    )
-    alice.add_dataset(source, name="data", metadata=FIELDS, visibility="public")
-    before = server.downloaded, server.blobs().keys()
-    assert main(["edit", "acme/data", "--meta", "description=the rows"]) == 0
-    assert (server.downloaded, server.blobs().keys()) == before
-    assert metadata(alice, "acme/data@2") == FIELDS | {"description": "the rows"}
-    assert alice.status("acme/data@2").visibility == "public"
-    assert read(alice.fetch("acme/data@2", tmp_path / "out").folder) == read(source)
 
 
 def test_an_edited_model_keeps_its_datasets(alice, source):

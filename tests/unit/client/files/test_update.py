@@ -1,6 +1,5 @@
 """Fetching destroys nothing that the registry can't bring back."""
 
-import json
 import os
 import random
 import shutil
@@ -11,7 +10,6 @@ import pytest
 
 from harness.samples.folders import Meanwhile, read, write
 from harness.worlds.world import ADMIN, BOB
-from polyshare.cli import main
 from polyshare.client.files.survey import survey
 from polyshare.client.files.update import Update
 from polyshare.core.disk import packs
@@ -119,16 +117,6 @@ def test_a_version_that_became_private_is_not_replaced(server, alice, add, out):
         bob.fetch(first, out)
         alice.set_visibility(first, "private")
         refused(bob, second, out, "may be the only copy")
-
-
-def test_force_names_what_it_replaced(alice, add, out, capsys):
-    add(NEW)
-    for options in ((), ("--json",)):
-        alice.fetch(add(OLD, name="another"), out, force=True)
-        main(["fetch", "acme/data", "-o", str(out), "--force", *options])
-    text, brace, document = capsys.readouterr().out.partition("{")
-    assert "replaced polyshare.json\nreplaced changed\n" in text
-    assert json.loads(brace + document)["replaced"] == ["polyshare.json", "changed"]
 
 
 @pytest.mark.parametrize("path", ["changed", "added", "added/mine"])

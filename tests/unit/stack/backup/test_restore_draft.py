@@ -7,7 +7,6 @@ import sys
 
 import pytest
 
-from polyshare.cli import main
 from polyshare.errors import Conflict, Mismatch
 from polyshare.stack.folder.formats import check_format
 from polyshare.stack.folder.layout import Layout
@@ -93,16 +92,6 @@ def test_restore_can_be_killed_before_each_change(tmp_path, is_repetition):
     assert unfinished > 15
 
 
-@pytest.mark.parametrize("command", ["rebuild", "backup other", "check", "service install --print", "witness new-log"])
-def test_commands_of_the_operator_name_the_restore(layout, capsys, monkeypatch, command):
-    monkeypatch.chdir(layout.data.parent)
-    leave_unfinished(layout, FIRST)
-    before = files_in(layout)
-    assert main([*command.split(), "--data", str(layout.data)]) == 1
-    assert f"run polyshare restore /backup --data '{layout.data}'" in capsys.readouterr().err
-    assert files_in(layout) == before
-
-
 def test_refusal_leaves_the_folder_as_it_was(layout):
     def refuse():
         with pytest.raises(Mismatch), drafting(layout, ["/damaged"]):
@@ -135,11 +124,3 @@ def test_draft_of_an_earlier_release(layout):
     assert restore_command(layout) is None
     with pytest.raises(Conflict, match="is not empty"):
         restore(layout, FIRST)
-
-
-def test_outside_database_is_refused_before_any_change(layout, capsys, monkeypatch):
-    variable = "POLYSHARE_DATABASE"
-    monkeypatch.setenv(variable, "unused")
-    assert main(["restore", str(layout.data.parent), "--data", str(layout.data)]) == 2
-    assert f"unset {variable}" in capsys.readouterr().err
-    assert not layout.data.exists()

@@ -2,14 +2,9 @@
 
 import math
 
-import msgspec
 import numpy as np
-import pandas as pd
 import pytest
 
-from harness.samples.measurements import csv
-from harness.samples.parcels import read
-from polyshare.runner.translation.certificate import Feature
 from polyshare.toolkit.data import bounds
 from polyshare.toolkit.data.training import ranges
 
@@ -97,12 +92,3 @@ def test_dates_get_their_years_without_the_extremes():
 
 def test_further_training_widens_the_bounds_of_its_base():
     assert bounded(np.linspace(30, 70, 100), bounds=[10.0, 40.0])["bounds"] == [10, 70]
-
-
-def test_bounds_and_zones_of_a_training_reach_the_certificate(tmp_path):
-    chance = np.random.default_rng(0)
-    frame = pd.DataFrame({"temperature": chance.uniform(10, 40, 100), "town": ["a", "b"] * 50})
-    frame = frame.assign(at=pd.date_range("2024-01-01", periods=100, tz="UTC"), y=chance.random(100))
-    features = read(tmp_path, csv(frame))[0].rules["encoding"]
-    assert [feature["bounds"] for feature in features if "bounds" in feature] == [[10, 40]]
-    assert msgspec.to_builtins(msgspec.convert(features, list[Feature])) == features
