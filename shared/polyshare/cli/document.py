@@ -23,7 +23,7 @@ _ALARMING = "failed", "revoked", "source revoked", "erased"
 def print_summary(document: AssetDocument, more: Sequence[tuple[str, object]] = ()) -> None:
     """Print an asset's name and state, the fields in `more`, and the metadata that its registrant set."""
     name = label(document.organisation, document.name, document.version, document.id)
-    state = shown_state(document.state, document.reason)
+    state = shown_state(document.state, document.cancelled is True)
     if document.is_recalled():
         state = "revoked" if document.revoked else "source revoked"
     print_title(name, document.kind, state)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from polyshare.toolkit.data.charset_names import encoding_of, is_charset
-from polyshare.toolkit.data.preprocessing import TRANSLATE_AGAIN, missing_step
+from polyshare.toolkit.data.preprocessing import TRANSLATE_AGAIN
 from polyshare.toolkit.data.report import (
     MESSAGES,
     Line,
@@ -31,17 +31,15 @@ __all__ = [
     "encodable",
     "encoding_of",
     "is_charset",
-    "missing_step",
     "respelled",
 ]
 
 
 @dataclass(frozen=True, slots=True)
 class StoredReport:
-    """How a training read its data, and what its scores mean.
+    """How a training read its data, and what its scores mean, as lines that each have a topic.
 
-    It is sealed text, from the trainers of any release or from the user's own code. Only this class looks into its
-    sentences, and it must keep understanding those of earlier releases.
+    It is sealed text, from a built-in trainer or from the user's own code. It is for people to read.
     """
 
     text: str
@@ -64,15 +62,3 @@ class StoredReport:
     def choice_of_rows(self) -> list[Line]:
         """The lines that are equal for trainings that chose the same rows of a dataset."""
         return [line for line in self.lines if line.topic in (Topic.TARGET, Topic.ROWS, Topic.VALIDATION)]
-
-    def scored_on(self) -> str:
-        """The rows on which a built-in trainer measured the model; empty if the report doesn't say."""
-        found = []
-        for topic, text in self.lines:
-            if topic == Topic.VALIDATION and not text.startswith("none"):
-                method = text.rpartition("; ")[0] or text
-                found.append(f"validation: {method}")
-            if topic == Topic.ROWS and text.endswith(" test"):  # such as "120 train, 30 test"
-                count = text.split()[-2]
-                found.append(f"test: the {count} rows of the test files")
-        return "; ".join(found)

@@ -19,7 +19,7 @@ from polyshare.core.domain.job_request import TRAINING_SCHEMA, JobRequest, read_
 from polyshare.core.domain.like import limit_fields, portable_parameters
 from polyshare.core.domain.listing import Contents, FileList, ListedFile
 from polyshare.core.domain.manifest import LIST, Entry, Manifest
-from polyshare.core.domain.metadata import DATA_REPORT, Metadata
+from polyshare.core.domain.metadata import DATA_REPORT, SCORED_ON, Metadata
 from polyshare.core.domain.migrated import FORMER_ADDRESS
 from polyshare.core.domain.saved import RESUMED
 from polyshare.core.domain.scores import CLASS
@@ -33,6 +33,7 @@ from polyshare.core.domain.signature import (
     training_root,
 )
 from polyshare.core.domain.tree import Tree, check
+from polyshare.core.earlier import reports
 from polyshare.errors import Invalid, Mismatch
 from polyshare.toolkit.reports import StoredReport
 
@@ -200,8 +201,8 @@ def facts(document: AssetDocument) -> dict[str, Any]:
     if document.request is not None and document.result is None:
         return found  # the fields of the registration are others
     sealed = Metadata.from_json(document.result.metadata if document.result else document.metadata).values()
-    hidden = (FIELD, DATA_REPORT) if document.result else (FIELD, ORIGIN_TRUST)
-    if rows := data_report(document).scored_on():
+    hidden = (FIELD, DATA_REPORT, SCORED_ON) if document.result else (FIELD, ORIGIN_TRUST)
+    if rows := scored_on(document):
         found[_SCORED_ON] = rows
     shown = [name for name in sorted(sealed) if name not in hidden and not name.startswith(CLASS)]
     return found | {name.replace("_", " "): sealed[name] for name in shown}
@@ -250,6 +251,12 @@ def training_of(document: AssetDocument) -> dict[str, Any]:
         **request.get("translation", {}),
         **limit_fields(request["limits"]),
     }
+
+
+def scored_on(document: AssetDocument) -> str:
+    """The rows on which a built-in trainer measured a model's scores; empty for other assets."""
+    sealed = Metadata.from_json(document.result.metadata).values() if document.result else {}
+    return str(sealed.get(SCORED_ON) or reports.scored_on(data_report(document)))
 
 
 def data_report(document: AssetDocument) -> StoredReport:

@@ -172,7 +172,7 @@ def _metrics(found: Status) -> str:
 
 
 def _print(client: Client, found: Status) -> None:
-    state = withdrawal_of(found) or shown_state(found.state, found.reason)
+    state = withdrawal_of(found) or shown_state(found.state, found.cancelled)
     print_title(label(found.organisation, found.name, found.version, found.id), found.kind, state)
     started = found.stages[0].at if found.stages else time.time()
     for stage in found.stages:
@@ -220,7 +220,7 @@ def _print_withdrawal(found: Status) -> None:
 def _print_job(client: Client, found: Status) -> None:
     """The reason of a failure, or how far a running job is."""
     has_failed = found.state == "failed"
-    if shown_state(found.state, found.reason) == "cancelled":
+    if found.cancelled:
         echo(style(found.reason, fg="yellow", bold=True))
     elif has_failed:
         echo(f"{style('failed', fg='red', bold=True)}: {failure_of(client, found)}")

@@ -15,7 +15,7 @@ from polyshare.core.api import AssetDocument, Relative
 from polyshare.core.domain import migrated
 from polyshare.core.domain.assets import COMPLETE, INBOX_OWNER
 from polyshare.core.domain.manifest import LIST
-from polyshare.core.domain.metadata import DATA_REPORT, Metadata, Scalar
+from polyshare.core.domain.metadata import DATA_REPORT, SCORED_ON, Metadata, Scalar
 from polyshare.core.domain.scores import CLASS, METRICS, show_score
 from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import NotFound, PolyshareError
@@ -40,6 +40,7 @@ _SHOWN_ELSEWHERE = (
     "reduction",
     "framework_version",
     DATA_REPORT,
+    SCORED_ON,
 )
 
 

@@ -48,7 +48,7 @@ def describe_stage(stage: Stage, status: Status) -> str | None:
     """The line of a stage; None if the stage tells a user nothing."""
     words = {**_OF_ALL, **_OF_KIND.get(status.kind, _OF_UPLOADS)}.get(stage.stage, stage.stage)
     if stage.stage == State.FAILED:
-        words = shown_state(State.FAILED, status.reason)
+        words = shown_state(State.FAILED, status.cancelled)
     shown_later = status.reason, status.translation, status.translation_failure, status.withheld
     is_detail_shown_later = stage.stage == State.FAILED or stage.detail in shown_later
     if words is None or not stage.detail or is_detail_shown_later:

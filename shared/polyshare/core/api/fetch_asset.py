@@ -191,6 +191,8 @@ class AssetDocument(Shown, kw_only=True):
     revoked: RevokedDocument | None
     erased: bool
     reason: str | None = None
+    cancelled: bool | UnsetType = UNSET
+    """Only of an asset that has failed because somebody cancelled it."""
     attestations: list[Attestation] = []
     proof: LedgerProof | None = None
     """Proves the record, the result and the lineage without a node of the ledger."""

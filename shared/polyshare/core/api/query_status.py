@@ -38,6 +38,8 @@ class Status(Shown, kw_only=True):
     attempt: int | None
     revoked: bool
     erased: bool
+    cancelled: bool = False
+    """Whether it has failed because somebody cancelled it."""
     erasure_complete: bool = False
     """Whether its bytes, and those of its translations, have left the store."""
     sources_revoked: bool = False

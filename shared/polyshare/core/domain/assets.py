@@ -68,7 +68,6 @@ class State(enum.StrEnum):
 INBOX_OWNER = "inbox:"  # with an organisation, the owner of the datasets from its inbox; its admins read as that owner
 UNACKNOWLEDGED = (State.UPLOADING, State.REGISTERING)
 COMPLETE = (State.REGISTERED, State.TRAINED, State.TRANSLATED, State.EVALUATED)  # the asset has its files
-CANCELLED_BY = "cancelled by "  # starts the reason of a cancelled asset
 
 
 class Action(enum.StrEnum):
@@ -152,6 +151,7 @@ class Caller:
     issued: float = field(default=LATEST_TIME, compare=False)  # when a person's login was issued, in Unix seconds
     is_embedded: bool = field(default=False, compare=False)  # whether the registry's own issuer signed that login
     audits: frozenset[str] = frozenset()  # the organisations in which the caller is an auditor
+    is_rule: bool = False  # whether a retraining rule acts, with the rights of its admin
 
     def role(self, organisation: str) -> Role | None:
         return self.organisations.get(organisation)
@@ -281,13 +281,9 @@ def reference_of(asset: Named) -> str:
     return str(asset.id)
 
 
-def is_cancelled(state: str, reason: str | None) -> bool:
-    return state == State.FAILED and (reason or "").startswith(CANCELLED_BY)
-
-
-def shown_state(state: str, reason: str | None) -> str:
+def shown_state(state: str, is_cancelled: bool) -> str:
     """The state for people. In the API, a cancelled asset has failed."""
-    return "cancelled" if is_cancelled(state, reason) else state
+    return "cancelled" if is_cancelled else state
 
 
 def alias_reference(asset: Named, alias: str) -> str:

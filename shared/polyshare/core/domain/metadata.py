@@ -34,6 +34,7 @@ MOST_FIELDS = 256
 _LONGEST_NAME = 128  # bytes
 LONGEST_VALUE = 16_384  # bytes of RFC 8785
 DATA_REPORT = "data_report"  # the field of a training's result that says how its data were read
+SCORED_ON = "scored_on"  # the field that says on which rows a built-in trainer measured its scores
 PURPOSE, EXAMPLE = "purpose", "translation-example"  # a field and its value, in datasets of `translate --example`
 MAX_NUMBER = 2**53  # exclusive; JSON parsers round larger integers
 

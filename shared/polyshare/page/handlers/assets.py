@@ -41,7 +41,7 @@ from polyshare.registry.web.query import Query
 from polyshare.registry.web.route import Answer, Call
 from polyshare.toolkit import pickled
 from polyshare.toolkit.reports import MESSAGES
-from polyshare.verify.document import content_of, data_report, facts, files_of, inputs_of
+from polyshare.verify.document import content_of, data_report, facts, files_of, inputs_of, scored_on
 
 _TABS = ("card", "files", "training", "onnx", "scores", "leaderboard", "aliases", "lineage", "settings")
 _FILES, _CURVES = 100, 12  # on one page
@@ -147,7 +147,7 @@ def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> 
         "origin": sections.origin(document),
         "facts": sections.described(document),
         "data_report": (_reader_messages(call, status) or data_report(document).text).splitlines(),
-        "scored_on": data_report(document).scored_on(),
+        "scored_on": scored_on(document),
         "files": files_of(document)[:_FILES],
         "pickles": few(pickled.by_name(file.path for file in files_of(document))),
         "totals": {name: sealed[name] for name in ("files", "bytes") if isinstance(sealed.get(name), int | float)},

@@ -117,6 +117,10 @@ def fail_asset(connection: sa.Connection, asset: str, reason: str, now: float) -
     add_stage(connection, asset, State.FAILED, now, reason)
 
 
+def mark_cancelled(connection: sa.Connection, asset: str) -> None:
+    _update(connection, asset, is_cancelled=True)
+
+
 def store_result(connection: sa.Connection, asset: str, result: JobResult, reason: str | None) -> None:
     """Store the result of an asset's job. The state changes only after the journal has the result."""
     _update(

@@ -115,6 +115,12 @@ class Asset(BriefAsset, frozen=True, kw_only=True):
     is_linked_by_weights: bool | None = None
     origin_contracts: OriginContracts | None = None
     origin_proofs: OriginProofs | None = None
+    is_cancelled: bool | None = None
+
+    @property
+    def ended_by_cancellation(self) -> bool:
+        """A job can still succeed after somebody has asked to cancel it."""
+        return self.state == State.FAILED and bool(self.is_cancelled)
 
     @property
     def delivered(self) -> Delivered | None:

@@ -7,7 +7,7 @@ import sqlalchemy as sa
 from polyshare.core.telemetry.tracing import traceparent
 from polyshare.registry.catalogue.engine import purpose
 
-REVISION = "1003"  # the newest of migrations/versions, which results in these tables
+REVISION = "1004"  # the newest of migrations/versions, which results in these tables
 metadata = sa.MetaData()
 
 
@@ -97,6 +97,7 @@ assets = sa.Table(
     sa.Column("is_linked_by_weights", sa.Boolean),  # of an import; null before format 10, see operations.originals
     sa.Column("origin_contracts", _Json),  # of an asset from a delivery: see domain.delivery
     sa.Column("origin_proofs", _Json),  # likewise: see catalogue.assets
+    sa.Column("is_cancelled", sa.Boolean),  # true if somebody asked to cancel it; null otherwise
     sa.UniqueConstraint("organisation", "name", "version"),
     sa.Index("assets_by_organisation", "organisation", "created", "id"),
     _part("assets_public", "visibility", "created", "id", where="visibility = 'public'"),
@@ -378,6 +379,7 @@ aliases = sa.Table(
     sa.Column("address", _word(42)),
     sa.Column("sealed", _Json),  # an api.SealedMove
     sa.Column("evidence", _Json),  # the ids of the evaluations that met its requirements; NULL before format 10
+    sa.Column("by_rule", sa.Boolean),  # whether a retraining rule made the move
     sa.Index("aliases_by_id", "id"),
     sa.Index("aliases_by_name", "organisation", "name", "alias", "at"),
     sa.Index("aliases_by_asset", "asset"),

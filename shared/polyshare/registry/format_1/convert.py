@@ -22,6 +22,7 @@ from polyshare.core.domain.migrated import FORMER_ADDRESS, FORMER_TIME
 from polyshare.errors import TooLarge
 from polyshare.registry.catalogue.assets import Asset, JobResult
 from polyshare.registry.context import Ports
+from polyshare.registry.earlier.journal import reads_as_cancelled
 from polyshare.registry.format_1.check import checked_files
 from polyshare.registry.format_1.former import Former, Row
 from polyshare.registry.operations import journal
@@ -109,7 +110,12 @@ class AssetConverter:
     def _changes(self, asset: Asset, request: Row, files: list[Row]) -> Iterator[Change]:
         now = self._ports.clock.now()
         if asset.result is not None:
-            yield JobEnded(at=now, reason=asset.reason, **_result(asset.result, request, files))
+            yield JobEnded(
+                at=now,
+                reason=asset.reason,
+                is_cancelled=reads_as_cancelled(asset.reason),
+                **_result(asset.result, request, files),
+            )
         for row in self._former.rows("grants", asset=asset.id):
             yield Shared(**_only(row, "organisation", "by", "at", "expires"))
         if asset.revoked is not None:

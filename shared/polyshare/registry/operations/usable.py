@@ -16,11 +16,12 @@ from polyshare.core.domain.assets import Kind
 from polyshare.core.domain.metadata import stored_values
 from polyshare.core.domain.recall import USE_ANYWAY, why_unusable
 from polyshare.core.domain.translations import REFUTED
+from polyshare.core.earlier.warnings import missing_step
 from polyshare.errors import Conflict
 from polyshare.registry.catalogue.assets import Asset
 from polyshare.registry.catalogue.statements import in_list, opaque
 from polyshare.registry.catalogue.tables import assets, parents
-from polyshare.toolkit.reports import TRANSLATE_AGAIN, missing_step
+from polyshare.toolkit.reports import TRANSLATE_AGAIN
 
 _sources = assets.alias("sources")
 

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from polyshare.core.domain.log_tail import SEE_LOG
-from polyshare.core.domain.metadata import DATA_REPORT, LONGEST_VALUE, Scalar, check_fields
+from polyshare.core.domain.metadata import DATA_REPORT, LONGEST_VALUE, SCORED_ON, Scalar, check_fields
 from polyshare.core.domain.metrics import as_field, flatten
 from polyshare.core.domain.reader_messages import errors_in
 from polyshare.core.domain.selection import few
@@ -63,6 +63,13 @@ def public_report(layout: JobFolders) -> dict[str, str]:
     while len(json.dumps(lines)) > LONGEST_VALUE:  # a report starts with the facts and ends with the warnings
         lines[len(lines) // 2 - 1 : len(lines) // 2 + 1] = [str(Line(Topic.NOTICE, "the log has more lines"))]
     return {DATA_REPORT: "\n".join(lines)}
+
+
+def scored_on(layout: JobFolders) -> dict[str, str]:
+    """The field that says on which rows a built-in trainer measured its scores. Raises Invalid."""
+    splits = json_object(layout.output, "scored-on.json", _MAX_WARNINGS)
+    text = "; ".join(f"{split}: {rows}" for split, rows in splits.items())
+    return {SCORED_ON: printable(text)} if text else {}
 
 
 def reader_messages(layout: JobFolders) -> str:

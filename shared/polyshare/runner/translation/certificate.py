@@ -11,6 +11,7 @@ from msgspec import UNSET, UnsetType
 from polyshare.core.domain import decoding
 from polyshare.core.domain.notebook_tables import table
 from polyshare.core.domain.sizes import show_bytes
+from polyshare.core.earlier.warnings import missing_step
 from polyshare.runner.translation.agreement import Answered, Bound, ComparedBoxes, Loss, Output, Tolerance, Verdict
 from polyshare.toolkit.rules import Rules
 
@@ -463,9 +464,19 @@ class Certificate(msgspec.Struct, frozen=True):
             "image": msgspec.to_builtins(self.inputs.image),
             "channel_order": next((one.hints["order"] for one in self.inputs.signature if "order" in one.hints), None),
             "sound": msgspec.to_builtins(self.inputs.sound or None),
-            "framework": "keras" if self.model.file.endswith((".keras", ".h5")) else self.model.framework,
+            "framework": self._framework(),
+            "missing_step": self._missing_step(),
             "reduced": self.reduction.dtype if self.reduction else None,
         }
+
+    def _framework(self) -> str:
+        return "keras" if self.model.file.endswith((".keras", ".h5")) else self.model.framework
+
+    def _missing_step(self) -> str:
+        if self.preprocessing is None:
+            return ""
+        is_prepared = self.preprocessing.takes == "prepared"
+        return missing_step(self.preprocessing.warnings, self._framework(), takes_prepared=is_prepared)
 
     def _typed_classes(self) -> list[Any]:
         """The classes in the type of the label. `classes` has integers for booleans and whole floats."""

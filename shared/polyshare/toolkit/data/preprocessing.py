@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
@@ -16,13 +15,6 @@ TRANSLATE_AGAIN = (
     "Run polyshare translate on its model, which adds the step or says how. To keep the model's own outputs, add "
     "--own-outputs"
 )
-# Parts of the warnings that release 0.8.0 and earlier ones stored.
-_MISSING_STEP = re.compile(
-    "the target of the training is computed from|one of several models|gives other answers than|mixes the rows of a"
-    r"|leaves out .*(thresh|cut_?off|\[(thr|\d+|\w*(mean|std|scale))\]|the attribute).*\. If the answers depend",
-    re.IGNORECASE,
-)
-_CODES, _TRANSFORMER = "the program's own codes", "leaves out the fitted preprocessing"
 _SECTIONS = {  # of docs/recipes.md, by framework
     **dict.fromkeys(("scikit-learn", "XGBoost", "LightGBM", "CatBoost"), "#scikit-learn-and-boosted-trees"),
     "pytorch": "#pytorch",
@@ -42,7 +34,7 @@ def needs_declaration(rules: Rules) -> bool:
 
 
 def notices(rules: Rules) -> list[str]:
-    """The lines that go with every answer of a model that an earlier release has observed."""
+    """The warnings of a model's certificate, which go with every answer."""
     return [f"warning: {text}" for text in _warnings(rules)]
 
 
@@ -61,20 +53,9 @@ def refusal(rules: Rules) -> str:
 
 
 def check_stored(rules: Rules) -> None:
-    """Raises Refused if the warnings of a stored certificate show a missing step."""
-    if warning := missing_step(_warnings(rules), rules.get("framework", ""), takes_prepared=is_prepared(rules)):
-        raise Refused(f"this translation doesn't give its program's answers: {warning}. {TRANSLATE_AGAIN}")
-
-
-def missing_step(warnings: Iterable[str], framework: str, *, takes_prepared: bool) -> str:
-    """The first warning that would fail a translation today. Up to release 0.8.0, it only went with the answers."""
-    gives_scores = framework in ("pytorch", "keras", "tensorflow")  # they claim no label
-    for warning in warnings:
-        has_codes = _CODES in warning and not gives_scores
-        lacks_transformer = _TRANSFORMER in warning and not takes_prepared
-        if has_codes or lacks_transformer or _MISSING_STEP.search(warning):
-            return warning.removeprefix("warning: ")
-    return ""
+    """Raises Refused if a stored translation lacks a step of its program."""
+    if step := rules.get("missing_step"):
+        raise Refused(f"this translation doesn't give its program's answers: {step}. {TRANSLATE_AGAIN}")
 
 
 def _warnings(rules: Rules) -> list[str]:

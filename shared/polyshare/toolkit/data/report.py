@@ -111,6 +111,9 @@ class ReadingReport:
     far_values: dict[tuple[str, str], FarValues] = field(default_factory=dict)  # by file and column
     public_warnings: set[Line] = field(default_factory=set)
     optimistic: set[str] = field(default_factory=set)  # the splits of a training whose scores may be too high
+    scored_on: dict[str, str] = field(
+        default_factory=dict
+    )  # by split, the rows on which a training measured its scores
     unscored: int = 0  # the files that an evaluation has left out
 
     def add(self, topic: Topic, text: str) -> None:

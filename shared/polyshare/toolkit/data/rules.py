@@ -111,6 +111,7 @@ class Rules(TypedDict, total=False):
 
     encoding: list[dict[str, Any]]  # the features of polyshare.toolkit.data.encoding
     texts: dict[str, list[dict[str, Any]]]  # by input, a rule of polyshare.toolkit.data.text_inputs for each column
+    missing_step: str  # a step of the program that the translation lacks, so that it must not answer
     target: str | int | None  # the column of the labels
     targets: list[str]  # instead of `target`, if there are several
     series: SeriesRules | None

@@ -1,5 +1,6 @@
 """The stored reports of released trainers stay readable."""
 
+from polyshare.core.earlier.reports import scored_on
 from polyshare.toolkit.data.report import Line, ReadingReport, Topic
 from polyshare.toolkit.reports import StoredReport
 
@@ -25,12 +26,12 @@ def test_stored_report_gives_its_parts():
     report = StoredReport(STORED)
     assert report.texts(Topic.WARNING) == ["3 rows repeat: see line 7"]
     assert report.score_meanings() == ["the baseline is the most frequent class"]
-    assert report.scored_on() == "test: the 300 rows of the test files; validation: 5 folds of the training rows"
+    assert scored_on(report) == "test: the 300 rows of the test files; validation: 5 folds of the training rows"
     assert [line.topic for line in report.choice_of_rows()] == ["rows", "target", "validation"]
 
 
 def test_report_without_held_out_rows_names_none():
-    assert StoredReport("rows: 9 train\nvalidation: none; there are too few rows").scored_on() == ""
+    assert scored_on(StoredReport("rows: 9 train\nvalidation: none; there are too few rows")) == ""
 
 
 def test_own_code_may_write_other_lines():

@@ -238,7 +238,9 @@ def record_move(
     detail = {"alias": alias, "version": asset.version, **stated}
     note(connection, caller, "remove alias" if removed else "set alias", asset, now, detail=detail)
     evidence = None if removed else admission.evidence_of(connection, asset, alias, now)
-    move = AliasMoved(at=at, alias=alias, removed=removed, by=caller.subject, evidence=evidence, **record)
+    move = AliasMoved(
+        at=at, alias=alias, removed=removed, by=caller.subject, by_rule=caller.is_rule, evidence=evidence, **record
+    )
     journal.record(connection, ports, asset, move)
     announce(connection, ports, "alias", [asset.id], {"alias": alias, "removed": removed})
 

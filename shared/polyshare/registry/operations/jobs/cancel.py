@@ -5,10 +5,10 @@ from __future__ import annotations
 import sqlalchemy as sa
 
 from polyshare.core import events
-from polyshare.core.domain.assets import CANCELLED_BY, Action, Caller, State
+from polyshare.core.domain.assets import Action, Caller, State
 from polyshare.errors import Conflict
 from polyshare.registry.catalogue import outbox
-from polyshare.registry.catalogue.asset_transitions import fail_asset
+from polyshare.registry.catalogue.asset_transitions import fail_asset, mark_cancelled
 from polyshare.registry.catalogue.jobs import JobState, get_job, job_of, move_job
 from polyshare.registry.catalogue.locks import lock_asset, lock_job
 from polyshare.registry.catalogue.tables import jobs
@@ -27,7 +27,8 @@ def cancel(ports: Ports, caller: Caller, reference: str) -> str:
     The asset fails; its reason says who cancelled it. A running training first saves its work: see `is_stopping`.
     Raises Conflict if it is finished.
     """
-    now, reason = ports.clock.now(), CANCELLED_BY + caller.subject
+    now = ports.clock.now()
+    reason = f"cancelled by {caller.subject}"
     with ports.catalogue.transaction() as connection:
         asset = find_to_govern(connection, caller, reference, now, unfinished=True)
         job = job_of(connection, asset.id)
@@ -40,6 +41,7 @@ def cancel(ports: Ports, caller: Caller, reference: str) -> str:
         if stop_reason(connection, asset.id):  # a repeated request
             return asset.id
         note(connection, caller, "cancel", asset, now)
+        mark_cancelled(connection, asset.id)
         if job is not None and has_work_to_save(connection, job):
             request_stop(connection, job, reason, now)
             return asset.id

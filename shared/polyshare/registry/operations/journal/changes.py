@@ -27,6 +27,7 @@ from polyshare.registry.catalogue.asset_transitions import (
     confirm_row_values,
     erase_asset,
     extend_erasure,
+    mark_cancelled,
     mark_retrained,
     revoke_asset,
     store_origin_proofs,
@@ -46,6 +47,7 @@ from polyshare.registry.catalogue.tables import (
     requirements,
     retraining,
 )
+from polyshare.registry.earlier.journal import completed_change
 from polyshare.registry.operations.documents import lasting_fields, own_fields
 
 
@@ -133,6 +135,7 @@ class AliasMoved(Change, frozen=True, kw_only=True, omit_defaults=True, tag="ali
     alias: str
     removed: bool
     by: str
+    by_rule: bool
     id: str | None = None  # this and the next two describe the move's record
     address: str | None = None
     sealed: dict[str, Any] | None = None
@@ -225,6 +228,7 @@ class JobEnded(Change, frozen=True, kw_only=True, omit_defaults=True, tag="resul
 
     outcome: int
     reason: str | None
+    is_cancelled: bool
     salt: str  # hexadecimal, like the content root and the provenance
     content_root: str
     metadata: dict[str, Any]
@@ -243,6 +247,8 @@ class JobEnded(Change, frozen=True, kw_only=True, omit_defaults=True, tag="resul
             provenance=bytes.fromhex(self.provenance),
         )
         store_result(connection, asset.id, result, self.reason)
+        if self.is_cancelled:
+            mark_cancelled(connection, asset.id)
         search.index(connection, asset.id, own_fields(self.metadata))
         insert_files(connection, asset.id, [*self.files, *self.work])
         if any(file["part"] == REPORT and file["path"] == LOG_FILE for file in self.files):
@@ -345,7 +351,7 @@ def read_change(document: Mapping[str, Any]) -> Change:
             f"the journal has the change {tag[:100]!r}, which this release doesn't know:"
             " install the newer release that last ran it"
         )
-    return decoding.convert(document, _BY_TAG[tag])
+    return decoding.convert(completed_change(document), _BY_TAG[tag])
 
 
 def _delete_grant(connection: sa.Connection, asset: Asset, organisation: str) -> None:

@@ -106,6 +106,7 @@ def document_of(
         revoked=revocation_of(asset),
         erased=False,
         reason=asset.reason,
+        cancelled=asset.ended_by_cancellation or UNSET,
         attestations=attestations,
         alias=alias,
         origin=origin or UNSET,

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 import sqlalchemy as sa
 
 from polyshare.core.api import Listed, Listing, Skipped
-from polyshare.core.domain.assets import Caller, Kind, State, check_name, is_cancelled, reference_of
+from polyshare.core.domain.assets import Caller, Kind, State, check_name, reference_of
 from polyshare.core.domain.conditions import read_conditions
 from polyshare.core.domain.metadata import DATA_REPORT, Metadata
 from polyshare.errors import Invalid
@@ -196,7 +196,7 @@ def _cancelled(connection: sa.Connection, page: Sequence[BriefAsset]) -> set[str
     failed = [row.id for row in page if row.state == State.FAILED]
     if not failed:
         return set()
-    return {asset.id for asset in get_assets(connection, failed) if is_cancelled(asset.state, asset.reason)}
+    return {asset.id for asset in get_assets(connection, failed) if asset.ended_by_cancellation}
 
 
 def _listed(

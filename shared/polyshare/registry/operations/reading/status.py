@@ -125,6 +125,7 @@ def status(ports: Ports, caller: Caller, reference: str) -> Status:
         attempt=facts.attempt or None,
         revoked=asset.revoked is not None,
         erased=asset.erased is not None,
+        cancelled=asset.ended_by_cancellation,
         erasure_complete=erasure_complete,
         sources_revoked=facts.has_revoked_source,
         visibility=None if asset.kind == Kind.EVALUATION else asset.visibility,

@@ -17,11 +17,12 @@ import sqlalchemy as sa
 
 from polyshare.core.api import EvaluationTerms, Retrain, Revoke
 from polyshare.core.domain import decoding
-from polyshare.core.domain.assets import CANCELLED_BY, Access, Caller, Role, Visibility, alias_reference
+from polyshare.core.domain.assets import Access, Caller, Role, Visibility, alias_reference
 from polyshare.core.domain.saved import WORK_PRUNED
 from polyshare.core.domain.scores import KEPT_SCORES
 from polyshare.errors import Conflict
 from polyshare.registry.catalogue import roles, tables
+from polyshare.registry.catalogue.asset_transitions import mark_cancelled
 from polyshare.registry.catalogue.assets import Asset, find_asset, get_asset
 from polyshare.registry.catalogue.jobs import job_of
 from polyshare.registry.catalogue.locks import lock_asset
@@ -154,9 +155,8 @@ def _lost_privacy(earlier: sa.Connection, later: sa.Connection) -> Iterator[With
 
 
 def _recalls(earlier: sa.Connection, later: sa.Connection, before: Asset, after: Asset) -> Iterator[Withdrawal]:
-    reason = after.reason or ""
-    if before.outcome is None and reason.startswith(CANCELLED_BY):
-        yield _of(before, ["cancel", before.id], partial(_end_job, reason=reason))
+    if before.outcome is None and after.is_cancelled and after.reason:
+        yield _of(before, ["cancel", before.id], partial(_cancel, reason=after.reason))
     if before.revoked is None and after.revoked is not None:
         body = Revoke(reason=after.revocation_reason or "", same_files="this")
         yield _of(before, ["revoke", before.id, f"--reason={body.reason}"], partial(_revoke, body=body))
@@ -213,6 +213,12 @@ def _command(*words: str) -> str:
 
 def _admin(asset: Asset) -> Caller:
     return Caller("polyshare restore", {asset.organisation: Role.ADMIN})
+
+
+def _cancel(asset: Asset, ports: Ports, reason: str) -> None:
+    with ports.catalogue.transaction() as connection:
+        mark_cancelled(connection, asset.id)
+    _end_job(asset, ports, reason)
 
 
 def _end_job(asset: Asset, ports: Ports, reason: str) -> None:

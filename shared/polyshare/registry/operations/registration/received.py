@@ -137,6 +137,7 @@ def _result(ports: Ports, translation: Asset, stored: Sequence[Stored]) -> JobEn
         at=now,
         outcome=COMPLETED,
         reason=None,
+        is_cancelled=False,
         salt=ports.random.bytes(32).hex(),
         content_root=manifest.content_root.hex(),
         metadata=Metadata.seal(measured, ports.random.bytes).to_json(),

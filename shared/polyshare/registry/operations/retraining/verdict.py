@@ -24,7 +24,7 @@ from polyshare.registry.operations.governance.succession import Succession
 from polyshare.registry.operations.retraining.rules import Outdated, acting_admin, lock_round, save_round
 from polyshare.runner.translation import breaking_changes
 
-_MOVER = " (retraining rule)"  # follows the admin's name in the alias's history; no token can have this name
+_MOVER = " (retraining rule)"  # follows the admin's name in the alias's history
 
 
 def judge(ports: Ports, rule: Rule, state: Round, model: Asset, translation: str) -> Round:
@@ -45,7 +45,7 @@ def judge(ports: Ports, rule: Rule, state: Round, model: Asset, translation: str
         if _translation_in_use(connection, model, rule.alias, now) != in_use:
             raise Outdated
         admin = acting_admin(connection, ports, rule)
-        mover = Caller(admin.subject + _MOVER, {rule.organisation: Role.ADMIN}, is_machine=True)
+        mover = Caller(admin.subject + _MOVER, {rule.organisation: Role.ADMIN}, is_machine=True, is_rule=True)
         model = usable_version(connection, mover, model.id, SetAlias(alias=rule.alias), now)
         holder = holder_of(connection, model, rule.alias)
         if holder is None or holder.id != model.id:
@@ -92,7 +92,7 @@ def _other_doubts(
 def _is_overruled(connection: sa.Connection, rule: Rule, state: Round, model: Asset) -> bool:
     """Whether a person's move, such as a rollback, is newer than the first version with the round's files."""
     move = newest_move(connection, model, rule.alias)
-    if move is None or move.by.endswith(_MOVER):
+    if move is None or move.by_rule:
         return False
     same_files = dataset_versions(rule).filter_by(content_root=get_asset(connection, state.dataset).content_root)
     first_arrival: float = connection.execute(same_files.with_only_columns(sa.func.min(assets.c.created))).scalar_one()

@@ -182,7 +182,7 @@ def _publish(attempt: Attempt, finished: Finished) -> CompleteJob:
     report = _publish_report(attempt, saved.BESIDE_A_MODEL)
     metadata = results.metadata(attempt.layout)
     if is_trainer:
-        metadata |= results.public_report(attempt.layout)
+        metadata |= results.public_report(attempt.layout) | results.scored_on(attempt.layout)
     if warnings := [*attempt.record.warnings, *results.warnings(attempt.layout)]:
         metadata["warnings"] = "\n".join(map(printable, warnings))
     if attempt.record.resumed_from:

@@ -75,6 +75,10 @@ class Split:
 
     def describe(self, folds: list[Fold]) -> str:
         """`the latest 240 rows by 'time'; as the parameter says`"""
+        return f"{self.held_out_rows(folds)}; {self.reason}"
+
+    def held_out_rows(self, folds: list[Fold]) -> str:
+        """`the latest 240 rows by 'time'`"""
         rows = counted(sum(len(fold.held_out) for fold in folds), "row")
         what = rows
         if self.time:
@@ -85,7 +89,7 @@ class Split:
             what += " at random"
         if len(folds) > 1:
             what += f", in {len(folds)}-fold cross-validation"
-        return f"{what}; {self.reason}"
+        return what
 
     def _is_small(self, rows: int) -> bool:
         has_few_groups = self.groups is not None and self.groups.values.max() < _FEW_GROUPS

@@ -34,7 +34,7 @@ def move(world, version, alias="production"):
 
 def move_as_earlier_release(world, version, alias="production", removed=False):
     world.clock.time += 1
-    change = AliasMoved(alias=alias, removed=removed, by="alice", at=world.clock.time)
+    change = AliasMoved(alias=alias, removed=removed, by="alice", by_rule=False, at=world.clock.time)
     with world.catalogue.transaction() as connection:
         journal.record(connection, world.ports, get_asset(connection, world.versions[version - 1]), change)
 

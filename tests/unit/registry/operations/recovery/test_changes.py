@@ -110,7 +110,7 @@ def make_every_change(world):
     world.govern("attest", translation, {"outcome": "MATCH", "machine": {"cpu": "any"}})
     world.govern("visibility", translation, {"visibility": "private"})
     with world.catalogue.transaction() as connection:  # as an earlier release did: `sweep` adds the move's record
-        move = AliasMoved(at=world.clock.time, alias="old", removed=False, by="alice")
+        move = AliasMoved(at=world.clock.time, alias="old", removed=False, by="alice", by_rule=False)
         journal.record(connection, world.ports, get_asset(connection, other.id), move)
     with world.catalogue.transaction() as connection:  # tests/unit/cli/deliveries makes these with two registries
         proven = OriginProven(at=world.clock.time, proofs={"proven_at": 7, "delivered": {}})

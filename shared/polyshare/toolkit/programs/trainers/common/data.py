@@ -100,7 +100,12 @@ def save(signature: dict[str, Any], metrics: dict[str, float], rows: Encoded, dt
     signature = {**signature, "inputs": [described], **rows.rules}
     if rows.positive is not None:
         signature["positive_class"] = str(rows.positive)
-    for path, document in (("model/signature.json", signature), ("output/metrics.json", metrics)):
+    documents = {
+        "model/signature.json": signature,
+        "output/metrics.json": metrics,
+        "output/scored-on.json": rows.report.scored_on,
+    }
+    for path, document in documents.items():
         (ROOT / path).write_text(json.dumps(document, sort_keys=True, indent=1) + "\n", "utf-8")
     print(json.dumps(metrics, sort_keys=True))
 

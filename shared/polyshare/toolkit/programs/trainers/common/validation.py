@@ -66,7 +66,9 @@ def train(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[s
     """The model, which is that of the last call of `fit`, and its metrics. Adds the scores to the report."""
     found: dict[str, LabelledAnswers] = {}
     if rows.validation is not None:
-        rows.report.add(Topic.VALIDATION, f"the {counted(len(rows.validation.y), 'row')} of the validation files")
+        method = f"the {counted(len(rows.validation.y), 'row')} of the validation files"
+        rows.report.add(Topic.VALIDATION, method)
+        rows.report.scored_on["validation"] = method
         final = fit(Attempt(rows.train, _with_known_labels(rows.validation, rows)))
         found["validation"] = _answers(final, rows.train, rows.validation, rows)
     elif stops_early or rows.test is None:
@@ -75,6 +77,7 @@ def train(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[s
         final = fit(Attempt(rows.train))
     if rows.test is not None:
         found["test"] = _answers(final, rows.train, rows.test, rows)
+        rows.report.scored_on["test"] = f"the {len(rows.test.y):,} rows of the test files"
 
     for split, held_out in (("validation", rows.validation), ("test", rows.test)):
         if held_out is not None and split in rows.previous:
@@ -120,6 +123,7 @@ def _validate(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, di
         rounds.append(fitted.rounds)
     del trained, held_out
     rows.report.add(Topic.VALIDATION, rows.split.describe(folds))
+    rows.report.scored_on["validation"] = rows.split.held_out_rows(folds)
     _check_steadiness(parts, folds, rows)
     if data.base() and rows.test is None:
         rows.report.optimistic.add("validation")

@@ -1,9 +1,11 @@
 """The warnings are those that release 0.8.0 stored in certificates."""
 
 import pytest
+from msgspec.structs import replace
 
-from harness.worlds.scored_models import STORED
+from harness.predictions.evaluator import STORED
 from polyshare.runner.hardware.model_folder import read_certificate
+from polyshare.runner.translation.certificate import Preprocessing
 from polyshare.toolkit.inference import Predictor, Refused
 
 _ITEMS = "the translation leaves out {}. If the answers depend on that, make it a part of the model"
@@ -13,9 +15,10 @@ _UNITS = "the target of the training {}, so the answers may be in the program's 
 
 
 def predictor(warning, takes="raw", framework="scikit-learn"):
-    rules = read_certificate(STORED / "certificate.json").rules()
-    stored = {"preprocessing": {"takes": takes, "reason": "", "warnings": [warning]}, "framework": framework}
-    return Predictor(STORED / "model.onnx", rules | stored)
+    stored = read_certificate(STORED / "certificate.json")
+    preprocessing = Preprocessing(takes, "", warnings=[warning])
+    certificate = replace(stored, preprocessing=preprocessing, model=replace(stored.model, framework=framework))
+    return Predictor(STORED / "model.onnx", certificate.rules())
 
 
 @pytest.mark.parametrize(
