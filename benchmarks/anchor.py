@@ -25,7 +25,7 @@ from harness.worlds.ledger_world import Assets, Chain, chain, ports_for
 from polyshare.core import events
 from polyshare.core.domain.assets import Kind
 from polyshare.registry.catalogue import outbox
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.tables import assets, stages, transactions, writes
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.registration.anchor import anchor
@@ -43,7 +43,7 @@ def run() -> list[Row]:
 
 def _measure(folder: Path) -> list[Row]:
     with chain(folder / "ledger") as running:
-        catalogue = Catalogue(f"sqlite:///{folder}/catalogue.db")
+        catalogue = SqlCatalogue(f"sqlite:///{folder}/catalogue.db")
         ports = ports_for(running.ledger(), catalogue, SystemClock())  # type: ignore[arg-type]
         source = Assets(running.trust_root)
         _fill(source, catalogue, 50)  # loads lazy imports
@@ -74,7 +74,7 @@ def _measure(folder: Path) -> list[Row]:
     return [row(rate, ours, peer, is_rate=True), row(latency, many * 1000, few * 1000, is_noisy=True)]
 
 
-def _fill(source: Assets, catalogue: Catalogue, count: int) -> None:
+def _fill(source: Assets, catalogue: SqlCatalogue, count: int) -> None:
     for _ in range(count):
         source.want(source.record(Kind.MODEL, 2))
     source.fill(catalogue)

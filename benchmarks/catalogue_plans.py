@@ -26,7 +26,7 @@ from polyshare.core.domain.listing import Contents
 from polyshare.core.domain.manifest import Entry, Manifest
 from polyshare.core.domain.metadata import Metadata
 from polyshare.registry.catalogue import outbox
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.engine import make_engine
 from polyshare.registry.catalogue.migrate import upgrade
 from polyshare.registry.catalogue.tables import assets, files, parents
@@ -144,7 +144,7 @@ def explain(engine: sa.Engine, statement: str, values: Any) -> tuple[float, int,
     return float(re.findall(r"Execution Time: ([\d.]+)", plan)[-1]), pages, plan
 
 
-def _with_real_metadata(catalogue: Catalogue) -> str:
+def _with_real_metadata(catalogue: SqlCatalogue) -> str:
     """A model of `big`. It and its ancestors get the metadata that a lineage reads."""
     sealed = Metadata.seal({"organisation": "big", "name": "any", "version": 1}, os.urandom).to_json()
     is_model = assets.c.organisation == "big", assets.c.visibility == "organisation", assets.c.kind == Kind.MODEL
@@ -215,7 +215,7 @@ def measure(url: str, count: int, *, plans: bool) -> None:
     """Print the tables of queries and of table sizes."""
     world = World()
     world.clock.time = 1.7e9 + count + 1000
-    catalogue = Catalogue(url)
+    catalogue = SqlCatalogue(url)
     world.ports = rebuilt_on(world.ports, catalogue)
     engine = catalogue._engine
     print(f"{count} assets\n\n| request | statements | slowest, ms | its pages | its plan |\n|---|---|---|---|---|")

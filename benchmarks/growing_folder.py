@@ -24,7 +24,7 @@ from benchmarks.stack import stack
 from polyshare.registry.bootstrap import open_store
 from polyshare.registry.ports import Bucket
 from polyshare.registry.settings import Settings
-from polyshare.stack.embedded.data_folder import holder
+from polyshare.stack.embedded.data_folder import locking_process
 
 SIZES, NEW_FILES, NIGHTS, _FILE_BYTES = (2_000, 20_000), 24, 3, 10_000
 _COMMAND = str(Path(sys.executable).with_name("polyshare"))
@@ -84,7 +84,7 @@ def _nights(kind, size):
     """Registers the whole folder, and then each night's files. Yields the megabytes and the CPU seconds of each."""
     with stack() as running, running.client() as client, tempfile.TemporaryDirectory() as folder:
         store = open_store(Settings.read({"POLYSHARE_SETTINGS": str(running.layout.settings)}))
-        door, supervisor = kind(store, folder), psutil.Process(holder(running.layout))
+        door, supervisor = kind(store, folder), psutil.Process(locking_process(running.layout))
         count = 0
         for version, added in enumerate((size, *[NEW_FILES] * NIGHTS), 1):
             with ThreadPoolExecutor(8) as threads:

@@ -58,7 +58,7 @@ import pathlib, sys
 from polyshare.runner.hardware import providers, run, unsandboxed
 model, rows = map(pathlib.Path, sys.argv[1:])
 target = providers.Target(providers.PROVIDERS["cpu"])
-unsandboxed.run(model, [run.InputPath("", rows)], target, output=rows.with_suffix(".out.csv"))
+unsandboxed.run_unsandboxed(model, [run.InputPath("", rows)], target, output=rows.with_suffix(".out.csv"))
 """
 _PANDAS = "peer: a script with pandas and ONNX Runtime"
 _CASES = [  # the title, the table, its file, and the peer

@@ -32,7 +32,7 @@ from benchmarks.stack import stack, train_digits
 from harness.clients.fleet import Line, devices, meter, watcher
 from harness.paths import CACHE
 from harness.servers.http_server import free_port
-from polyshare.stack.embedded.data_folder import holder
+from polyshare.stack.embedded.data_folder import locking_process
 
 SIZES, CLIENTS, _REAL, _WINDOW_SECONDS = (100, 1_000, 5_000), 200, 2, 25
 _STATUS_SECONDS = 25  # as the client waits; a stage wakes all clients, so they are in step
@@ -52,7 +52,7 @@ class _Bench:
     def __init__(self, running, client):
         self._client, self._profile, self._home = client, running.profile, running.layout.data.parent
         self._port = urlsplit(running.profile.url).port
-        self._supervisor = psutil.Process(holder(running.layout))
+        self._supervisor = psutil.Process(locking_process(running.layout))
         self._dataset, self._model, self._translation = train_digits(client)
         self._tokens = [client.create_token(f"device-{number}", role="reader").token for number in range(max(SIZES))]
         self._links = (self._home / f"link-{number}" for number in itertools.count())

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
     from harness.servers import job_platform, postgres_server
     from harness.servers.postgres_server import MakeDatabase
-    from polyshare.runner.jobs.steps import Place
+    from polyshare.runner.jobs.steps import Workspace
 
 # By default, the garbage collector runs after 700 new objects, and takes a large part of the tests' time.
 gc.set_threshold(50_000)
@@ -146,12 +146,12 @@ def client() -> Iterator[httpx.Client]:
 
 
 @pytest.fixture
-def place(slow: None, tmp_path: Path) -> Place:
-    from polyshare.runner.jobs.steps import Place
+def place(slow: None, tmp_path: Path) -> Workspace:
+    from polyshare.runner.jobs.steps import Workspace
 
     work = tmp_path / "work"
     work.mkdir()
-    return Place(work, CACHE)
+    return Workspace(work, CACHE)
 
 
 @pytest.fixture(scope="session")

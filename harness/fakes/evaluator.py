@@ -20,7 +20,7 @@ from polyshare.runner.sandbox.run import Finished
 def evaluate(options, inputs):
     """The outputs, the metadata and the reason of a failure. `inputs` are bytes by channel and path."""
     # Late, because most tests need no ONNX Runtime.
-    from polyshare.toolkit.inference.evaluation.evaluating import APART, Rival
+    from polyshare.toolkit.inference.evaluation.evaluating import APART, Champion
     from polyshare.toolkit.inference.evaluation.evaluating import evaluate as score
     from polyshare.toolkit.inference.evaluation.failure import Failure
     from polyshare.toolkit.inference.evaluation.request import ScoringRequest
@@ -40,7 +40,7 @@ def evaluate(options, inputs):
             requests = {file.stem: ScoringRequest.of(json.loads(file.read_bytes())) for file in layout.config.iterdir()}
             rival = None
             if "rival" in requests:
-                rival = Rival(layout.channel("rival"), requests["rival"], sorted(layout.data.glob("rival-*")))
+                rival = Champion(layout.channel("rival"), requests["rival"], sorted(layout.data.glob("rival-*")))
             found = score(layout.channel("translation"), layout.channel("test"), requests["options"], trained, rival)
         except Failure as failure:
             return {}, {PROBLEM: failure.problem}, str(failure)

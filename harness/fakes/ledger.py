@@ -22,7 +22,7 @@ from polyshare.registry.ports import (
     Receipt,
     Register,
     Result,
-    Revocation,
+    RevocationEntry,
     SignedTransaction,
 )
 from polyshare.verify.ledger.record import (
@@ -168,7 +168,7 @@ class FakeLedger:
                 return self._register(entry)
             case Result():
                 return self._record(entry)
-            case Revocation():
+            case RevocationEntry():
                 return self._revoke(entry)
             case AttestationEntry():
                 return self._attest(entry)
@@ -202,7 +202,7 @@ class FakeLedger:
         held = self._contracts[address].storage.setdefault(RESULT, digest)
         return None if held == digest else Reason.RESULT_DIFFERS
 
-    def _revoke(self, entry: Revocation) -> Reason | None:
+    def _revoke(self, entry: RevocationEntry) -> Reason | None:
         _, address = self._assets.get(entry.id, (0, b""))
         if not address:
             return Reason.UNKNOWN_ID
@@ -258,6 +258,6 @@ def _to_json(entry: Entry) -> dict[str, Any]:
 
 
 def _from_json(document: dict[str, Any]) -> Entry:
-    kinds: dict[str, Any] = {kind.__name__: kind for kind in (Register, Result, Revocation, AttestationEntry)}
+    kinds: dict[str, Any] = {kind.__name__: kind for kind in (Register, Result, RevocationEntry, AttestationEntry)}
     kind = kinds[document.pop("type")]
     return kind(**{k: bytes.fromhex(v) if isinstance(v, str) else v for k, v in document.items()})  # type: ignore[no-any-return]

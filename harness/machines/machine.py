@@ -23,7 +23,7 @@ from harness.waiting import wait_until
 from polyshare import Client
 from polyshare.client import Profile
 from polyshare.registry.ledger.node_folder import NodeFolder
-from polyshare.stack.embedded.data_folder import holder
+from polyshare.stack.embedded.data_folder import locking_process
 from polyshare.stack.folder.layout import Layout, read_json
 from polyshare.stack.seaweedfs.weed import remove_sockets
 from polyshare.stack.supervision.listening import is_free
@@ -103,7 +103,7 @@ class Machine:
         return state
 
     def supervisor(self) -> psutil.Process | None:
-        pid = holder(self.layout)
+        pid = locking_process(self.layout)
         try:
             return psutil.Process(pid) if pid else None
         except psutil.NoSuchProcess:
@@ -146,11 +146,11 @@ class Machine:
 
     def wait_until_dead(self) -> None:
         """A stack that stops also removes erased data from the disk, which can take a minute on a busy machine."""
-        wait_until(lambda: holder(self.layout) is None, 180, "the data folder's lock is still held")
+        wait_until(lambda: locking_process(self.layout) is None, 180, "the data folder's lock is still held")
 
     def clean(self) -> None:
         """Stop all running processes."""
-        pid = holder(self.layout)
+        pid = locking_process(self.layout)
         if pid is not None:
             os.kill(pid, signal.SIGTERM)
             self.wait_until_dead()

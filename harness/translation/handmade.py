@@ -19,13 +19,13 @@ import onnx
 from onnx import numpy_helper
 from onnx.reference import ReferenceEvaluator
 
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common import harness
 
 OPSET = 21
 
 
-def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Conversion]:
+def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, ConvertedModel]:
     stated = json.loads((folder / file).read_text("utf-8"))
     model, signature = CASES[stated["case"]]()
     if stated.get("fault"):
@@ -37,14 +37,14 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Co
         "converter": "none", "converter_version": "1", "model": stated["case"], "loaded_by": "handmade",
         "untrusted_types": [], "dtype": "float32", "dtype_reason": "as written", "classes": [], "stages": True,
     }  # fmt: skip
-    return model.SerializeToString(), Conversion(**base | signature)
+    return model.SerializeToString(), ConvertedModel(**base | signature)
 
 
 def load(folder: Path, file: str) -> harness.Ready:
     evaluator = _evaluator(folder / file)
     quirk = QUIRKS[json.loads((folder / file).read_text("utf-8")).get("quirk", "")]
 
-    def ready(signature: Conversion) -> harness.Answer:
+    def ready(signature: ConvertedModel) -> harness.Answer:
         names = [one["name"] for one in signature.outputs]
         calls = itertools.count()
 

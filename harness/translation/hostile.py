@@ -25,9 +25,9 @@ def main() -> None:
 
 def check_all(folder: Path, messages: dict[str, str]) -> None:
     """Check that the gate rejects every kind with its own message, all in this process."""
+    from polyshare.toolkit.model_files.onnx_operators import OperatorRefused
     from polyshare.toolkit.programs.gate import gate
-    from polyshare.toolkit.programs.gate.admit import Refused
-    from polyshare.toolkit.programs.gate.task import Task
+    from polyshare.toolkit.programs.gate.task import GateTask
 
     for kind, sentence in messages.items():
         write(kind, folder)
@@ -35,9 +35,13 @@ def check_all(folder: Path, messages: dict[str, str]) -> None:
         answer = "accepted"
         try:
             gate.gate(
-                folder / "candidate.onnx", folder / "model.onnx", Task.of(signature | {"rows": 64}), 17, gate.Folders()
+                folder / "candidate.onnx",
+                folder / "model.onnx",
+                GateTask.of(signature | {"rows": 64}),
+                17,
+                gate.Folders(),
             )
-        except Refused as error:
+        except OperatorRefused as error:
             answer = str(error)
         assert sentence in answer, f"{kind}: {answer}"
 

@@ -10,7 +10,7 @@ import sqlalchemy as sa
 
 from harness.worlds.ledger_world import Assets, stages_and_events, states
 from polyshare.core.domain.assets import Kind
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.tables import assets as asset_rows
 from polyshare.registry.catalogue.tables import stages, transactions, writes
 from polyshare.registry.ports import Ledger
@@ -31,7 +31,7 @@ class Family:
         self.bad = self.assets.result(self.first)  # invalid: datasets have no results
         self.revocation = self.assets.revocation(self.first)
 
-    def fill(self, catalogue: Catalogue) -> None:
+    def fill(self, catalogue: SqlCatalogue) -> None:
         # Reverse order on purpose: anchoring must sort by dependency.
         self.assets.want(self.result, [self.model])
         self.assets.want(self.translation, [self.model])
@@ -44,7 +44,7 @@ class Family:
         self.assets.rows = sorted(rows, key=lambda row: row["action"] != "register")  # their assets must exist first
         self.assets.fill(catalogue)
 
-    def check(self, ledger: Ledger, catalogue: Catalogue) -> None:
+    def check(self, ledger: Ledger, catalogue: SqlCatalogue) -> None:
         """Everything is on the ledger, and the catalogue records it exactly once."""
         states_ = states(catalogue)
         assert len(states_) == self.size
@@ -110,7 +110,7 @@ class CrashingLedger:
 
 
 class CrashingCatalogue:
-    def __init__(self, catalogue: Catalogue, fuse: CrashCountdown) -> None:
+    def __init__(self, catalogue: SqlCatalogue, fuse: CrashCountdown) -> None:
         self._catalogue, self._fuse = catalogue, fuse
 
     @contextmanager

@@ -5,7 +5,7 @@ from contextlib import closing
 import sqlalchemy as sa
 
 from polyshare.registry.catalogue import position, tables
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.operations.evaluations.pins import PINNED, UNPINNED
 
 _NOT_JOURNALLED = {"row", "anchored", "result_anchored", "revocation_anchored", "journalled", "erase_again"}
@@ -41,7 +41,7 @@ def restore(catalogue, dumped):
 
 def note_as_compared(url):
     """For functions that run without a store. Returns the URL."""
-    with closing(Catalogue(url)) as catalogue, catalogue.transaction() as connection:
+    with closing(SqlCatalogue(url)) as catalogue, catalogue.transaction() as connection:
         position.set_compared(connection, position.incarnation_of(connection))
     return url
 

@@ -20,7 +20,7 @@ from polyshare.core.domain.assets import Kind
 from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.core.events import HttpBus
 from polyshare.registry.auth.tokens import TokenAuthenticator
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.tables import assets, outbox, stages, writes
 from polyshare.registry.context import Ports
 from polyshare.registry.ledger.contract import read_address
@@ -28,7 +28,7 @@ from polyshare.registry.ledger.deploy import deploy_contracts
 from polyshare.registry.ledger.keys import Key, make_key
 from polyshare.registry.ledger.node_folder import NodeFolder
 from polyshare.registry.ledger.writer import ChainLedger
-from polyshare.registry.ports import AttestationEntry, Entry, Ledger, Register, Result, Revocation
+from polyshare.registry.ports import AttestationEntry, Entry, Ledger, Register, Result, RevocationEntry
 from polyshare.registry.settings import Settings
 from polyshare.stack.ledger import node
 from polyshare.verify.ledger.record import Record, asset_address
@@ -197,8 +197,8 @@ class Assets:
         some = self._random.bytes
         return Result(entry.id, outcome, some(32), some(32), some(32))
 
-    def revocation(self, entry: Register) -> Revocation:
-        return Revocation(entry.id, self._random.bytes(32))
+    def revocation(self, entry: Register) -> RevocationEntry:
+        return RevocationEntry(entry.id, self._random.bytes(32))
 
     def attestation(self, entry: Register) -> AttestationEntry:
         return AttestationEntry(entry.id, self._random.bytes(32))
@@ -213,7 +213,9 @@ class Assets:
 
     def want(self, entry: Entry, after: list[Register] | None = None) -> None:
         """Record a write, which `fill` then adds to a catalogue."""
-        action = {Register: "register", Result: "result", Revocation: "revoke", AttestationEntry: "attest"}[type(entry)]
+        action = {Register: "register", Result: "result", RevocationEntry: "revoke", AttestationEntry: "attest"}[
+            type(entry)
+        ]
         fields = {
             name: value.hex() if isinstance(value := getattr(entry, name), bytes) else value
             for name in entry.__dataclass_fields__
@@ -229,7 +231,7 @@ class Assets:
             }
         )
 
-    def fill(self, catalogue: Catalogue) -> None:
+    def fill(self, catalogue: SqlCatalogue) -> None:
         """Add the recorded rows to a catalogue and clear them."""
         with catalogue.transaction() as connection:
             for row in self.rows:
@@ -250,13 +252,13 @@ class Assets:
         self.rows = []
 
 
-def states(catalogue: Catalogue) -> dict[tuple[str, str], str]:
+def states(catalogue: SqlCatalogue) -> dict[tuple[str, str], str]:
     """State of each write, by asset and action."""
     with catalogue.reading() as connection:
         return {(r.asset, r.action): r.state for r in connection.execute(sa.select(writes))}
 
 
-def stages_and_events(catalogue: Catalogue) -> tuple[list[tuple[str, str]], list[tuple[str, str]]]:
+def stages_and_events(catalogue: SqlCatalogue) -> tuple[list[tuple[str, str]], list[tuple[str, str]]]:
     """Stages and events, each with its asset, sorted."""
     with catalogue.reading() as connection:
         return (

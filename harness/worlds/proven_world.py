@@ -32,7 +32,7 @@ from polyshare.core.domain.hashing import digest_bytes
 from polyshare.core.domain.manifest import Entry, Manifest, commitment
 from polyshare.core.domain.metadata import Metadata
 from polyshare.core.domain.signature import training_root
-from polyshare.registry.ports import AttestationEntry, Ledger, Register, Result, Revocation
+from polyshare.registry.ports import AttestationEntry, Ledger, Register, Result, RevocationEntry
 from polyshare.verify import ProofSource, Report, verify
 from polyshare.verify.checks.attestations import attestation_digest
 from polyshare.verify.ledger.record import Record, asset_address, revocation_digest
@@ -96,7 +96,7 @@ class ProvenWorld:
         return msgspec.structs.replace(document, proof=self.ledger.prove(bytes.fromhex(document.address[2:]), since))
 
     def revoke(self, document: AssetDocument, reason: str, at: int) -> None:
-        self.write([Revocation(uuid.UUID(document.id).bytes, revocation_digest(reason, at))])
+        self.write([RevocationEntry(uuid.UUID(document.id).bytes, revocation_digest(reason, at))])
 
     def attested(self, document: AssetDocument, *made: Attestation) -> AssetDocument:
         """The document with attestations, which are on the ledger."""

@@ -28,7 +28,7 @@ from polyshare.core.events import ROUTES, SWEEP_DUE, Event
 from polyshare.errors import Invalid, NotFound, PolyshareError, Unauthenticated, Unavailable
 from polyshare.registry.auth.tokens import TokenAuthenticator
 from polyshare.registry.catalogue import outbox
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.tables import stages
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.recovery.outdated import check_database
@@ -214,7 +214,7 @@ class World:
         self.hosts = {"127.0.0.1": ["127.0.0.1"]}  # the only names that can be resolved
         self.runner = FakeRunner(RunnerTransport(lambda: self.ports, self.store), self.clock.now)
         settings = settings_for(self.ledger, **self.settings)
-        self.catalogue = Catalogue(settings.database)
+        self.catalogue = SqlCatalogue(settings.database)
         store: Store = self.store
         ledger: Ledger = self.ledger
         self.ports = Ports(
@@ -355,7 +355,7 @@ class World:
 
     def lose_database(self) -> None:
         """Delete the database; the process restarts with an empty one."""
-        self.catalogue = Catalogue("sqlite://")
+        self.catalogue = SqlCatalogue("sqlite://")
         self.bus.queue = []
         self.ports = rebuilt_on(self.ports, self.catalogue)
 
@@ -400,7 +400,7 @@ def rebuilt(world: World) -> World:
     return world
 
 
-def rebuilt_on(ports: Ports, catalogue: Catalogue, **changes: Any) -> Ports:
+def rebuilt_on(ports: Ports, catalogue: SqlCatalogue, **changes: Any) -> Ports:
     """The same process with another catalogue and, optionally, other ports."""
     return replace(ports, catalogue=catalogue, **changes)
 

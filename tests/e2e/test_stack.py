@@ -18,7 +18,7 @@ import pytest
 from harness.machines.machine import PARTS, Machine, choose_port, polyshare_command
 from harness.waiting import wait_until
 from polyshare.stack.doctor.machine import examine
-from polyshare.stack.embedded.data_folder import holder
+from polyshare.stack.embedded.data_folder import locking_process
 from polyshare.stack.folder.keyring import Keyring
 from polyshare.stack.folder.layout import read_json
 
@@ -146,7 +146,7 @@ def test_killed_supervisor_ends_all_processes_and_up_recovers(machine: Machine) 
     gone, alive = psutil.wait_procs(processes, timeout=10)
     assert not alive
     assert len(gone) > len(PARTS)
-    assert holder(machine.layout) is None
+    assert locking_process(machine.layout) is None
     machine.up()
     assert machine.state["url"] == url
     assert asset in assets(machine)

@@ -35,7 +35,7 @@ from polyshare.errors import Unavailable
 from polyshare.runner.jobs import steps
 from polyshare.runner.jobs.argo import closed_training
 from polyshare.runner.jobs.argo.closed_training import ClosedTraining
-from polyshare.runner.jobs.argo.entrypoint import Step
+from polyshare.runner.jobs.argo.entrypoint import WorkflowStep
 from polyshare.runner.jobs.argo.follow import Disrupted, PodOutcome, follow
 from polyshare.runner.jobs.argo.images import EnvironmentImage
 from polyshare.runner.sandbox import environment
@@ -70,9 +70,9 @@ class Workflow:
         }
         (folder / "claim").mkdir()
 
-    def step(self) -> Step:
+    def step(self) -> WorkflowStep:
         client = httpx.Client(trust_env=False)
-        return Step(
+        return WorkflowStep(
             self.environ, client, api=lambda: self.kube.api(self.folder), root=self.folder / "claim", out=self.folder
         )
 
@@ -712,7 +712,7 @@ def test_each_run_of_a_translation_is_a_job_with_only_its_own_folders(
         "train", {"train": {"d.csv": rows}}, environment=environment.resolve_environment("uv:sklearn")
     )
     with httpx.Client(trust_env=False) as client:
-        steps.perform(training, client, steps.Place(tmp_path / "training", CACHE))
+        steps.perform(training, client, steps.Workspace(tmp_path / "training", CACHE))
     pinned = {name: environment.resolve_environment(f"uv:{name}") for name in ("translator-sklearn", "gate")}
     images = {f"r/{name}:{reference[-64:-32]}": reference for name, reference in pinned.items()}
     job = platform.add(

@@ -28,7 +28,7 @@ NEVER = {
     *("kubernetes", "argo_workflows", "hera", "rich", "pytest", "hypothesis", "moto"),
 }
 # The verifier and the runner's side of jobs, which would slow the start of the functions that users wait for.
-RARELY_NEEDED = {"polyshare.verify", "polyshare.runner.jobs.contract"}
+RARELY_NEEDED = {"polyshare.verify.checks.asset", "polyshare.runner.jobs.contract"}
 # Creates the application as the images do, sends it the requests, and prints answers and imported modules.
 PROGRAM = """
 import asyncio, gc, json, os, sys

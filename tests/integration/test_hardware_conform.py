@@ -15,12 +15,12 @@ import pytest
 from harness.paths import CACHE
 from harness.translation.workshop import Workshop, handmade_translator, prepare
 from polyshare.errors import Invalid, Mismatch
-from polyshare.runner.hardware.conform import Conformance, check_conformance
+from polyshare.runner.hardware.conform import HardwareComparison, check_conformance
 from polyshare.runner.hardware.providers import PROVIDERS, Target
 from polyshare.runner.hardware.workbench import NotRun
 from polyshare.runner.sandbox.run import Prepared
 from polyshare.runner.translation import certificate
-from polyshare.runner.translation.description import Signature
+from polyshare.runner.translation.description import ParsedDescription
 from polyshare.runner.translation.model_search import NativeModel
 from polyshare.runner.translation.translators import Translator
 
@@ -41,7 +41,7 @@ def translate(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], Path]
 
     def found(*_: object) -> NativeModel:
         translator = Translator("handmade", "uv:handmade", ("handmade",), lambda _path: True, "case.json", 21)
-        return NativeModel(translator, "case.json", Signature())
+        return NativeModel(translator, "case.json", ParsedDescription())
 
     def once(case: str) -> Path:
         folder = root / case
@@ -71,7 +71,7 @@ def rows(translate: Callable[[str], Path]) -> Path:
     return translate("straight") / "test"
 
 
-def conformed(folder: Path, target: Target, test: Path | None) -> Conformance:
+def conformed(folder: Path, target: Target, test: Path | None) -> HardwareComparison:
     return check_conformance(folder, target, data=test, cache=CACHE)
 
 

@@ -21,7 +21,7 @@ from polyshare.core import api, events
 from polyshare.core.domain.manifest import Manifest
 from polyshare.errors import Conflict, Forbidden, PolyshareError, Unavailable
 from polyshare.registry.catalogue import outbox
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.engine import make_engine
 from polyshare.registry.catalogue.lease import Superseded, acquire
 from polyshare.registry.catalogue.tables import assets, inbox_drops, jobs, leases, stages, uploads, writes
@@ -38,13 +38,13 @@ from polyshare.registry.operations.registration.register import freeze
 from polyshare.registry.operations.rule import READABLE, caller_values
 from polyshare.registry.operations.uploads.checks import check_contents
 from polyshare.registry.operations.uploads.lifecycle import collect
-from polyshare.registry.operations.uploads.parts import Wanted, sign_parts
+from polyshare.registry.operations.uploads.parts import WantedPart, sign_parts
 from polyshare.registry.ports import Bucket
 
 MANY = 4
 
 
-class SlowCommitCatalogue(Catalogue):
+class SlowCommitCatalogue(SqlCatalogue):
     """Delays each commit, so that concurrent transactions read the old state."""
 
     @contextmanager
@@ -276,7 +276,7 @@ def test_concurrent_requests_for_a_part_sign_one_digest(world: World) -> None:
     size = 40 * 1024 * 1024
 
     def ask(content: bytes) -> Callable[[], Any]:
-        wanted = Wanted("acme/u/x", size, 1, hashlib.sha256(content).digest())
+        wanted = WantedPart("acme/u/x", size, 1, hashlib.sha256(content).digest())
         return lambda: sign_parts(world.ports, "u", [wanted])
 
     answers = run_concurrently(ask(b"a"), ask(b"b"), ask(b"a"), ask(b"b"))
@@ -286,7 +286,7 @@ def test_concurrent_requests_for_a_part_sign_one_digest(world: World) -> None:
 
 def test_complete_workflow_works_with_one_database_connection(database: str) -> None:
     world = World()
-    world.catalogue = Catalogue(database, pool=1)
+    world.catalogue = SqlCatalogue(database, pool=1)
     world.ports = rebuilt_on(world.ports, world.catalogue)
     dataset = world.dataset(name="digits", metadata={"rows": 2, "licence": "CC0"}, visibility="public")
     model = world.model(dataset.id, name="classifier", key="once")
@@ -312,7 +312,7 @@ def test_complete_workflow_works_with_one_database_connection(database: str) -> 
 
 def test_database_answers_while_the_store_is_slow(database: str, monkeypatch: pytest.MonkeyPatch) -> None:
     world = World()
-    world.catalogue = Catalogue(database, pool=1)
+    world.catalogue = SqlCatalogue(database, pool=1)
     world.ports = rebuilt_on(world.ports, world.catalogue)
     files = {"files": Files({"a.csv": b"1"}).listed()}
     begun = world.post("register_dataset", "/", files, key="once")
@@ -417,7 +417,7 @@ def test_listing_is_sorted_by_time_for_every_caller(world: World) -> None:
 
 def test_database_errors_contain_no_values(database: str) -> None:
     """Error texts are logged, and the values include salts and metadata."""
-    catalogue = Catalogue(database)
+    catalogue = SqlCatalogue(database)
     row = {"id": "a", "kind": 1, "organisation": "acme", "owner": "alice", "visibility": "private", "created": 1.0}
     row |= {"state": "registered", "fields": {"note": "hush"}}
     with pytest.raises(sa.exc.IntegrityError) as caught, catalogue.transaction() as connection:
@@ -430,7 +430,7 @@ def test_new_sqlite_database_is_planned_as_a_large_one(tmp_path: Path, monkeypat
     monkeypatch.setattr(
         "polyshare.registry.catalogue.database.make_engine", make_engine
     )  # not from the tests' copy of the tables
-    catalogue = Catalogue(f"sqlite:///{tmp_path}/catalogue.db")
+    catalogue = SqlCatalogue(f"sqlite:///{tmp_path}/catalogue.db")
     query = "SELECT id FROM assets WHERE erased IS NOT NULL AND id > '' ORDER BY id LIMIT 10"
     with catalogue.reading() as connection:  # the one that made the tables
         plan = connection.exec_driver_sql(f"EXPLAIN QUERY PLAN {query}").all()
@@ -445,7 +445,7 @@ def test_sqlite_plans_a_statement_with_a_limit_only_once(tmp_path):
         planned.append(action)
         return sqlite3.SQLITE_OK
 
-    with closing(Catalogue(f"sqlite:///{tmp_path}/catalogue.db")) as catalogue, catalogue.reading() as connection:
+    with closing(SqlCatalogue(f"sqlite:///{tmp_path}/catalogue.db")) as catalogue, catalogue.reading() as connection:
         connection.connection.driver_connection.set_authorizer(authorise)
         for _ in range(3):
             connection.execute(query).all()
@@ -453,7 +453,7 @@ def test_sqlite_plans_a_statement_with_a_limit_only_once(tmp_path):
 
 
 def test_locked_database_raises_unavailable(tmp_path: Path) -> None:
-    catalogue = Catalogue(f"sqlite:///{tmp_path}/catalogue.db")
+    catalogue = SqlCatalogue(f"sqlite:///{tmp_path}/catalogue.db")
     with catalogue.reading() as connection:
         connection.exec_driver_sql("PRAGMA busy_timeout=0")  # of the pooled connection
     with closing(sqlite3.connect(tmp_path / "catalogue.db", isolation_level=None)) as other:

@@ -23,7 +23,7 @@ from harness.worlds.world import World
 from polyshare.catalogue import main
 from polyshare.errors import Conflict, Misconfigured, Unavailable
 from polyshare.registry.catalogue import engine, migrate, names, tables
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.stack.folder.formats import FORMAT
 
 FOLDER = Path(migrate.__file__).with_name("migrations")
@@ -208,7 +208,7 @@ def test_missing_migration_is_reported(empty_database: MakeDatabase) -> None:
     url = empty_database()
     if url.startswith("sqlite"):
         pytest.skip("SQLite's tables are made when it is opened")
-    catalogue = Catalogue(url)
+    catalogue = SqlCatalogue(url)
     with pytest.raises(Misconfigured, match="catalogue upgrade"), catalogue.reading() as connection:
         connection.execute(sa.select(tables.assets))
     catalogue.close()
@@ -255,10 +255,10 @@ def test_migration_needs_no_right_to_create_extensions(postgres: Server, caplog:
 
 def add_name(url: str, name: str) -> None:
     row = {"id": name, "name": name, "kind": 1, "organisation": "acme", "owner": "alice", "fields": {}, "created": 0}
-    with closing(Catalogue(url)) as catalogue, catalogue.transaction() as connection:
+    with closing(SqlCatalogue(url)) as catalogue, catalogue.transaction() as connection:
         connection.execute(tables.assets.insert(), row | {"visibility": "public", "state": "registered"})
 
 
 def names_with(url: str, text: str) -> list[str]:
-    with closing(Catalogue(url)) as catalogue, catalogue.reading() as connection:
+    with closing(SqlCatalogue(url)) as catalogue, catalogue.reading() as connection:
         return sorted(row.name for row in names.containing(connection, text, 10))

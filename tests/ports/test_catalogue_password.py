@@ -9,7 +9,7 @@ import sqlalchemy as sa
 
 from harness.servers.postgres_server import Server
 from polyshare.errors import Unavailable
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 
 
 def test_open_connections_last_and_new_ones_wait_for_the_file(postgres: Server, tmp_path: Path) -> None:
@@ -17,9 +17,9 @@ def test_open_connections_last_and_new_ones_wait_for_the_file(postgres: Server, 
     rules.write_text("local all rotating scram-sha-256\n" + rules.read_text())
     admin = sa.create_engine(postgres.url("postgres"), isolation_level="AUTOCOMMIT", poolclass=sa.pool.NullPool)
     url = postgres.make_database(template="migrated").replace("polyshare@", "rotating@") + f"&password_file={file}"
-    running, starting = Catalogue(url), Catalogue(url)
+    running, starting = SqlCatalogue(url), SqlCatalogue(url)
 
-    def user(catalogue: Catalogue) -> object:
+    def user(catalogue: SqlCatalogue) -> object:
         with catalogue.reading() as connection:
             return connection.scalar(sa.text("SELECT current_user"))
 

@@ -9,7 +9,7 @@ import sqlalchemy as sa
 from harness.servers.pooler import pooler
 from polyshare.registry.catalogue import migrate, tables
 from polyshare.registry.catalogue.assets import get_assets
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 
 PREPARED = sa.text("SELECT count(*) FROM pg_prepared_statements")
 LIMITS = sa.text(
@@ -34,19 +34,19 @@ def pooled(postgres):
 
 
 def test_direct_connection_prepares_statements(postgres):
-    with closing(Catalogue(postgres.make_database(template="migrated"))) as catalogue:
+    with closing(SqlCatalogue(postgres.make_database(template="migrated"))) as catalogue:
         assert prepared_after_many_queries(catalogue) > 0
 
 
 def test_functions_share_a_session_of_a_pooler(pooled):
     with ExitStack() as stack:
-        functions = [stack.enter_context(closing(Catalogue(pooled))) for _ in range(2)]
+        functions = [stack.enter_context(closing(SqlCatalogue(pooled))) for _ in range(2)]
         assert [prepared_after_many_queries(catalogue) for catalogue in functions] == [0, 0]
 
 
 def limits(url):
     """Those of a read, which a later write must have too."""
-    with closing(Catalogue(url, pool=1)) as catalogue:
+    with closing(SqlCatalogue(url, pool=1)) as catalogue:
         with catalogue.reading() as connection:
             found = connection.execute(LIMITS).one()
         with catalogue.transaction(flushed=False) as connection:
@@ -71,6 +71,6 @@ def test_concurrent_migrations_behind_a_pooler_run_once_and_leave_no_lock(postgr
     with pooler(postgres, sessions=2) as pooled_url, ThreadPoolExecutor(3) as threads:
         before = [revision for revision, _ in threads.map(migrate.upgrade, [pooled_url(url)] * 3)]
         assert sorted(before, key=str) == [tables.REVISION, tables.REVISION, None]
-        with closing(Catalogue(url)) as catalogue, catalogue.reading() as connection:
+        with closing(SqlCatalogue(url)) as catalogue, catalogue.reading() as connection:
             locks = "SELECT count(*) FROM pg_locks JOIN pg_database ON oid = database WHERE locktype = 'advisory'"
             assert connection.scalar(sa.text(f"{locks} AND datname = current_database()")) == 0

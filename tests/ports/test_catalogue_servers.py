@@ -11,7 +11,7 @@ from harness.worlds.catalogue_copies import note_as_compared
 from harness.worlds.http_world import HttpWorld
 from polyshare.catalogue import main
 from polyshare.errors import Misconfigured, Unavailable
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.urls import parse_url, servers_of
 from polyshare.stack.folder.database_dump import dump_postgresql
 
@@ -61,7 +61,7 @@ def test_each_form_of_a_url_names_its_servers(rest, servers, password):
 @pytest.mark.parametrize("rest", ["a:x/db", "a:1,b:x/db", "/db?host=a,b&port=1,2,3"])
 def test_invalid_url_is_refused_without_its_password(rest):
     with pytest.raises(Misconfigured, match="URL is not valid") as refusal:
-        Catalogue(f"postgresql://me:secret@{rest}")
+        SqlCatalogue(f"postgresql://me:secret@{rest}")
     assert "secret" not in refusal.value.message
 
 
@@ -82,7 +82,7 @@ def test_a_writable_server_is_preferred_to_a_read_only_one(postgres, port):
     both = f"postgresql://polyshare@/switched?host={postgres.folder}:{postgres.port}&host=127.0.0.1:{port}"
 
     def chosen_port():
-        with closing(Catalogue(both)) as catalogue, catalogue.reading() as connection:
+        with closing(SqlCatalogue(both)) as catalogue, catalogue.reading() as connection:
             return connection.scalar(sa.text("SHOW port"))
 
     set_read_only(first, True)
@@ -95,7 +95,7 @@ def test_read_only_database_is_read_and_takes_writes_after_its_recovery(postgres
     url = note_as_compared(postgres.make_database(template="migrated"))
     http = HttpWorld(tmp_path)
     world = http.world
-    with closing(Catalogue(url, pool=1)) as world.catalogue:
+    with closing(SqlCatalogue(url, pool=1)) as world.catalogue:
         http.use(catalogue=world.catalogue)
         asset = world.dataset({"a.csv": b"1"}, visibility="public").id
         world.settle()

@@ -17,7 +17,7 @@ from harness.worlds.anchor_world import CrashCountdown, CrashingCatalogue, Crash
 from harness.worlds.ledger_world import CHAINS, Assets, SettableClock, ports_for, states
 from polyshare.core.domain.assets import Kind
 from polyshare.errors import Unavailable
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.tables import transactions, writes
 from polyshare.registry.ledger.gas import size_of
 from polyshare.registry.operations.registration.anchor import anchor
@@ -37,8 +37,8 @@ def fake() -> FakeLedger:
 
 
 @pytest.fixture
-def catalogue() -> Iterator[Catalogue]:
-    made = Catalogue("sqlite://")
+def catalogue() -> Iterator[SqlCatalogue]:
+    made = SqlCatalogue("sqlite://")
     yield made
     made.close()
 
@@ -49,7 +49,7 @@ def count_of(ledger: Ledger) -> int:
     return read_registry(ledger._rpc.url, ledger.trust_root().registry).count  # type: ignore[attr-defined]
 
 
-def test_parents_are_anchored_before_children(ledger: Ledger, catalogue: Catalogue) -> None:
+def test_parents_are_anchored_before_children(ledger: Ledger, catalogue: SqlCatalogue) -> None:
     family = Family(ledger)
     family.fill(catalogue)
     before = count_of(ledger)
@@ -104,7 +104,7 @@ def str_id(entry: Register) -> str:
     return str(uuid.UUID(bytes=entry.id))
 
 
-def test_ledger_is_not_used_without_pending_writes(catalogue: Catalogue) -> None:
+def test_ledger_is_not_used_without_pending_writes(catalogue: SqlCatalogue) -> None:
     class Untouched(FakeLedger):
         def __getattribute__(self, name: str) -> Any:
             raise AssertionError(name)
@@ -113,7 +113,7 @@ def test_ledger_is_not_used_without_pending_writes(catalogue: Catalogue) -> None
     assert anchor(ports_for(ledger, catalogue, SettableClock())) == 0
 
 
-def test_assets_with_missing_parents_wait_without_blocking_others(fake: FakeLedger, catalogue: Catalogue) -> None:
+def test_assets_with_missing_parents_wait_without_blocking_others(fake: FakeLedger, catalogue: SqlCatalogue) -> None:
     assets = Assets(fake.trust_root())
     absent = assets.record()
     waiting = [assets.record() for _ in range(1200)]
@@ -130,7 +130,7 @@ def test_assets_with_missing_parents_wait_without_blocking_others(fake: FakeLedg
     assert set(states(catalogue).values()) == {"done"}
 
 
-def test_records_are_batched_into_few_transactions(fake: FakeLedger, catalogue: Catalogue) -> None:
+def test_records_are_batched_into_few_transactions(fake: FakeLedger, catalogue: SqlCatalogue) -> None:
     assets = Assets(fake.trust_root())
     for _ in range(1000):
         assets.want(assets.record(Kind.MODEL, 1))
@@ -148,7 +148,7 @@ def test_records_are_batched_into_few_transactions(fake: FakeLedger, catalogue: 
 
 @pytest.mark.parametrize("culprits", [[0], [37], [99], [3, 4, 80]])
 def test_only_invalid_records_of_a_reverted_batch_are_rejected(
-    fake: FakeLedger, catalogue: Catalogue, culprits: list[int]
+    fake: FakeLedger, catalogue: SqlCatalogue, culprits: list[int]
 ) -> None:
     assets = Assets(fake.trust_root())
     entries = [assets.record() for _ in range(100)]
@@ -163,7 +163,7 @@ def test_only_invalid_records_of_a_reverted_batch_are_rejected(
     assert anchor(ports_for(fake, catalogue, SettableClock())) == 0
 
 
-def test_records_that_depend_on_a_rejected_one_are_rejected(fake: FakeLedger, catalogue: Catalogue) -> None:
+def test_records_that_depend_on_a_rejected_one_are_rejected(fake: FakeLedger, catalogue: SqlCatalogue) -> None:
     family = Family(fake)
     family.fill(catalogue)
     fake.poisoned = {family.second.id}
@@ -173,7 +173,7 @@ def test_records_that_depend_on_a_rejected_one_are_rejected(fake: FakeLedger, ca
     assert {asset for (asset, _), state in found.items() if state == "done"} == {str_id(family.first)}
 
 
-def test_unmined_transaction_is_reported_and_resent_unchanged(fake: FakeLedger, catalogue: Catalogue) -> None:
+def test_unmined_transaction_is_reported_and_resent_unchanged(fake: FakeLedger, catalogue: SqlCatalogue) -> None:
     family = Family(fake)
     family.fill(catalogue)
     fake.mining = False
@@ -188,12 +188,12 @@ def test_unmined_transaction_is_reported_and_resent_unchanged(fake: FakeLedger, 
     family.check(fake, catalogue)
 
 
-def test_rebuilt_catalogue_does_not_anchor_records_again(ledger: Ledger, catalogue: Catalogue) -> None:
+def test_rebuilt_catalogue_does_not_anchor_records_again(ledger: Ledger, catalogue: SqlCatalogue) -> None:
     family = Family(ledger, seed="lost")
     family.fill(catalogue)
     anchor(ports_for(ledger, catalogue, SettableClock()))
     before = count_of(ledger)
-    rebuilt = Catalogue("sqlite://")
+    rebuilt = SqlCatalogue("sqlite://")
     again = Family(ledger, seed="lost")  # the same entries, as rebuilt from the journal
     again.fill(rebuilt)
     assert anchor(ports_for(ledger, rebuilt, SettableClock())) == again.size
@@ -202,7 +202,7 @@ def test_rebuilt_catalogue_does_not_anchor_records_again(ledger: Ledger, catalog
     rebuilt.close()
 
 
-def test_stored_transactions_are_resent_to_an_empty_chain(fake: FakeLedger, catalogue: Catalogue) -> None:
+def test_stored_transactions_are_resent_to_an_empty_chain(fake: FakeLedger, catalogue: SqlCatalogue) -> None:
     family = Family(fake)
     family.fill(catalogue)
     anchor(ports_for(fake, catalogue, SettableClock()))
@@ -217,7 +217,7 @@ def test_stored_transactions_are_resent_to_an_empty_chain(fake: FakeLedger, cata
         assert (again.code, again.result, again.revocation) == (before.code, before.result, before.revocation)
 
 
-def test_records_are_signed_again_when_their_nonce_is_taken(ledger: Ledger, catalogue: Catalogue) -> None:
+def test_records_are_signed_again_when_their_nonce_is_taken(ledger: Ledger, catalogue: SqlCatalogue) -> None:
     """This happens when the catalogue is lost while one of its stored transactions is pending."""
     family = Family(ledger)
     family.fill(catalogue)
@@ -248,7 +248,7 @@ def test_records_are_signed_again_when_their_nonce_is_taken(ledger: Ledger, cata
 # --- one at a time ----------------------------------------------------------------------------------------------------
 
 
-def test_anchor_returns_immediately_while_another_call_runs(fake: FakeLedger, catalogue: Catalogue) -> None:
+def test_anchor_returns_immediately_while_another_call_runs(fake: FakeLedger, catalogue: SqlCatalogue) -> None:
     family = Family(fake)
     family.fill(catalogue)
     clock = SettableClock()
@@ -267,7 +267,7 @@ def test_anchor_returns_immediately_while_another_call_runs(fake: FakeLedger, ca
     family.check(watched, catalogue)
 
 
-def test_anchor_with_expired_lease_writes_nothing(fake: FakeLedger, catalogue: Catalogue) -> None:
+def test_anchor_with_expired_lease_writes_nothing(fake: FakeLedger, catalogue: SqlCatalogue) -> None:
     family = Family(fake)
     family.fill(catalogue)
     clock = SettableClock()
@@ -295,7 +295,7 @@ def test_anchor_with_expired_lease_writes_nothing(fake: FakeLedger, catalogue: C
 
 
 def test_concurrent_anchor_calls_miss_no_records(fake: FakeLedger, tmp_path: Path) -> None:
-    catalogue = Catalogue(f"sqlite:///{tmp_path}/catalogue.db")
+    catalogue = SqlCatalogue(f"sqlite:///{tmp_path}/catalogue.db")
     clock = SettableClock()
     problems: list[BaseException] = []
 
@@ -326,7 +326,7 @@ def test_concurrent_anchor_calls_miss_no_records(fake: FakeLedger, tmp_path: Pat
 # --- crashes at every call --------------------------------------------------------------------------------------------
 
 
-def anchor_with_crashes(ledger: Ledger, catalogue: Catalogue, fuses: list[int]) -> bool:
+def anchor_with_crashes(ledger: Ledger, catalogue: SqlCatalogue, fuses: list[int]) -> bool:
     """Run anchor with a crash at each fuse, then once without; return whether any run crashed."""
     clock, died = SettableClock(), False
     for length in fuses:
@@ -349,7 +349,7 @@ def test_crash_at_any_call_loses_and_duplicates_nothing(ledger: Ledger) -> None:
     length = 0
     while True:
         length += step
-        catalogue = Catalogue("sqlite://")
+        catalogue = SqlCatalogue("sqlite://")
         family = Family(ledger)
         family.fill(catalogue)
         before = count_of(ledger)
@@ -368,7 +368,7 @@ def test_repeated_crashes_with_a_stalling_ledger_lose_nothing(seed: int) -> None
     dice = random.Random(seed)
     ledger = FakeLedger()
     family = Family(ledger)
-    catalogue = Catalogue("sqlite://")
+    catalogue = SqlCatalogue("sqlite://")
     family.fill(catalogue)
     clock = SettableClock()
     for _ in range(8):
@@ -382,7 +382,7 @@ def test_repeated_crashes_with_a_stalling_ledger_lose_nothing(seed: int) -> None
         clock.time += 11
         if dice.random() < 0.2:  # the catalogue is lost, and rebuilt from the store's journal
             catalogue.close()
-            catalogue = Catalogue("sqlite://")
+            catalogue = SqlCatalogue("sqlite://")
             rebuilt = Family(ledger, seed="x")
             rebuilt.__dict__.update({k: v for k, v in family.__dict__.items() if k != "assets"})
             rebuilt.fill(catalogue)

@@ -12,7 +12,7 @@ import sqlalchemy as sa
 from harness.worlds.anchor_world import CrashCountdown, CrashingLedger, Family, ProcessKilled
 from harness.worlds.ledger_world import CHAINS, Assets, Deployed, SettableClock, chain, ports_for, qbft, states
 from polyshare.errors import Misconfigured
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.tables import transactions
 from polyshare.registry.ledger.deploy import deploy_contracts, send_deployment
 from polyshare.registry.ledger.keys import make_key
@@ -31,14 +31,14 @@ def deployed(
 
 
 @pytest.fixture
-def catalogue() -> Iterator[Catalogue]:
-    made = Catalogue("sqlite://")
+def catalogue() -> Iterator[SqlCatalogue]:
+    made = SqlCatalogue("sqlite://")
     yield made
     made.close()
 
 
 def test_writer_key_rotation_keeps_pending_transactions(
-    deployed: Deployed, catalogue: Catalogue, tmp_path: Path
+    deployed: Deployed, catalogue: SqlCatalogue, tmp_path: Path
 ) -> None:
     old, new = make_key(tmp_path / "old.key"), make_key(tmp_path / "new.key")
     deploy_contracts(deployed.rpc, deployed.owner, [old.address, new.address], known=deployed.trust_root)
@@ -59,7 +59,7 @@ def test_writer_key_rotation_keeps_pending_transactions(
 
 @pytest.mark.parametrize("alone", [True, False])
 def test_new_writer_key_repeats_transactions_of_a_forbidden_key(
-    deployed: Deployed, catalogue: Catalogue, tmp_path: Path, alone: bool
+    deployed: Deployed, catalogue: SqlCatalogue, tmp_path: Path, alone: bool
 ) -> None:
     old, new = make_key(tmp_path / "old.key"), make_key(tmp_path / "new.key")
     deploy_contracts(deployed.rpc, deployed.owner, [old.address, new.address], known=deployed.trust_root)

@@ -22,10 +22,10 @@ from harness.proofs.verdicts import in_javascript
 from harness.waiting import wait_until
 from polyshare import Client
 from polyshare.client import Profile
-from polyshare.client.proofs.successor import follow
+from polyshare.client.earlier.successor import follow
 from polyshare.core import api
 from polyshare.core.domain.metadata import Metadata
-from polyshare.core.domain.migrated import FORMER_ADDRESS, FORMER_TIME
+from polyshare.core.earlier.format_1 import FORMER_ADDRESS, FORMER_TIME
 from polyshare.errors import Erased, NotFound
 from polyshare.registry.ledger.deploy import deploy_contracts
 from polyshare.registry.ledger.keys import make_key

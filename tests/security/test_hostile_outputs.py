@@ -20,7 +20,7 @@ from harness.waiting import wait_until
 from polyshare.errors import Invalid
 from polyshare.runner.jobs import steps
 from polyshare.runner.jobs.remote import read_document
-from polyshare.runner.jobs.steps import Place
+from polyshare.runner.jobs.steps import Workspace
 from polyshare.runner.sandbox.run import Finished
 from polyshare.runner.translation import isolated_find, model_search
 
@@ -104,7 +104,7 @@ def publish(platform: Platform, work: Path, fill: Callable[[Path], None]) -> dic
     steps.log_path(work).write_bytes(b"\x1b]0;title\x07 \xff the end\n")
     begun = {"started": 0, "inputs": [], "sandbox": "none", "gaps": []}
     with httpx.Client(trust_env=False) as client:
-        assert steps.publish(job, client, Place(work, work), read_document(platform.jobs[job.id]), begun, DONE, {})
+        assert steps.publish(job, client, Workspace(work, work), read_document(platform.jobs[job.id]), begun, DONE, {})
     return platform.completions[job.id]
 
 

@@ -12,7 +12,7 @@ from harness.paths import CACHE
 from harness.servers.job_platform import Platform
 from polyshare.errors import Invalid
 from polyshare.runner.jobs.remote import JobUrl
-from polyshare.runner.jobs.steps import Place, perform
+from polyshare.runner.jobs.steps import Workspace, perform
 from polyshare.runner.sandbox import environment
 
 PIN = f"sha256:{'0' * 64}"
@@ -45,7 +45,7 @@ def test_hostile_document_fails_its_job_and_writes_nothing_outside(
         environment=environment.resolve_environment("uv:sklearn"),
     )
     platform.jobs[job.id] |= document
-    perform(job, client, Place(work, CACHE))
+    perform(job, client, Workspace(work, CACHE))
     completion = platform.completions[job.id]
     assert completion["outcome"] == "failed"
     assert reason in completion["reason"]

@@ -13,7 +13,7 @@ from harness.translation.workshop import Workshop, handmade_translator, prepare
 from polyshare.runner.sandbox.run import Prepared
 from polyshare.runner.translation import agreement, certificate
 from polyshare.runner.translation.certificate import Certificate
-from polyshare.runner.translation.description import Signature
+from polyshare.runner.translation.description import ParsedDescription
 from polyshare.runner.translation.model_search import NativeModel
 from polyshare.runner.translation.options import ConversionOptions
 from polyshare.runner.translation.pipeline import TranslationFailed
@@ -38,7 +38,7 @@ def translate(handmade: Prepared, tmp_path: Path) -> Callable[..., Certificate]:
 
     def found(*_: object) -> NativeModel:
         translator = Translator("handmade", "uv:handmade", ("handmade",), lambda _path: True, "case.json", 21)
-        return NativeModel(translator, "case.json", Signature())
+        return NativeModel(translator, "case.json", ParsedDescription())
 
     def certified(
         case: str,

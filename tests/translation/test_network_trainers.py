@@ -13,7 +13,7 @@ from harness.samples.parcels import write
 from harness.servers.job_platform import Platform
 from harness.translation.evaluations import evaluated
 from harness.translation.workshop import Workshop
-from polyshare.runner.jobs.steps import Place, perform
+from polyshare.runner.jobs.steps import Workspace, perform
 from polyshare.runner.sandbox import environment
 from polyshare.runner.translation import certificate
 
@@ -37,7 +37,7 @@ def trained(platform: Platform, client: httpx.Client, place: Path, name: str, da
     inputs = {"train": {"d.csv": data}, "test": {"t.csv": data}, "base": parameters.pop("base", {})}
     job = platform.add("train", inputs, environment=pinned, parameters=parameters, wall=200)
     place.mkdir()
-    perform(job, client, Place(place, CACHE))
+    perform(job, client, Workspace(place, CACHE))
     completion = platform.completions[job.id]
     if completion["outcome"] == "trained":
         return completion, platform.result(job)

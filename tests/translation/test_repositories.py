@@ -65,7 +65,7 @@ def test_texts_in_and_labels_out(tmp_path):
     ]
 
     served, texts = served_model.as_model(Predictor(model, document.rules())), ["good", "bad"]
-    assert len(served.predictor.trial()) == 1
+    assert len(served.predictor.warm_up()) == 1
     for data in (texts, {"text": texts}, [{"id": 1, "text": "good"}, {"id": 2, "text": "bad"}]):
         found = served_model.call(served, "/predict", json=data).json()["predictions"]
         assert [row["label"] for row in found] == ["POSITIVE", "NEGATIVE"]

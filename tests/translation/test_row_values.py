@@ -12,7 +12,7 @@ from polyshare.core.domain.job_request import CONTRACT_REVISION
 from polyshare.core.domain.row_values import FIELD, from_field
 from polyshare.core.domain.saved import was_searched_for_row_values
 from polyshare.runner.jobs.row_search import find_row_values
-from polyshare.runner.jobs.steps import Place, perform
+from polyshare.runner.jobs.steps import Workspace, perform
 from polyshare.runner.sandbox import environment
 
 pytestmark = pytest.mark.slow
@@ -236,7 +236,7 @@ def completed(platform, client, place, inputs, **more):
     """The findings of a whole job, and its model's files."""
     job = platform.add("train", inputs, environment=environment.resolve_environment("uv:sklearn"), wall=200, **more)
     place.mkdir(exist_ok=True)
-    perform(job, client, Place(place, CACHE))
+    perform(job, client, Workspace(place, CACHE))
     completion = platform.completions[job.id]
     assert completion["outcome"] == "trained", completion["reason"]
     assert was_searched_for_row_values(completion["run"])

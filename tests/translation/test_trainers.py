@@ -14,7 +14,7 @@ from harness.samples.parcels import write
 from harness.servers.job_platform import Platform
 from harness.translation.evaluations import evaluated
 from harness.translation.workshop import Workshop
-from polyshare.runner.jobs.steps import Place, perform
+from polyshare.runner.jobs.steps import Workspace, perform
 from polyshare.runner.sandbox import environment
 from polyshare.runner.translation import certificate
 
@@ -40,7 +40,7 @@ def trained(platform: Platform, client: httpx.Client, place: Path, estimator: st
     pinned = environment.resolve_environment("uv:boosting")
     job = platform.add("train", inputs, environment=pinned, parameters=parameters, wall=200)
     place.mkdir()
-    perform(job, client, Place(place, CACHE))
+    perform(job, client, Workspace(place, CACHE))
     completion = platform.completions[job.id]
     return completion, platform.result(job) if completion["outcome"] == "trained" else {}
 
@@ -83,7 +83,7 @@ def test_score_of_a_continued_training_gets_a_warning(platform, client, tmp_path
     inputs = {"train": {"d.csv": rows(words=True)}, "base": files}
     job = platform.add("train", inputs, environment=environment.resolve_environment("uv:boosting"), wall=200)
     (tmp_path / "2").mkdir()
-    perform(job, client, Place(tmp_path / "2", CACHE))
+    perform(job, client, Workspace(tmp_path / "2", CACHE))
     assert "if the base model has learnt" in platform.completions[job.id]["metadata"]["data_report"]
 
 

@@ -26,7 +26,7 @@ from polyshare.core.telemetry.opentelemetry import Telemetry
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.registry.auth.request_counter import RequestCounter
 from polyshare.registry.auth.tokens import AcceptedIssuer, TokenAuthenticator
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.relay import Pacer, Relay
 from polyshare.registry.context import Ports
 from polyshare.registry.ports import Bucket, Bus, Inbox, Ledger, Store
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from polyshare.registry.store.keys import RoleCredentials, StaticCredentials
     from polyshare.registry.store.probe import Service
 
-InboxKeys = Callable[[str, Uploader | None, str], InboxCredentials]  # issues the key of an uploader or a holder
+InboxKeys = Callable[[str, Uploader | None, str], InboxCredentials]  # issues the key of an uploader or a principal
 
 _ending = threading.Event()
 
@@ -70,7 +70,7 @@ def build(settings: Settings, inbox_keys: InboxKeys | None = None) -> Ports:
     """The embedded stack passes `inbox_keys`, because it runs the store itself. Raises Misconfigured."""
     relay, telemetry = Relay(), Telemetry(os.environ)
     store = cache(lambda: _store(settings))
-    catalogue = Catalogue(settings.database, pool=settings.database_pool)
+    catalogue = SqlCatalogue(settings.database, pool=settings.database_pool)
 
     def close() -> None:
         relay.close()
@@ -236,7 +236,7 @@ def _inbox_credentials(
     organisation: str,
     uploader: Uploader | None,
     readable: list[str] | None,
-    holder: str,
+    principal: str,
 ) -> InboxCredentials:
     if settings.inbox_url or settings.store_url:
         inbox = settings.inbox_url or settings.bucket_name(Bucket.INBOX)
@@ -250,4 +250,4 @@ def _inbox_credentials(
         return inbox_session(settings, _keys(settings), organisation, uploader, readable)
     if store_keys is None:
         raise Misconfigured("inbox credentials need a role: set POLYSHARE_INBOX_ROLE (docs/deploy.md)")
-    return store_keys(organisation, uploader, holder)
+    return store_keys(organisation, uploader, principal)

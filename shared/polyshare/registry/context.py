@@ -31,7 +31,7 @@ _THREADS = 8
 _UUID_VERSION, _UUID_VARIANT = 7, 0b10
 
 # The key of an organisation, or of its uploader. The list has the only sources that it may read; None means all.
-# The last argument names the key's holder, see `inbox.credentials`.
+# The last argument names the key's principal, see `inbox.credentials`.
 IssueInboxKey = Callable[[str, Uploader | None, list[str] | None, str], InboxCredentials]
 
 
@@ -65,7 +65,7 @@ class Ports:
     # These sign URLs for jobs, if jobs reach the store at another address than users do.
     job_store: Callable[[], Store] | None = None
     job_inbox: Callable[[], Inbox] | None = None
-    # Only the embedded store keeps keys. It asks for the uploaders and holders under its lock, so the newest lists win.
+    # Only the embedded store keeps keys. It lists the uploaders and principals under its lock, so the newest lists win.
     keep_inbox_keys: Callable[[Callable[[], list[Uploader]], Callable[[str], list[str]]], None] = lambda *_: None
     limit_inbox_keys: Callable[[Callable[[], dict[str, list[str]]]], bool] = lambda _: False  # see inbox.privacy
 

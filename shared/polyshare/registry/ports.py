@@ -253,7 +253,7 @@ class Result:
 
 
 @dataclass(frozen=True, slots=True)
-class Revocation:
+class RevocationEntry:
     """A revocation: the 32-byte digest of (reason, time)."""
 
     id: bytes
@@ -268,8 +268,8 @@ class AttestationEntry:
     digest: bytes
 
 
-Entry = Register | Result | Revocation | AttestationEntry
-Entries = Sequence[Register] | Sequence[Result] | Sequence[Revocation] | Sequence[AttestationEntry]  # of one type
+Entry = Register | Result | RevocationEntry | AttestationEntry
+Entries = Sequence[Register] | Sequence[Result] | Sequence[RevocationEntry] | Sequence[AttestationEntry]  # of one type
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,6 +13,6 @@ if TYPE_CHECKING:
     from polyshare.toolkit.data.options import PARAMETERS, Options
     from polyshare.toolkit.data.preprocessing import is_prepared
     from polyshare.toolkit.data.rules import Rules
-    from polyshare.toolkit.programs.signature import HINTS, Conversion
+    from polyshare.toolkit.programs.signature import HINTS, ConvertedModel
 else:
     __getattr__, __dir__ = import_on_use(__file__)

@@ -12,8 +12,8 @@ if TYPE_CHECKING:
     from polyshare.toolkit.data.text_rows import (
         Arrays,
         OtherCharset,
-        Part,
-        Wanted,
+        TablePart,
+        WantedValues,
         beginnings,
         read_text_rows,
         rows_of_documents,

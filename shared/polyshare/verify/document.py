@@ -20,7 +20,6 @@ from polyshare.core.domain.like import limit_fields, portable_parameters
 from polyshare.core.domain.listing import Contents, FileList, ListedFile
 from polyshare.core.domain.manifest import LIST, Entry, Manifest
 from polyshare.core.domain.metadata import DATA_REPORT, SCORED_ON, Metadata
-from polyshare.core.domain.migrated import FORMER_ADDRESS
 from polyshare.core.domain.saved import RESUMED
 from polyshare.core.domain.scores import CLASS
 from polyshare.core.domain.signature import (
@@ -34,6 +33,7 @@ from polyshare.core.domain.signature import (
 )
 from polyshare.core.domain.tree import Tree, check
 from polyshare.core.earlier import reports
+from polyshare.core.earlier.format_1 import FORMER_ADDRESS
 from polyshare.errors import Invalid, Mismatch
 from polyshare.toolkit.reports import StoredReport
 
@@ -166,7 +166,7 @@ def signed_by(document: AssetDocument) -> bytes | None:
     return signing_key(signature, statement(document.kind, document.organisation, document.name, sealed, root))
 
 
-class Input(NamedTuple):
+class InputAsset(NamedTuple):
     """An asset that another one was made from."""
 
     role: str
@@ -179,13 +179,13 @@ class Input(NamedTuple):
         return self.relative.id if self.relative else None
 
 
-def inputs_of(document: AssetDocument) -> list[Input]:
+def inputs_of(document: AssetDocument) -> list[InputAsset]:
     """In the order of the record's links. Empty if the document's lineage lacks the asset itself."""
     known = {relative.address: relative for relative in document.lineage}
     own = known.get(document.address)
     if own is None:
         return []
-    return [Input(role, address, known.get(address)) for role, address in zip(own.roles, own.parents, strict=True)]
+    return [InputAsset(role, address, known.get(address)) for role, address in zip(own.roles, own.parents, strict=True)]
 
 
 def facts(document: AssetDocument) -> dict[str, Any]:

@@ -19,8 +19,8 @@ from polyshare.runner.sandbox import definitions, environment
 from polyshare.runner.sandbox.isolation import container
 from polyshare.runner.sandbox.run import Prepared
 
-TRAINERS = [name for name in environment.names() if not name.startswith(("gate", "translator"))]
-GATES = [name for name in environment.names() if name.startswith("gate")]
+TRAINERS = [name for name in environment.environment_names() if not name.startswith(("gate", "translator"))]
+GATES = [name for name in environment.environment_names() if name.startswith("gate")]
 ROWS = b"a,b,kind\n" + b"".join(b"%d,%d,%d\n" % (i, i * i % 7, i % 2) for i in range(200))
 
 pytestmark = pytest.mark.skipif(not shutil.which("podman"), reason="there is no podman on PATH")
@@ -46,7 +46,9 @@ def test_an_image_keeps_the_training_contract(jobs):
 
 
 def test_no_environment_is_left_out():
-    assert {*TRAINERS, *GATES, *map(definitions.translator_of, TRAINERS), "translator-onnx"} == set(environment.names())
+    assert {*TRAINERS, *GATES, *map(definitions.translator_of, TRAINERS), "translator-onnx"} == set(
+        environment.environment_names()
+    )
 
 
 @pytest.fixture(scope="module")
@@ -85,7 +87,7 @@ class Jobs:
         job = self.platform.add(action, channels, wall=900, **document)
         work = self.folder / job.id
         work.mkdir()
-        steps.perform(job, self.client, steps.Place(work, work, sandbox=InImage, prepare=self._prepare))
+        steps.perform(job, self.client, steps.Workspace(work, work, sandbox=InImage, prepare=self._prepare))
         completion = self.platform.completions[job.id]
         assert completion["outcome"] != "failed", completion["reason"]
         return self.platform.result(job)

@@ -9,7 +9,7 @@ from harness.worlds.ledger_world import Assets, ports_for, states
 from polyshare.core.domain.assets import Kind
 from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Unavailable
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.ledger.keys import Key
 from polyshare.registry.ledger.writer import ChainLedger
 from polyshare.registry.operations.registration.anchor import anchor
@@ -26,7 +26,7 @@ class Anchoring:
     writer: Key
     trust_root: TrustRoot
     assets: Assets
-    catalogue: Catalogue
+    catalogue: SqlCatalogue
 
     def ledger(self) -> ChainLedger:
         return ChainLedger(self.nodes, self.trust_root, self.writer)

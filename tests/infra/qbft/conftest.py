@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from harness.worlds.ledger_world import Assets
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.ledger.deploy import deploy_contracts
 from polyshare.registry.ledger.keys import make_key
 from polyshare.verify.ledger.rpc import Nodes
@@ -38,6 +38,6 @@ def anchoring(running: Network, tmp_path: Path) -> Iterator[Anchoring]:
     owner, writer = make_key(tmp_path / "owner.key"), make_key(tmp_path / "writer.key")
     with Nodes(running.urls) as nodes:
         root = deploy_contracts(nodes, owner, [writer.address])
-        catalogue = Catalogue(f"sqlite:///{tmp_path}/catalogue.db")
+        catalogue = SqlCatalogue(f"sqlite:///{tmp_path}/catalogue.db")
         yield Anchoring(running, nodes, writer, root, Assets(root), catalogue)
         catalogue.close()

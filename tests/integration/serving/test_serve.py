@@ -27,7 +27,7 @@ from harness.worlds.ledger_world import Assets, chain, states
 from polyshare.core.domain.hashing import digest_bytes
 from polyshare.core.events import ASSET_REGISTERED
 from polyshare.registry.catalogue import migrate, tables
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.stack.seaweedfs import weed
 from polyshare.verify.ledger.record import trust_root_document
 
@@ -125,7 +125,7 @@ def test_sigterm_during_a_registration_lets_it_finish(host: FunctionHost) -> Non
             assert served.process.wait(30) == 0
             assert served.lines()[-1]["message"] == "ended"
         assert [(event["type"], event["subject"]) for event in taken] == [(ASSET_REGISTERED, asset)]
-        catalogue = Catalogue(host.settings["database"])
+        catalogue = SqlCatalogue(host.settings["database"])
         with catalogue.reading() as connection:
             assert connection.scalar(sa.select(tables.assets.c.state)) == "registered"
             assert connection.scalar(sa.select(sa.func.count()).select_from(tables.outbox)) == 0
@@ -135,7 +135,7 @@ def test_sigterm_during_a_registration_lets_it_finish(host: FunctionHost) -> Non
 
 
 def test_undelivered_event_stays_in_the_outbox_at_shutdown(host: FunctionHost) -> None:
-    catalogue = Catalogue(host.settings["database"])
+    catalogue = SqlCatalogue(host.settings["database"])
     with host.serve("anchor") as served:
         with catalogue.transaction() as connection:
             row = {"id": "e", "type": ASSET_REGISTERED, "subject": "s", "data": {}, "at": 0.0, "due": 0.0}
@@ -149,7 +149,7 @@ def test_undelivered_event_stays_in_the_outbox_at_shutdown(host: FunctionHost) -
 
 
 def test_sigterm_during_anchoring_releases_the_lease(host: FunctionHost) -> None:
-    catalogue = Catalogue(host.settings["database"])
+    catalogue = SqlCatalogue(host.settings["database"])
     with chain(host.folder / "ledger") as ledger:
         host.settings |= {
             "ledger_rpc": ledger.rpc.url,
@@ -186,13 +186,13 @@ def test_sigterm_during_anchoring_releases_the_lease(host: FunctionHost) -> None
         assert ledger.ledger().asset(assets.address(entry)).code
 
 
-def _count(catalogue: Catalogue, table: sa.Table) -> int:
+def _count(catalogue: SqlCatalogue, table: sa.Table) -> int:
     with catalogue.reading() as connection:
         return connection.scalar(sa.select(sa.func.count()).select_from(table)) or 0
 
 
 def test_shutdown_answers_waiting_clients_immediately(host: FunctionHost) -> None:
-    catalogue = Catalogue(host.settings["database"])
+    catalogue = SqlCatalogue(host.settings["database"])
     with catalogue.transaction() as connection:
         row = {"id": "0199f3a1-5c3e-7b02-9c55-0d8f6f2f1a11", "kind": 1, "organisation": "acme", "owner": "alice"}
         connection.execute(

@@ -21,7 +21,7 @@ from polyshare.core.events import ROUTES, SWEEP_DUE, Event
 from polyshare.errors import PolyshareError, Unavailable
 from polyshare.registry.auth.tokens import TokenAuthenticator
 from polyshare.registry.catalogue import outbox, position
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.recovery import outdated
 from polyshare.registry.operations.recovery.rebuild import rebuild
@@ -404,12 +404,12 @@ def _no_credentials(organisation: str, *_: object) -> Any:
 
 
 @cache
-def _shared_catalogue() -> Catalogue:
+def _shared_catalogue() -> SqlCatalogue:
     """One catalogue per operating system process, as its engine caches compiled statements."""
-    return Catalogue("sqlite://")
+    return SqlCatalogue("sqlite://")
 
 
-def _empty_catalogue() -> Catalogue:
+def _empty_catalogue() -> SqlCatalogue:
     catalogue = _shared_catalogue()
     restore(catalogue, {})
     return catalogue

@@ -17,7 +17,7 @@ from polyshare.core.domain.job import Job, Runner, RunnerState
 from polyshare.core.domain.manifest import LARGEST_DOCUMENT
 from polyshare.core.domain.trust_root import AssetState, TrustRoot
 from polyshare.errors import Unavailable
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.ports import Bucket, Head, Intake, Receipt, Signed, SignedTransaction, StoredObject
 from polyshare.verify.ledger.record import ATTESTATIONS, attestation_slot, record_of
 from tests.seeded.simulation.scheduler import Crash, Life, Scheduler
@@ -103,7 +103,7 @@ class Faults:
 class Database:
     """The single database of a history, which runs transactions one at a time and can be lost."""
 
-    def __init__(self, catalogue: Catalogue, scheduler: Scheduler) -> None:
+    def __init__(self, catalogue: SqlCatalogue, scheduler: Scheduler) -> None:
         self.catalogue, self._scheduler = catalogue, scheduler
         self.holder: object | None = None
         self.epoch = 0
@@ -120,7 +120,7 @@ class Database:
             self.holder = None
 
 
-class FaultyCatalogue(Catalogue):
+class FaultyCatalogue(SqlCatalogue):
     """See Catalogue. Faults occur before a transaction begins, before it commits (it is rolled back) and after."""
 
     def __init__(self, database: Database, faults: Faults) -> None:

@@ -30,5 +30,5 @@ def test_match(second, counts):
 
 
 def test_a_tie_excuses_a_few_further_boxes():
-    assert not box_sets.Match(same=158, tied=19, other=23, pixels=0, score=0).differs
-    assert box_sets.Match(same=20, tied=19, other=161, pixels=0, score=0).differs
+    assert not box_sets.BoxMatch(same=158, tied=19, other=23, pixels=0, score=0).differs
+    assert box_sets.BoxMatch(same=20, tied=19, other=161, pixels=0, score=0).differs

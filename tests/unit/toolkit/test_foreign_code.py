@@ -8,7 +8,7 @@ from types import FunctionType
 import pytest
 
 from harness.paths import ROOT
-from polyshare.toolkit.pickles.foreign_code import Origin, origin_of, recompiled
+from polyshare.toolkit.pickles.foreign_code import Definition, origin_of, recompiled
 
 VECTOR = json.loads((ROOT / "tests/vectors/foreign-code/functions.json").read_text())
 
@@ -25,4 +25,4 @@ def test_functions_of_another_python_are_found_in_the_source(tmp_path, python):
 def test_no_function_is_guessed(tmp_path, file, problem):
     (tmp_path / "net.py").write_text("g = [lambda x: x + 1, lambda x: x - 1]")
     with pytest.raises(ValueError, match=problem):
-        recompiled(Origin(file, "<lambda>", 1, frozenset()), tmp_path)
+        recompiled(Definition(file, "<lambda>", 1, frozenset()), tmp_path)

@@ -117,13 +117,13 @@ variable "scale" {
 }
 
 variable "settings" {
-  description = "Settings, named as in polyshare/settings.py (each becomes the variable POLYSHARE_<NAME>). Secrets are not settings."
+  description = "Settings, named as in docs/reference/settings.md (each becomes the variable POLYSHARE_<NAME>). Secrets are not settings."
   type        = map(string)
   nullable    = false
 
   validation {
     condition     = alltrue([for name in keys(var.settings) : can(regex("^[a-z0-9_]+$", name))])
-    error_message = "Name settings as in polyshare/settings.py, in lower case."
+    error_message = "Name settings as in docs/reference/settings.md, in lower case."
   }
   validation {
     condition     = length([for name in keys(var.settings) : name if endswith(name, "_file")]) == 0

@@ -217,7 +217,7 @@ variable "jobs" {
 }
 
 variable "settings" {
-  description = "Additional settings of the functions, named as in polyshare/settings.py."
+  description = "Additional settings of the functions, named as in docs/reference/settings.md."
   type        = map(string)
   default     = {}
   nullable    = false

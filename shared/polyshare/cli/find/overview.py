@@ -12,12 +12,12 @@ from polyshare.cli.evaluate.lists import outcome
 from polyshare.cli.find.stages import print_inbox_failure
 from polyshare.cli.output import echo, fields, following, heading, label, show_value, style, table, warn
 from polyshare.core.api import AssetDocument, Relative
-from polyshare.core.domain import migrated
 from polyshare.core.domain.assets import COMPLETE, INBOX_OWNER
 from polyshare.core.domain.manifest import LIST
 from polyshare.core.domain.metadata import DATA_REPORT, SCORED_ON, Metadata, Scalar
 from polyshare.core.domain.scores import CLASS, METRICS, show_score
 from polyshare.core.domain.sizes import show_bytes
+from polyshare.core.earlier import format_1
 from polyshare.errors import NotFound, PolyshareError
 from polyshare.toolkit.reports import StoredReport, Topic
 from polyshare.verify.document import arguments_of, data_report, files_of, inputs_of
@@ -271,7 +271,7 @@ def _print_ledger(client: Client, document: AssetDocument) -> None:
             ("result", contract.result),
             ("result root", document.result and document.result.content.root),
             ("revocation", contract.revocation),
-            *((name, sealed.get(name)) for name in ("signature", *migrated.FIELDS)),
+            *((name, sealed.get(name)) for name in ("signature", *format_1.FIELDS)),
         ]
     )
 

@@ -15,7 +15,7 @@ from polyshare.errors import Invalid
 from polyshare.stack.folder import Layout
 
 if TYPE_CHECKING:
-    from polyshare.stack.backup import Restored
+    from polyshare.stack.backup import RestoredRegistry
 
 _FOLDER = click.Path(exists=True, file_okay=False, path_type=Path)
 
@@ -120,7 +120,7 @@ def _print_withdrawals(out: Output, folder: Path, later: Path | None) -> None:
     out.answer({"commands": commands}, print_text)
 
 
-def _print_losses(done: Restored) -> None:
+def _print_losses(done: RestoredRegistry) -> None:
     echo("Later assets, results, aliases and grants are lost. Unfinished uploads must start again.")
     echo("The numbers of lost versions will be used again.")
     if done.counts["rerun"]:
@@ -129,7 +129,7 @@ def _print_losses(done: Restored) -> None:
     echo("The message on each device has the steps for that device.")
 
 
-def _print_witnesses(done: Restored, option: str) -> None:
+def _print_witnesses(done: RestoredRegistry, option: str) -> None:
     from polyshare.registry.ledger import Standing
 
     for url, standing in done.witnesses.items():

@@ -20,7 +20,7 @@ from polyshare.stack.folder import Layout
 
 if TYPE_CHECKING:
     from polyshare.registry.context import Ports
-    from polyshare.registry.operations import CheckTally, Damage, DoubtfulImport, Exposure, LeftReport, Suspect
+    from polyshare.registry.operations import CheckTally, Damage, DoubtfulImport, Exposure, LeftReport, SuspectModel
 
 
 @click.command()
@@ -96,7 +96,7 @@ def _print_exposed(exposed: list[Exposure]) -> None:
     echo("Its owner can narrow a model's readers: see docs/access.md#models-that-may-reveal-their-data")
 
 
-def _print_suspect(suspects: list[Suspect]) -> None:
+def _print_suspect(suspects: list[SuspectModel]) -> None:
     for suspect in suspects:
         aliases = f" ({', '.join(suspect.aliases)})" if suspect.aliases else ""
         echo(f"{style('suspect', fg='yellow', bold=True)}  {suspect.model}{aliases} of {suspect.owner}")

@@ -27,7 +27,7 @@ from polyshare.cli.register.options import (
 )
 from polyshare.cli.register.plain_options import plain_options
 from polyshare.cli.register.registered import print_registered
-from polyshare.cli.register.trial import answer_trial
+from polyshare.cli.register.trial import answer_form
 from polyshare.cli.units import duration, size
 from polyshare.core.api import AssetDocument, Registration, TrainingOptions
 from polyshare.core.domain.assets import reference_of
@@ -124,7 +124,7 @@ def add_model(
     training |= {"metadata": pairs(metadata, "--meta"), "progress": out.progress}
     with out.client() as client:
         if trial:
-            return answer_trial(out, client.trial(folder=output, **training))
+            return answer_form(out, client.trial(folder=output, **training))
         registered = client.add_model(**training)
         if follow:
             if not out.as_json:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from polyshare.runner.local import Trial
 
 
-def answer_trial(out: Output, trial: Trial) -> int:
+def answer_form(out: Output, trial: Trial) -> int:
     """Print a trial's outcome. Returns exit code 1 if it failed."""
 
     def print_text() -> None:

@@ -21,7 +21,7 @@ from polyshare.stack.folder import Layout
 from polyshare.verify.document import inputs_of
 
 if TYPE_CHECKING:
-    from polyshare.runner.hardware import Conformance, Target
+    from polyshare.runner.hardware import HardwareComparison, Target
     from polyshare.runner.sandbox import Limits
 
 
@@ -82,7 +82,7 @@ def _dataset_of(translation: AssetDocument) -> str | None:
     return next((one.id for one in inputs_of(translation) if one.role == "dataset"), None)
 
 
-def _print_conformance(found: Conformance) -> None:
+def _print_conformance(found: HardwareComparison) -> None:
     style_ = style(found.outcome, fg=COLOURS[found.outcome], bold=True)
     echo(f"{style_} on {found.machine['provider']}")
     for reason in found.reasons:

@@ -10,7 +10,7 @@ from polyshare.cli.attestations import COLOURS, AttestOptions, print_attestation
 from polyshare.cli.options import ALLOW_REVOKED
 from polyshare.cli.output import Output, echo, mark, style, with_json
 from polyshare.client.trust import stored_definitions
-from polyshare.core.domain.migrated import RELEASE
+from polyshare.core.earlier.format_1 import RELEASE
 from polyshare.errors import Unavailable
 from polyshare.stack.folder import Layout
 from polyshare.verify.checks import migration

@@ -10,7 +10,7 @@ from polyshare.client.calls.endpoint import read, segment
 from polyshare.core import api
 from polyshare.core.domain.assets import Reference
 from polyshare.core.domain.metadata import Metadata
-from polyshare.core.domain.migrated import FORMER_ADDRESS, is_address
+from polyshare.core.earlier.format_1 import FORMER_ADDRESS, is_address
 from polyshare.errors import Conflict, Erased, Forbidden, Mismatch, NotFound, Unavailable
 from polyshare.toolkit.reports import MESSAGES
 

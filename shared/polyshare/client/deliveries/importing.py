@@ -18,7 +18,7 @@ from polyshare.core.domain.listing import ListedFile
 from polyshare.core.domain.manifest import LIST
 from polyshare.core.domain.selection import few
 from polyshare.errors import Conflict, Invalid, Mismatch, PolyshareError
-from polyshare.toolkit.model_files.onnx_operators import Refused, check_translation
+from polyshare.toolkit.model_files.onnx_operators import OperatorRefused, check_translation
 from polyshare.verify.checks import (
     check_same_files,
     documents_of,
@@ -123,7 +123,7 @@ def _check_operators(sources: list[LocalSource]) -> None:
 
             try:
                 check_translation(read, source.size)
-            except Refused as error:
+            except OperatorRefused as error:
                 raise Invalid(
                     f"nothing was imported, because {ONNX_FOLDER}/{source.path} is refused: {error}"
                 ) from error

@@ -41,7 +41,7 @@ class Revocation:
     reason: str = ""
 
 
-class Revoked(Conflict):
+class CopyRevoked(Conflict):
     """The version, or one of its sources, is revoked. `revocations` has the revoked contracts."""
 
     def __init__(self, message: str, revocations: Mapping[str, Revocation] = {}) -> None:
@@ -85,12 +85,12 @@ class Policy:
     def refuse(self, name: str, own: Mapping[str, Revocation], sources: Mapping[str, Revocation]) -> None:
         """Raises Revoked if these revocations of a version and of its sources, by contract, forbid its use."""
         for revocation in own.values():
-            raise Revoked(
+            raise CopyRevoked(
                 f"{name} is revoked: {revocation.reason or 'the reason is not available'}", {**sources, **own}
             )
         if sources and not self.allow_revoked:
             names = ", ".join(source.name for source in sources.values())
-            raise Revoked(f"{name} was made from a revoked source, {names}: --allow-revoked accepts that", sources)
+            raise CopyRevoked(f"{name} was made from a revoked source, {names}: --allow-revoked accepts that", sources)
 
 
 @dataclass(frozen=True, slots=True)
@@ -226,7 +226,7 @@ def verified(folder: Path, trust_root: TrustRoot, policy: Policy) -> Copy:
 
     assert isinstance(report, DeliveryReport)
     if report.translation is None and report.revoked is not None:
-        raise Revoked(f"the delivery {folder} has only a recall: {report.revoked.reason}")
+        raise CopyRevoked(f"the delivery {folder} has only a recall: {report.revoked.reason}")
     return replace(_copy(folder, replace(report, document=report.translation), policy), folder=folder / ONNX_FOLDER)
 
 

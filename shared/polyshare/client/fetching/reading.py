@@ -13,7 +13,7 @@ from polyshare.client.files import working_copy
 from polyshare.client.files.download import open_listing
 from polyshare.client.files.fetch import Fetched, fetch
 from polyshare.client.files.next_version import Edited
-from polyshare.client.files.reader import File, RawFile
+from polyshare.client.files.remote_file import File, RawFile
 from polyshare.client.proofs.documents import check, checked_document
 from polyshare.client.proofs.ledger import trusted
 from polyshare.core import api

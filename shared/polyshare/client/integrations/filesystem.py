@@ -11,7 +11,7 @@ from typing import Any
 from fsspec import AbstractFileSystem
 
 from polyshare.client import Client
-from polyshare.client.files.reader import File
+from polyshare.client.files.remote_file import File
 from polyshare.core.api import AssetDocument
 from polyshare.core.domain.assets import split_path
 from polyshare.core.domain.listing import ListedFile

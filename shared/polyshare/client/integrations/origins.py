@@ -16,7 +16,7 @@ from urllib.parse import unquote, urlsplit, urlunsplit
 import httpx
 
 from polyshare.client.integrations import huggingface as hub
-from polyshare.client.registration.origin import Origin
+from polyshare.client.registration.origin import SourcedFiles
 from polyshare.core.advice.installing import install_extra
 from polyshare.core.disk.hashing import sha256_files
 from polyshare.core.disk.progress import Progress
@@ -30,14 +30,14 @@ from polyshare.errors import Forbidden, Invalid, Misconfigured, Mismatch, NotFou
 @contextmanager
 def local(
     source: str | PathLike[str], progress: Progress, selection: Selection | None = None, *, all_formats: bool = True
-) -> Iterator[Origin]:
+) -> Iterator[SourcedFiles]:
     """The files of a source on this machine, until the end of the block.
 
     A URL that fsspec supports is downloaded first. `#sha256=<hex>` at its end is checked. mlflow://NAME/VERSION is a
     model version of an MLflow registry. Without `all_formats`, the Hub's weights come in one format.
     """
     if not isinstance(source, str) or "://" not in source:
-        yield Origin(Path(source))
+        yield SourcedFiles(Path(source))
         return
     url, _, sha256 = source.partition("#sha256=")
     if url.startswith("http://") and not sha256:
@@ -46,13 +46,13 @@ def local(
         if source.startswith("mlflow://"):
             from polyshare.client.integrations.mlflow import origin as mlflow_registry  # late: MLflow is optional
 
-            yield Origin(*mlflow_registry.download(source, Path(folder)))
+            yield SourcedFiles(*mlflow_registry.download(source, Path(folder)))
             return
         found, fields = _download(url, Path(folder), progress, selection or Selection(), all_formats)
         if sha256 and (not found.is_file() or next(sha256_files([found])).hex() != sha256.lower()):
             raise Mismatch(f"{url} is not a file with SHA-256 {sha256}")
         choose_name = partial(hub.default_name, source, progress=progress) if hub.is_repository(source) else None
-        yield Origin(found, {"origin": _public(source), **fields}, choose_name)
+        yield SourcedFiles(found, {"origin": _public(source), **fields}, choose_name)
 
 
 def _public(source: str) -> str:

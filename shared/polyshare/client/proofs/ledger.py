@@ -11,9 +11,9 @@ import msgspec
 
 from polyshare.client.calls import queries
 from polyshare.client.calls.connection import Connection
+from polyshare.client.earlier.successor import follow
 from polyshare.client.profile import Profile
 from polyshare.client.proofs.memory import CheckpointMemory, SealedMemory
-from polyshare.client.proofs.successor import follow
 from polyshare.client.proofs.way_forward import way_forward
 from polyshare.core import api
 from polyshare.core.domain.trust_root import Log, TrustRoot, Validators

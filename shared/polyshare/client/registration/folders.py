@@ -12,7 +12,7 @@ from polyshare.client.calls.connection import Connection
 from polyshare.client.files.next_version import Edited
 from polyshare.client.proofs.documents import checked_document
 from polyshare.client.registration import next_metadata
-from polyshare.client.registration.origin import Origin
+from polyshare.client.registration.origin import SourcedFiles
 from polyshare.client.registration.request import Details, declared_files, signed, split_name, submit
 from polyshare.core import api
 from polyshare.core.disk import folder
@@ -25,7 +25,7 @@ from polyshare.core.domain.selection import Selection
 
 def add_dataset(
     connection: Connection,
-    origin: Origin,
+    origin: SourcedFiles,
     details: Details,
     selection: Selection,
     progress: Progress,
@@ -64,7 +64,7 @@ def add_dataset(
 
 def import_model(
     connection: Connection,
-    origin: Origin,
+    origin: SourcedFiles,
     details: Details,
     selection: Selection,
     progress: Progress,
@@ -114,7 +114,7 @@ def _note_privacy(
 
 
 def _name(
-    connection: Connection, kind: str, origin: Origin, edited: Edited, details: Details
+    connection: Connection, kind: str, origin: SourcedFiles, edited: Edited, details: Details
 ) -> tuple[str | None, str | None]:
     """The organisation and the name of a registration."""
     own = details.organisation or connection.profile.organisation
@@ -137,7 +137,7 @@ def _name(
 def _metadata(
     connection: Connection,
     fetched: api.AssetDocument | None,
-    origin: Origin,
+    origin: SourcedFiles,
     sources: Sequence[LocalSource],
     details: Details,
     progress: Progress,

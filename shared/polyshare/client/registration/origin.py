@@ -13,7 +13,7 @@ Versions = Callable[[str], list[Listed]]  # finds the registered versions of a n
 
 
 @dataclass(frozen=True, slots=True)
-class Origin:
+class SourcedFiles:
     """A file or a folder, with what is known about the place that it came from."""
 
     path: Path

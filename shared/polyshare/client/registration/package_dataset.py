@@ -19,7 +19,7 @@ from polyshare.client.calls.connection import Connection
 from polyshare.client.packages import wheels
 from polyshare.client.packages.resolve import Resolver, Unresolvable, for_gpus
 from polyshare.client.registration.folders import add_dataset
-from polyshare.client.registration.origin import Origin
+from polyshare.client.registration.origin import SourcedFiles
 from polyshare.client.registration.request import Details
 from polyshare.core.api import AssetDocument, Environment
 from polyshare.core.disk.folder import hash_sources, manifest_of
@@ -76,7 +76,7 @@ def register_packages(
         details = Details(
             organisation=organisation, metadata={"description": description[:1000]}, visibility=visibility
         )
-        added = add_dataset(connection, Origin(folder), details, Selection(), progress)
+        added = add_dataset(connection, SourcedFiles(folder), details, Selection(), progress)
         if not is_equal(added.id):
             raise Mismatch(f"the registry has other packages under {added.id} than it received")
         return added.id

@@ -20,7 +20,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Generic, TypeVar
 
-from polyshare.client.fetching.copies import CopiedRegistry, Copy, Revoked, verified
+from polyshare.client.fetching.copies import CopiedRegistry, Copy, CopyRevoked, verified
 from polyshare.client.serving.copy_store import CopyStore, Kept
 from polyshare.core.api import AssetDocument, Hint
 from polyshare.errors import Conflict, Erased, PolyshareError, Unavailable, Undecided
@@ -76,14 +76,14 @@ class Follower(Generic[_T]):
         self._lock = threading.RLock()  # of the fields below; it is never held during a request
         self._kept = store.read()
         self._active: _Prepared[_T] | None = None  # of the first kept copy
-        self._recall: Revoked | None = None
+        self._recall: CopyRevoked | None = None
         self._announced: list[_T | None] = []  # the last argument of `changed`
 
     def current(self) -> _T:
         """The prepared version. Raises Unavailable with the reason if none may be used."""
         active = self._active
         if active is None:
-            is_recalled = self._recall is not None or isinstance(self._failures.get(_FOLLOW), Revoked | Erased)
+            is_recalled = self._recall is not None or isinstance(self._failures.get(_FOLLOW), CopyRevoked | Erased)
             refusal = Recalled if is_recalled else Unavailable
             raise refusal(f"{self._ref} is not available: {self._why_unavailable()}")
         if self._registry.policy.is_too_old(active.copy.proven_at):
@@ -133,7 +133,7 @@ class Follower(Generic[_T]):
         self.tick()
         if self._active is not before:
             self._attempt("delete old copies", self._tidy)
-        return isinstance(self._failures.get(_FOLLOW), Revoked | None)
+        return isinstance(self._failures.get(_FOLLOW), CopyRevoked | None)
 
     def _attempt(self, step: str, action: Callable[[], None]) -> None:
         try:
@@ -149,7 +149,7 @@ class Follower(Generic[_T]):
 
     def _why_unavailable(self) -> str:
         recall, failure = self._recall, self._failures.get(_FOLLOW)
-        if recall and failure and not isinstance(failure, Revoked):
+        if recall and failure and not isinstance(failure, CopyRevoked):
             return f"{recall}; can't {_FOLLOW}: {failure}"
         return str(failure or recall or "it is being downloaded")
 
@@ -160,7 +160,7 @@ class Follower(Generic[_T]):
             return
         try:
             copy = self._registry.proven_again(active.copy, hint)
-        except Revoked as recall:
+        except CopyRevoked as recall:
             self._learn(recall, kept)
             return
         with self._lock:
@@ -177,7 +177,7 @@ class Follower(Generic[_T]):
                     with self._lock:
                         if self._kept is kept:
                             self._use(prepared, kept)
-                except Revoked as recall:
+                except CopyRevoked as recall:
                     self._learn(recall, kept)
 
     def _stored(self, kept: Kept) -> _Prepared[_T]:
@@ -201,7 +201,7 @@ class Follower(Generic[_T]):
             if self._ready is not None and _is_copy_of(self._ready, wanted):
                 self._change_over(self._ready)
                 self._ready = None
-        except Revoked as recall:
+        except CopyRevoked as recall:
             self._save(recall)
             raise
 
@@ -210,9 +210,9 @@ class Follower(Generic[_T]):
         wanted = self._registry.wanted(self._ref, known.copy if known else None)
         try:
             self._check_known(wanted)
-        except Revoked as recall:
+        except CopyRevoked as recall:
             memory = "This machine remembers a recall even if a restore has undone it: use another version"
-            raise Revoked(f"{recall}. {memory}") from recall
+            raise CopyRevoked(f"{recall}. {memory}") from recall
         return wanted
 
     def _download(self, document: AssetDocument) -> _Prepared[_T]:
@@ -248,12 +248,12 @@ class Follower(Generic[_T]):
     def _check_known(self, document: AssetDocument) -> None:
         self._store.recalls.check(document, self._registry.policy)
 
-    def _learn(self, recall: Revoked, kept: list[Kept]) -> None:
+    def _learn(self, recall: CopyRevoked, kept: list[Kept]) -> None:
         """Obey the recall of the first of these copies."""
         self._save(recall)
         self._drop(recall, kept)
 
-    def _save(self, recall: Revoked) -> None:
+    def _save(self, recall: CopyRevoked) -> None:
         self._attempt("save a recall", partial(self._store.recalls.add, recall.revocations))
 
     def _drop_recalled(self) -> None:
@@ -261,10 +261,10 @@ class Follower(Generic[_T]):
             try:
                 if self._active is not None:
                     self._check_known(self._active.copy.document)
-            except Revoked as recall:
+            except CopyRevoked as recall:
                 self._drop(recall, self._kept)
 
-    def _drop(self, recall: Revoked, kept: list[Kept]) -> None:
+    def _drop(self, recall: CopyRevoked, kept: list[Kept]) -> None:
         """Give up the first of these copies, unless another has taken its place."""
         with self._lock:
             if self._kept is not kept:

@@ -18,7 +18,7 @@ from polyshare.client.calls.plain_values import parameter_texts
 from polyshare.client.fetching.copies import CopiedRegistry, Copy, Policy, has_proofs, required, verified
 from polyshare.client.files.notebook import default_progress
 from polyshare.client.profile import Profile, profile_path, read_profile
-from polyshare.client.serving.runtime import Download, RuntimeOptions, VerifiedFiles
+from polyshare.client.serving.runtime import RuntimeOptions, TemporaryFolder, VerifiedFiles
 from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Invalid, Undecided
 from polyshare.toolkit.reports import Refused, respelled
@@ -39,7 +39,7 @@ class Model:
     verifies and opens the files once.
     """
 
-    def __init__(self, copy: Copy, hardware: RuntimeOptions, download: Download | None = None) -> None:
+    def __init__(self, copy: Copy, hardware: RuntimeOptions, download: TemporaryFolder | None = None) -> None:
         self._files, self._hardware = VerifiedFiles.of(copy), hardware
         self._download = download  # is deleted with the model
         self.predictor = self._files.open(hardware)
@@ -86,7 +86,7 @@ class Model:
     def try_once(self) -> None:
         """Predict one made-up input. Raises Invalid if the model can't."""
         try:
-            self.predictor.trial()
+            self.predictor.warm_up()
         except Refused as error:
             raise Invalid(f"{self.version} loads, but does not answer: {error}") from error
 
@@ -124,7 +124,7 @@ def load_from(connection: Connection, model: str | PathLike[str], policy: Policy
     registry = CopiedRegistry(connection, policy, onnx=True, progress=default_progress())
     registry.trust_root()  # without a pinned ledger, fail before the download
     document = registry.check(str(model))
-    download = Download()
+    download = TemporaryFolder()
     return Model(registry.download(document, lambda _: download.folder), hardware, download)
 
 

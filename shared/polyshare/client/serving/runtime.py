@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from polyshare.toolkit.inference import Predictor
 
 _MOST_OPEN_IN_WORKER = 8  # models
-_kept: set[Download] = set()
+_kept: set[TemporaryFolder] = set()
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,7 +94,7 @@ class VerifiedFiles:
             raise Mismatch(f"{folder} has changed since {self.version} was verified: call polyshare.load again")
 
 
-class Download:
+class TemporaryFolder:
     """A temporary folder, which is deleted with this object. A forked process leaves it to its parent."""
 
     def __init__(self) -> None:

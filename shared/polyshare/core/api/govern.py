@@ -439,7 +439,7 @@ class Grant(Struct):
     at: Time
     expires: Time | None
     aliases: list[Name] = []
-    """The next holder of each of these aliases gets the grant too."""
+    """The next version of each of these aliases gets the grant too."""
 
 
 class EvaluationGrant(Grant, kw_only=True):

@@ -31,7 +31,7 @@ _ADVICE = "unpack it yourself, and register the folder with the polyshare comman
 
 
 @dataclass(frozen=True, slots=True)
-class Limits:
+class ArchiveLimits:
     files: int
     size: int  # unpacked bytes
 
@@ -41,7 +41,12 @@ def is_archive(name: str) -> bool:
 
 
 def files_in(
-    name: str, pieces: Iterator[bytes], limits: Limits, takes: Callable[[str], bool], *, is_compressed: bool = True
+    name: str,
+    pieces: Iterator[bytes],
+    limits: ArchiveLimits,
+    takes: Callable[[str], bool],
+    *,
+    is_compressed: bool = True,
 ) -> Iterator[tuple[str, Iterator[bytes]]]:
     """The path and the content of each file that `takes` selects. Raises Invalid or TooLarge.
 
@@ -67,7 +72,7 @@ def unpacked(file: Path, takes: Callable[[str], bool]) -> Iterator[Path]:
     """A temporary folder with the selected files of an archive. Raises Invalid or TooLarge."""
     if not file.is_file():
         raise Invalid(f"{file} is no file: only a .tar.gz archive can be unpacked")
-    limits = Limits(files=_MAX_ENTRIES, size=1024**4)
+    limits = ArchiveLimits(files=_MAX_ENTRIES, size=1024**4)
     with tempfile.TemporaryDirectory(prefix="polyshare-") as folder, file.open("rb") as packed:
         for path, content in files_in(file.name, iter(partial(packed.read, _PIECE), b""), limits, takes):
             target = Path(folder, path)
@@ -80,7 +85,9 @@ def unpacked(file: Path, takes: Callable[[str], bool]) -> Iterator[Path]:
         yield Path(folder)
 
 
-def _members(name: str, archive: tarfile.TarFile, stream: _Decompressed, limits: Limits) -> Iterator[tarfile.TarInfo]:
+def _members(
+    name: str, archive: tarfile.TarFile, stream: _Decompressed, limits: ArchiveLimits
+) -> Iterator[tarfile.TarInfo]:
     for count, member in enumerate(iter(archive.next, None), 1):
         archive.members.clear()  # type: ignore[attr-defined]  # from Python 3.13 on, stream=True does this
         if sum(len(key) + len(value) for key, value in archive.pax_headers.items()) > _MAX_GLOBAL_CHARACTERS:
@@ -121,7 +128,7 @@ def _reading(name: str) -> Iterator[None]:
 class _Paths:
     """The paths of the selected files. Nothing else is kept from one entry to the next."""
 
-    def __init__(self, name: str, limits: Limits) -> None:
+    def __init__(self, name: str, limits: ArchiveLimits) -> None:
         self._name = name
         self._limits = limits
         self._size = 0

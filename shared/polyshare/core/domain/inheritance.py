@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from polyshare.core.domain import delivery, migrated
+from polyshare.core.domain import delivery
 from polyshare.core.domain.card import Card
 from polyshare.core.domain.metadata import Scalar
+from polyshare.core.earlier import format_1
 
 Fields = Mapping[str, Scalar]
 
@@ -19,7 +20,7 @@ DERIVED = (
     "kind",
     "files",
     "bytes",
-    *migrated.FIELDS,
+    *format_1.FIELDS,
     *delivery.FIELDS,
 )
 _SIGNATURE = "signature"  # it covers all metadata of one version

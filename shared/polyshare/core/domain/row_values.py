@@ -29,7 +29,7 @@ class Reveal(enum.StrEnum):
     CATEGORIES = "categories"  # categories or words that occur in few rows
 
 
-class Finding(NamedTuple):
+class RowValueFinding(NamedTuple):
     """`text` says which values are in which file, such as "the training rows in model.pkl". It quotes no value."""
 
     kind: Reveal
@@ -39,17 +39,17 @@ class Finding(NamedTuple):
         return f"{self.kind}: {self.text}"
 
 
-def in_files(kind: Reveal, values: str, paths: Sequence[str]) -> list[Finding]:
+def in_files(kind: Reveal, values: str, paths: Sequence[str]) -> list[RowValueFinding]:
     """A finding for these files, if there are any. `values` is a noun phrase, such as "the training rows"."""
-    return [Finding(kind, printable(f"{values} in {few(paths, 3)}"))] if paths else []
+    return [RowValueFinding(kind, printable(f"{values} in {few(paths, 3)}"))] if paths else []
 
 
-def in_source(copies: Sequence[str]) -> list[Finding]:
+def in_source(copies: Sequence[str]) -> list[RowValueFinding]:
     """`copies` are the paths of the source files that have the bytes of an input's file."""
     return in_files(Reveal.ROWS, "a copy of an input's file", [f"the source's {path}" for path in copies])
 
 
-def shown_by_paths(paths: Iterable[str], unrecognised: Sequence[str]) -> list[Finding]:
+def shown_by_paths(paths: Iterable[str], unrecognised: Sequence[str]) -> list[RowValueFinding]:
     """The findings that need no file's content. `paths` are the model's, and `unrecognised` is of its run record."""
     examples = [path for path in paths if f"/{EXAMPLES}" in f"/{path}"]
     return [
@@ -58,48 +58,50 @@ def shown_by_paths(paths: Iterable[str], unrecognised: Sequence[str]) -> list[Fi
     ]
 
 
-def in_calibration(place: str) -> Finding:
-    return Finding(Reveal.EXTREMES, f"the ranges of real rows, from the calibration for int8, in {place}")
+def in_calibration(place: str) -> RowValueFinding:
+    return RowValueFinding(Reveal.EXTREMES, f"the ranges of real rows, from the calibration for int8, in {place}")
 
 
 def is_named_as_table(path: str) -> bool:
     return _TABLE.search(path) is not None
 
 
-def in_unsearched_tables(paths: Iterable[str]) -> list[Finding]:
+def in_unsearched_tables(paths: Iterable[str]) -> list[RowValueFinding]:
     """A finding for the tables among these files, if polyshare has not compared them with the data."""
     tables = [path for path in paths if is_named_as_table(path) and f"/{EXAMPLES}" not in f"/{path}"]
     return in_files(Reveal.ROWS, "a table, which may be rows,", tables)
 
 
-def as_field(findings: Iterable[Finding]) -> str:
+def as_field(findings: Iterable[RowValueFinding]) -> str:
     """The first findings of each kind, and the number of the others."""
     distinct = dict.fromkeys(findings)
     kept = []
     for kind in Reveal:
         texts = [finding.text[:_LONGEST_TEXT] for finding in distinct if finding.kind is kind]
-        kept += [Finding(kind, text) for text in texts[:_MOST_OF_A_KIND]]
+        kept += [RowValueFinding(kind, text) for text in texts[:_MOST_OF_A_KIND]]
         if further := texts[_MOST_OF_A_KIND:]:
-            kept.append(Finding(kind, f"further values of this kind, in {len(further)} more of the model's parts"))
+            kept.append(
+                RowValueFinding(kind, f"further values of this kind, in {len(further)} more of the model's parts")
+            )
     return "\n".join(map(str, kept))
 
 
-def from_field(field: str) -> list[Finding]:
+def from_field(field: str) -> list[RowValueFinding]:
     """The reverse of `as_field`. A line without a known kind counts as rows."""
     kinds = {kind.value: kind for kind in Reveal}
     findings = []
     for line in field.splitlines():
         name, _, text = line.partition(": ")
-        findings.append(Finding(kinds[name], text) if name in kinds else Finding(Reveal.ROWS, line))
+        findings.append(RowValueFinding(kinds[name], text) if name in kinds else RowValueFinding(Reveal.ROWS, line))
     return findings
 
 
-def kinds_of(findings: Iterable[Finding]) -> list[Reveal]:
+def kinds_of(findings: Iterable[RowValueFinding]) -> list[Reveal]:
     found = {finding.kind for finding in findings}
     return [kind for kind in Reveal if kind in found]
 
 
-def listed(findings: Iterable[Finding]) -> str:
+def listed(findings: Iterable[RowValueFinding]) -> str:
     return "; ".join(finding.text for finding in findings)
 
 

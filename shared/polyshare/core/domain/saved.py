@@ -72,7 +72,7 @@ def _own_details(run: Mapping[str, Any] | None) -> Any:
     return (run or {}).get("predicate", {}).get("runDetails", {}).get("metadata", {}).get("polyshare", {})
 
 
-class Restored(NamedTuple):
+class ResumedFile(NamedTuple):
     """A file of an earlier training, and its place in the job that resumes it."""
 
     part: str  # main, report or work
@@ -81,7 +81,7 @@ class Restored(NamedTuple):
     target: str
 
 
-def restored_files(run: Mapping[str, Any] | None, paths: Mapping[str, Collection[str]]) -> list[Restored]:
+def restored_files(run: Mapping[str, Any] | None, paths: Mapping[str, Collection[str]]) -> list[ResumedFile]:
     """What a resumed training gets, given the earlier one's paths by part.
 
     Without the part `work`, it gets only checkpoints.
@@ -90,12 +90,12 @@ def restored_files(run: Mapping[str, Any] | None, paths: Mapping[str, Collection
     """
     has_outputs = "work" in paths and not any(path.startswith(SAVED_CHECKPOINTS) for path in paths["report"])
     prefix = SAVED if has_outputs else SAVED_CHECKPOINTS
-    found = [Restored("report", path, RESUMED, path) for path in paths["report"] if path.startswith(prefix)]
+    found = [ResumedFile("report", path, RESUMED, path) for path in paths["report"] if path.startswith(prefix)]
     work = dict.fromkeys(path for path in paths.get("work", ()) if not path.startswith(EXAMPLES))
-    found += [Restored("work", path, RESUMED_WORK, path) for path in work]
+    found += [ResumedFile("work", path, RESUMED_WORK, path) for path in work]
     model = [path for path in paths["main"] if not path.startswith(f"{OBSERVED}/")]
     if "work" in paths and spare_checkpoints(run) is not None:
-        found += [Restored("main", path, RESUMED_WORK, path) for path in model if path not in work]
+        found += [ResumedFile("main", path, RESUMED_WORK, path) for path in model if path not in work]
     elif has_outputs:
-        found += [Restored("main", path, RESUMED, SAVED_MODEL + path) for path in model]
+        found += [ResumedFile("main", path, RESUMED, SAVED_MODEL + path) for path in model]
     return found

@@ -36,7 +36,7 @@ CLASS = "scores_of_class_"  # with a number from 0: the field with the name, the
 OVERLAP, RELATED, SEEN_ROWS = "trained_on", "compared_with", "seen_rows"
 EQUAL_ROWS = "equal_rows"  # in the place of SEEN_ROWS, if they are so few that they may be equal by chance
 UNSEEN = "unseen_"  # begins the field of each metric on the other rows, if the model has seen some
-COMMON = "on_common_rows"  # the field with a `CommonScores` as JSON, if the evaluation has a rival
+COMMON = "on_common_rows"  # the field with a `CommonScores` as JSON, if the evaluation has a champion
 KEPT_SCORES = "kept_scores"  # of an erased evaluation that has earned a move of an alias: its overall scores
 UNSCORED = "unscored_files"  # their number, if there are any
 INHERITED = "inherited_"  # begins the field of each parameter of a training that changed the scored rows or labels
@@ -44,10 +44,10 @@ _LOWEST_ROUNDED_R2 = -1.0
 
 
 class CommonScores(msgspec.Struct, frozen=True):
-    """The scores of an evaluated model and of its rival, on the rows that neither has seen."""
+    """The scores of an evaluated model and of its champion, on the rows that neither has seen."""
 
     rows: int
-    rival_seen: int  # the number of the dataset's rows that the rival has seen
+    rival_seen: int  # the number of the dataset's rows that the champion has seen
     scores: dict[str, tuple[float, float]]  # by metric; empty if there are too few rows
 
 

@@ -21,7 +21,7 @@ _COMPANION = re.compile(
 )
 
 
-class File(Protocol):
+class ModelFile(Protocol):
     @property
     def path(self) -> str: ...
     @property
@@ -31,14 +31,14 @@ class File(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class Weights:
+class WeightDigests:
     """The digests of a model's files of weights, and of its `others` whose names would fit a booster too."""
 
     digests: frozenset[str]
     others: frozenset[str]
 
     @classmethod
-    def of(cls, files: Iterable[File]) -> Weights:
+    def of(cls, files: Iterable[ModelFile]) -> WeightDigests:
         """If no name shows a format of weights, the files that could be weights count, or else the packs."""
         certain, possible, packs = set(), set(), set()
         for file in files:
@@ -55,7 +55,7 @@ class Weights:
             return cls(frozenset(certain), frozenset(possible))
         return cls(frozenset(possible or packs), frozenset())
 
-    def equal(self, other: Weights) -> bool:
+    def equal(self, other: WeightDigests) -> bool:
         """Two different boosters with the same scaler are not equal, but a model with an added note is."""
         has_replaced_file = bool(self.others - other.others and other.others - self.others)
         return bool(self.digests) and self.digests == other.digests and not has_replaced_file

@@ -64,10 +64,10 @@ class RequestLog:
         if self._telemetry.instruments or self._telemetry.records_spans:
             self._export()
 
-    def entry(self) -> logs.Entry:
+    def entry(self) -> logs.LogEntry:
         outcome = {"status": self._status, "seconds": round(self.seconds, 4)}
         fields = {"function": self._function, **self.about, **outcome, **self.fields}
-        return logs.Entry(self._ended, self._title(), fields, self.span.get_span_context())
+        return logs.LogEntry(self._ended, self._title(), fields, self.span.get_span_context())
 
     def _title(self) -> str:
         return f"{self.method} {self.route}".rstrip()

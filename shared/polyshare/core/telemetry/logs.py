@@ -57,7 +57,7 @@ _encoder = msgspec.json.Encoder(enc_hook=str)
 _log = logging.getLogger("polyshare")
 
 
-class Entry(msgspec.Struct):
+class LogEntry(msgspec.Struct):
     """The content of a log line."""
 
     created: float  # in Unix seconds
@@ -86,7 +86,7 @@ def current() -> Mapping[str, str]:
     return _about.get()
 
 
-def write(entries: Iterable[Entry]) -> None:
+def write(entries: Iterable[LogEntry]) -> None:
     """Log frequent lines, such as those of requests, with the severity INFO.
 
     JSON for standard output bypasses the records of `logging`, which take as long as a small prediction.
@@ -138,7 +138,7 @@ class Json(logging.Formatter):
         if record.exc_info:
             fields["error"] = self.formatException(record.exc_info)
         span = getattr(record, "span", None) or get_current_span().get_span_context()
-        return _as_json(record.levelname, Entry(record.created, record.getMessage(), fields, span)).decode()
+        return _as_json(record.levelname, LogEntry(record.created, record.getMessage(), fields, span)).decode()
 
 
 def without_secrets(text: str) -> str:
@@ -163,7 +163,7 @@ def _traceback_lines(error: BaseException) -> Iterator[str]:
         yield from part.splitlines() if is_frame else [part.strip("\n")]
 
 
-def _as_json(severity: str, entry: Entry) -> bytes:
+def _as_json(severity: str, entry: LogEntry) -> bytes:
     second, millisecond = divmod(int(entry.created * 1000), 1000)
     line: dict[str, object] = {
         "time": f"{_clock(second)}.{millisecond:03}+00:00",

@@ -29,7 +29,7 @@ class Metric:
 
 
 @dataclass(frozen=True, slots=True)
-class Sample:
+class MetricSample:
     """The current value of a metric in `STATE` or `SERVER`."""
 
     name: str

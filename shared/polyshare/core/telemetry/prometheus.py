@@ -9,13 +9,13 @@ from prometheus_client import Metric as Family
 from prometheus_client import generate_latest
 from prometheus_client.registry import Collector
 
-from polyshare.core.telemetry.metrics import SERVER, STATE, Metric, Sample
+from polyshare.core.telemetry.metrics import SERVER, STATE, Metric, MetricSample
 
 MEDIA_TYPE = "text/plain; version=0.0.4; charset=utf-8"
 _UNITS = {"s": "_seconds", "By": "_bytes"}
 
 
-def exposition(metrics: Mapping[str, Metric], samples: Sequence[Sample]) -> bytes:
+def exposition(metrics: Mapping[str, Metric], samples: Sequence[MetricSample]) -> bytes:
     """The answer to a scrape of these metrics."""
     return generate_latest(_Samples(metrics, samples))
 
@@ -30,7 +30,7 @@ def prometheus_name(name: str) -> str:
 @dataclass(frozen=True)
 class _Samples(Collector):
     metrics: Mapping[str, Metric]
-    samples: Sequence[Sample]
+    samples: Sequence[MetricSample]
 
     def collect(self) -> Iterator[Family]:
         for name, metric in self.metrics.items():

@@ -19,7 +19,7 @@ from polyshare.core.domain.training_log import LOG_END
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound, PolyshareError
 from polyshare.page import formats
 from polyshare.page.answers import Page
-from polyshare.page.views import charts, curves, sections, trial
+from polyshare.page.views import charts, curves, sections, try_form
 from polyshare.page.views.recalls import recalls_among
 from polyshare.page.visitors import wants_json
 from polyshare.registry.catalogue.assets import get_asset
@@ -160,7 +160,7 @@ def _registered(call: Call, status: api.Status, document: api.AssetDocument) -> 
         "version_summaries": summaries(call.ports, versions.assets),
         "translation": translation,
         "awaits_translation": _awaits_translation(status, document, chosen),
-        "runnable": translation or (status if trial.model_of(document) else None),
+        "runnable": translation or (status if try_form.model_of(document) else None),
     }
 
 

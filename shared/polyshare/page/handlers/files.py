@@ -10,7 +10,7 @@ from polyshare.core import api
 from polyshare.errors import NotFound, Unavailable
 from polyshare.page import formats, runtime
 from polyshare.page.answers import Page, ShownFile
-from polyshare.page.views import sections, trial
+from polyshare.page.views import sections, try_form
 from polyshare.registry.operations.reading.archive import proven_document
 from polyshare.registry.operations.reading.fetch_asset import document as document_of
 from polyshare.registry.operations.reading.fetch_asset import locate, note_read, read_file
@@ -54,7 +54,7 @@ def file(call: Call[None, MediaQuery]) -> Answer:
 def try_model(call: Call) -> Answer:
     """Run an ONNX model in the browser."""
     document = document_of(call.ports, call.caller, call.path["ref"], allow_revoked=False)
-    rows = encode(trial.trial(call.ports, call.caller, document)).decode()
+    rows = encode(try_form.form_of(call.ports, call.caller, document)).decode()
     values = {"title": formats.label(document, document.lineage), "id": document.id, "trial": rows, "problem": ""}
     try:
         runtime.ensure()
@@ -66,10 +66,10 @@ def try_model(call: Call) -> Answer:
 def onnx(call: Call) -> Answer:
     """The ONNX file that `try_model` runs."""
     document = document_of(call.ports, call.caller, call.path["ref"], allow_revoked=False)
-    path = trial.model_of(document)
+    path = try_form.model_of(document)
     if path is None:
         raise NotFound("it has no ONNX file that a browser can run")
-    data = read_file(call.ports, call.caller, document.id, path, limit=trial.LARGEST_MODEL)
+    data = read_file(call.ports, call.caller, document.id, path, limit=try_form.LARGEST_MODEL)
     note_read(call.ports, call.caller, document.id)
     return Answer(200, ShownFile(data, "application/octet-stream", seconds=3600))
 

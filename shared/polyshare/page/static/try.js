@@ -4,9 +4,9 @@ import { noticesOf } from "./notices.js";
 import { showObjects } from "./objects.js";
 import * as ort from "./onnxruntime.mjs";
 
-const root = document.getElementById("trial");
-const trial = JSON.parse(root.dataset.trial);
-const { standalone, classes, preprocessing } = trial;
+const root = document.getElementById("try");
+const setup = JSON.parse(root.dataset.form);
+const { standalone, classes, preprocessing } = setup;
 const status = Object.assign(document.createElement("p"), { role: "status" });
 const say = (textContent, className = "quiet") => Object.assign(status, { textContent, className });
 
@@ -108,9 +108,9 @@ const MADE_UP = "The example rows are made up, because this page has found no ta
 // The fields of a standalone file. The model gets a row only from them.
 const fromColumns = () => {
   const { inputs: columns, window: length = 1 } = standalone;
-  const hasRealRows = trial.examples[columns[0].name]?.length >= length;
-  const examples = hasRealRows ? trial.examples : standalone.test.inputs;
-  const form = formOf(standalone, trial.usual);
+  const hasRealRows = setup.examples[columns[0].name]?.length >= length;
+  const examples = hasRealRows ? setup.examples : standalone.test.inputs;
+  const form = formOf(standalone, setup.usual);
   const pad = padFor(form, examples);
   let next = 0;
   const fillExample = () => {
@@ -142,7 +142,7 @@ const fromColumns = () => {
     for (const column of columns) {
       const own = cells[column.name];
       const isIgnored = async (row) => await answerTo(cells) === await answerTo({ ...cells, [column.name]: own.with(row, UNKNOWN_CATEGORY) });
-      found.push(...await noticesOf(column, own, trial.usual[column.name] ?? {}, isIgnored));
+      found.push(...await noticesOf(column, own, setup.usual[column.name] ?? {}, isIgnored));
     }
     return found;
   };

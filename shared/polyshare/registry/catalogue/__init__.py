@@ -10,7 +10,7 @@ from polyshare.toolkit.starting import import_on_use
 
 if TYPE_CHECKING:
     from polyshare.registry.catalogue.assets import Asset, has_assets, models_in_training
-    from polyshare.registry.catalogue.database import Catalogue
+    from polyshare.registry.catalogue.database import SqlCatalogue
     from polyshare.registry.catalogue.engine import make_engine
     from polyshare.registry.catalogue.migrate import check_revision, revision_of, upgrade
     from polyshare.registry.catalogue.network_policy import wait_for_network_policy

@@ -22,7 +22,7 @@ _log = logging.getLogger("polyshare")
 _READ_ONLY_OR_IDLE = "25"  # SQLSTATE class of errors from a server that is no longer the primary
 
 
-class Catalogue:
+class SqlCatalogue:
     """Transactions on one database, with at most `pool` connections on PostgreSQL.
 
     `reading()` is a read-only transaction on a consistent snapshot. `transaction()` is for writing. On PostgreSQL these

@@ -32,7 +32,7 @@ class Rule(msgspec.Struct, frozen=True, kw_only=True):
     known_revocations: list[str] = []  # the ids of the dataset's versions that were revoked when it was last set
 
 
-class Comparison(msgspec.Struct, frozen=True):
+class RoundComparison(msgspec.Struct, frozen=True):
     """The evaluations for one requirement: of the round's model, and of the version that it would replace."""
 
     metrics: list[str]
@@ -50,7 +50,7 @@ class Round(msgspec.Struct, frozen=True, kw_only=True):
     started: float
     is_private: bool  # whether its model is private until it is promoted
     model: str | None = None
-    comparisons: list[Comparison] = []
+    comparisons: list[RoundComparison] = []
     outcome: Outcome = "running"
     reason: str | None = None
     failed_job: str | None = None

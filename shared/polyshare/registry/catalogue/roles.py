@@ -30,7 +30,7 @@ _OF_PERSON = sa.select(roles).where(roles.c.subject == sa.bindparam("subject"))
 _ORDER = attrgetter("at", "role")
 
 
-class Statement(msgspec.Struct, frozen=True):
+class RoleStatement(msgspec.Struct, frozen=True):
     """A person had this role at the Unix time `at`. The journal stores those of admins as JSON."""
 
     subject: str
@@ -54,15 +54,15 @@ class Statement(msgspec.Struct, frozen=True):
 class Member:
     """All statements about one person in one organisation."""
 
-    statements: Sequence[Statement] = ()
+    statements: Sequence[RoleStatement] = ()
 
     @property
-    def login(self) -> Statement | None:
+    def login(self) -> RoleStatement | None:
         """The newest login."""
         return max((one for one in self.statements if one.source != "admin"), key=_ORDER, default=None)
 
     @property
-    def decision(self) -> Statement | None:
+    def decision(self) -> RoleStatement | None:
         """The newest statement of an admin."""
         return max((one for one in self.statements if one.source == "admin"), key=_ORDER, default=None)
 
@@ -106,13 +106,13 @@ class Member:
         """Whether a login that was issued at this time can still read the audit log, if it ever could."""
         return all(one.reads_audit_log for one in self._limiting(issued, is_embedded=is_embedded))
 
-    def _limiting(self, issued: float, *, is_embedded: bool) -> list[Statement]:
+    def _limiting(self, issued: float, *, is_embedded: bool) -> list[RoleStatement]:
         found = [one for one in self.statements if one.at > issued]
         if not is_embedded and (decision := self.decision):
             found.append(decision)
         return found
 
-    def knows(self, new: Statement) -> bool:
+    def knows(self, new: RoleStatement) -> bool:
         """Whether it has this statement, or a newer one of the same kind."""
         return any((one.source, one.role) == (new.source, new.role) and one.at >= new.at for one in self.statements)
 
@@ -154,7 +154,7 @@ def lock_roles(connection: sa.Connection, organisation: str) -> None:
     lock(connection, f"roles {organisation}")
 
 
-def save(connection: sa.Connection, statement: Statement) -> None:
+def save(connection: sa.Connection, statement: RoleStatement) -> None:
     """Store a statement, unless a newer one of its kind is known. Call `lock_roles` first."""
     if memberships(connection, statement.subject)[statement.organisation].knows(statement):
         return
@@ -167,5 +167,5 @@ def _grouped(rows: Iterable[sa.Row[*tuple[Any, ...]]], key: str) -> defaultdict[
     found: defaultdict[str, Member] = defaultdict(Member)
     for row in rows:
         name = getattr(row, key)
-        found[name] = Member([*found[name].statements, Statement(*row)])
+        found[name] = Member([*found[name].statements, RoleStatement(*row)])
     return found

@@ -320,7 +320,7 @@ grants = sa.Table(
     sa.Column("by", _word(255), nullable=False),
     sa.Column("at", sa.Double, nullable=False),
     sa.Column("expires", sa.Double),
-    sa.Column("aliases", _Json),  # the next holder of each of these gets the grant too
+    sa.Column("aliases", _Json),  # the next version of each of these gets the grant too
     sa.Index("grants_by_organisation", "organisation"),
 )
 

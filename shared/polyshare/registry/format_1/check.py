@@ -12,8 +12,8 @@ import rfc8785
 from polyshare.core.domain.hashing import Hashed, part_count, part_range
 from polyshare.core.domain.manifest import check_path, commitment
 from polyshare.core.domain.metadata import Metadata
-from polyshare.core.domain.migrated import former_digest
 from polyshare.core.domain.trust_root import AssetState, TrustRoot
+from polyshare.core.earlier.format_1 import former_digest
 from polyshare.errors import Mismatch, NotFound
 from polyshare.registry.catalogue.assets import Asset
 from polyshare.registry.format_1.former import Former, Row

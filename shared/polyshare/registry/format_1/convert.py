@@ -18,7 +18,7 @@ from polyshare.core.domain.hashing import Digest
 from polyshare.core.domain.job_request import inputs_of, read_request, request_root
 from polyshare.core.domain.manifest import Entry, Manifest, commitment
 from polyshare.core.domain.metadata import Metadata
-from polyshare.core.domain.migrated import FORMER_ADDRESS, FORMER_TIME
+from polyshare.core.earlier.format_1 import FORMER_ADDRESS, FORMER_TIME
 from polyshare.errors import TooLarge
 from polyshare.registry.catalogue.assets import Asset, JobResult
 from polyshare.registry.context import Ports

@@ -13,8 +13,8 @@ from dataclasses import replace
 import sqlalchemy as sa
 
 from polyshare.core.domain.assets import reference_of
-from polyshare.core.domain.migrated import RELEASE
 from polyshare.core.domain.trust_root import TrustRoot
+from polyshare.core.earlier.format_1 import RELEASE
 from polyshare.errors import Conflict, Invalid, Misconfigured, Mismatch, NotFound, TooLarge
 from polyshare.registry.bootstrap import build
 from polyshare.registry.catalogue import migrate, tables

@@ -12,7 +12,7 @@ from typing import Any
 
 from polyshare.errors import Mismatch, TooLarge
 from polyshare.registry.ledger.reasons import Reason
-from polyshare.registry.ports import AttestationEntry, Entries, Register, Result, Revocation
+from polyshare.registry.ports import AttestationEntry, Entries, Register, Result, RevocationEntry
 from polyshare.verify.ledger import REGISTRY, NodeRefused, Rpc, hexadecimal, load_artifact, octets
 
 # web3 imports py_ecc, which raises the recursion limit so far that deeply nested JSON would crash the process.
@@ -96,8 +96,8 @@ def call_data(entries: Entries) -> bytes:
             case Result():
                 function = "recordMany"
                 rows.append((entry.id, entry.outcome, entry.commitment, entry.metadata_root, entry.provenance))
-            case Revocation() | AttestationEntry():
-                function = "revokeMany" if isinstance(entry, Revocation) else "attestMany"
+            case RevocationEntry() | AttestationEntry():
+                function = "revokeMany" if isinstance(entry, RevocationEntry) else "attestMany"
                 rows.append((entry.id, entry.digest))
     return encode_call(function, rows)
 

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
         mark_completely_erased,
         mark_purged,
     )
-    from polyshare.registry.operations.governance.suspect_answers import Suspect
+    from polyshare.registry.operations.governance.suspect_answers import SuspectModel
     from polyshare.registry.operations.inbox.drops import start_time
     from polyshare.registry.operations.inbox.history import is_ingested_again
     from polyshare.registry.operations.inbox.restored import RestoredDrop, mark_as_ingested

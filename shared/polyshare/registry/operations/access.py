@@ -13,9 +13,9 @@ import sqlalchemy as sa
 
 from polyshare.core.domain.assets import COMPLETE, UNACKNOWLEDGED, Caller, Kind, Reference, Role, State, check_name
 from polyshare.core.domain.channels import CODE, TEST, TRANSLATION
-from polyshare.core.domain.migrated import FORMER_ADDRESS, is_address
 from polyshare.core.domain.recall import FETCH_ANYWAY
 from polyshare.core.domain.saved import RESUMED
+from polyshare.core.earlier.format_1 import FORMER_ADDRESS, is_address
 from polyshare.errors import Conflict, Erased, Forbidden, Invalid, NotFound
 from polyshare.registry.catalogue import roles
 from polyshare.registry.catalogue.assets import Asset, find_asset, get_asset, read_asset

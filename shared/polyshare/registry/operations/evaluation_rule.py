@@ -8,7 +8,7 @@ from __future__ import annotations
 import sqlalchemy as sa
 
 from polyshare.core.domain.assets import Kind
-from polyshare.core.domain.channels import RIVAL, TEST, TRANSLATION
+from polyshare.core.domain.channels import CHAMPION, TEST, TRANSLATION
 from polyshare.registry.catalogue.assets import Asset
 from polyshare.registry.catalogue.statements import in_list, one_of
 from polyshare.registry.catalogue.tables import assets, evaluation_grants, parents
@@ -34,7 +34,7 @@ def _its_input(role: str, condition: Condition) -> Condition:
 
 
 _READS_MODEL = _its_input(TRANSLATION, READABLE)
-_RIVAL_IS_HIDDEN = _its_input(RIVAL, sa.true()) & ~_its_input(RIVAL, READABLE)
+_RIVAL_IS_HIDDEN = _its_input(CHAMPION, sa.true()) & ~_its_input(CHAMPION, READABLE)
 _READS_DATASET = _its_input(TEST, READABLE)
 _GOVERNS_DATASET = _its_input(TEST, GOVERNABLE)
 

@@ -18,7 +18,7 @@ from pathlib import Path
 import sqlalchemy as sa
 
 from polyshare.core.domain.assets import Action, State
-from polyshare.core.telemetry.metrics import Sample
+from polyshare.core.telemetry.metrics import MetricSample
 from polyshare.errors import Unavailable
 from polyshare.registry.catalogue.jobs import UNFINISHED
 from polyshare.registry.catalogue.stages import newest_stages
@@ -44,14 +44,14 @@ _REFUSALS = {
 _log = logging.getLogger("polyshare")
 
 
-def read_state(ports: Ports) -> list[Sample]:
+def read_state(ports: Ports) -> list[MetricSample]:
     """The current values of `telemetry.metrics.STATE`. Returns within a few seconds, even if a part hangs."""
     readings = {"database": _start(_read_database, ports), "store": _start(_probe_store, ports)}
     samples = [*_disks(ports), *_backup(ports)]
     wait(readings.values(), _ANSWER_SECONDS)
     for part, reading in readings.items():
         problem = reading.exception() if reading.done() else "no answer"
-        samples.append(Sample("polyshare.part.up", int(problem is None), {"part": part}))
+        samples.append(MetricSample("polyshare.part.up", int(problem is None), {"part": part}))
         if problem is None:
             samples += reading.result()
         else:
@@ -68,9 +68,9 @@ def note_sweep(ports: Ports) -> None:
             tallies.increase(ports, Tally.SWEEPS)
 
 
-def _start(read: Callable[[Ports], list[Sample]], ports: Ports) -> Future[list[Sample]]:
+def _start(read: Callable[[Ports], list[MetricSample]], ports: Ports) -> Future[list[MetricSample]]:
     """Read in a thread that doesn't delay the end of the process, as an executor's would."""
-    reading: Future[list[Sample]] = Future()
+    reading: Future[list[MetricSample]] = Future()
 
     def run() -> None:
         try:
@@ -82,13 +82,13 @@ def _start(read: Callable[[Ports], list[Sample]], ports: Ports) -> Future[list[S
     return reading
 
 
-def _probe_store(ports: Ports) -> list[Sample]:
+def _probe_store(ports: Ports) -> list[MetricSample]:
     """A listing fails also if the key is refused or the bucket is gone."""
     list(ports.store().list(Bucket.JOURNAL, "no-such-asset/"))
     return []
 
 
-def _read_database(ports: Ports) -> list[Sample]:
+def _read_database(ports: Ports) -> list[MetricSample]:
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
         return [
@@ -99,49 +99,49 @@ def _read_database(ports: Ports) -> list[Sample]:
         ]
 
 
-def _queues(connection: sa.Connection, now: float) -> Iterator[Sample]:
+def _queues(connection: sa.Connection, now: float) -> Iterator[MetricSample]:
     depth, oldest_event = connection.execute(sa.select(sa.func.count(), sa.func.min(outbox.c.at))).one()
-    yield Sample("polyshare.outbox.depth", depth)
-    yield Sample("polyshare.outbox.age", now - (oldest_event or now))
+    yield MetricSample("polyshare.outbox.depth", depth)
+    yield MetricSample("polyshare.outbox.age", now - (oldest_event or now))
     oldest_write = connection.scalar(sa.select(sa.func.min(writes.c.created)).where(writes.c.state.in_(UNWRITTEN)))
-    yield Sample("polyshare.writes.age", now - (oldest_write or now))
+    yield MetricSample("polyshare.writes.age", now - (oldest_write or now))
     for name, table, states in (("polyshare.writes", writes, UNWRITTEN), ("polyshare.jobs", jobs, UNFINISHED)):
         counted = sa.select(table.c.state, sa.func.count()).where(table.c.state.in_(states)).group_by(table.c.state)
         found = {row[0]: row[1] for row in connection.execute(counted)}
         for state in states:
-            yield Sample(name, found.get(state, 0), {"state": str(state)})
+            yield MetricSample(name, found.get(state, 0), {"state": str(state)})
 
 
-def _failed_jobs(connection: sa.Connection, now: float) -> Iterator[Sample]:
+def _failed_jobs(connection: sa.Connection, now: float) -> Iterator[MetricSample]:
     newest = newest_stages(_RECENT_STAGES).subquery().c
     failed = sa.select(newest.asset).where(newest.stage == State.FAILED, newest.at > now - _RECENT_SECONDS)
     counted = sa.select(jobs.c.action, sa.func.count()).where(jobs.c.asset.in_(failed)).group_by(jobs.c.action)
     found = {row[0]: row[1] for row in connection.execute(counted)}
     for action in Action:
-        yield Sample("polyshare.jobs.failed", found.get(action, 0), {"action": str(action)})
+        yield MetricSample("polyshare.jobs.failed", found.get(action, 0), {"action": str(action)})
 
 
-def _failing_webhooks(connection: sa.Connection, now: float) -> Sample:
+def _failing_webhooks(connection: sa.Connection, now: float) -> MetricSample:
     has_retry = sa.exists().where(deliveries.c.webhook == webhooks.c.id, deliveries.c.attempts > 0)
     counted = sa.select(sa.func.count()).select_from(ENABLED.where(has_retry).subquery())
-    return Sample("polyshare.webhooks.failing", connection.execute(counted, {"now": now}).scalar_one())
+    return MetricSample("polyshare.webhooks.failing", connection.execute(counted, {"now": now}).scalar_one())
 
 
-def _tallies(connection: sa.Connection, now: float) -> Iterator[Sample]:
-    yield Sample("polyshare.sweep.age", now - tallies.read(connection, Tally.SWEEPS).last)
+def _tallies(connection: sa.Connection, now: float) -> Iterator[MetricSample]:
+    yield MetricSample("polyshare.sweep.age", now - tallies.read(connection, Tally.SWEEPS).last)
     for tally, labels in _REFUSALS.items():
-        yield Sample("polyshare.uploads.refused", tallies.read(connection, tally).total, labels)
+        yield MetricSample("polyshare.uploads.refused", tallies.read(connection, tally).total, labels)
 
 
-def _disks(ports: Ports) -> Iterator[Sample]:
+def _disks(ports: Ports) -> Iterator[MetricSample]:
     """Raises OSError if a disk can't be read, so that the scrape fails."""
     for part, folder in _local_folders(ports.settings).items():
         disk = shutil.disk_usage(folder)
-        yield Sample("polyshare.disk.size", disk.total, {"part": part})
+        yield MetricSample("polyshare.disk.size", disk.total, {"part": part})
         if part != "store":
-            yield Sample("polyshare.disk.free", disk.free, {"part": part})
+            yield MetricSample("polyshare.disk.free", disk.free, {"part": part})
     if (for_uploads := ports.free_bytes()) is not None:
-        yield Sample("polyshare.disk.free", for_uploads, {"part": "store"})
+        yield MetricSample("polyshare.disk.free", for_uploads, {"part": "store"})
 
 
 def _local_folders(settings: Settings) -> dict[str, Path]:
@@ -156,11 +156,11 @@ def _local_folders(settings: Settings) -> dict[str, Path]:
     return folders
 
 
-def _backup(ports: Ports) -> Iterator[Sample]:
+def _backup(ports: Ports) -> Iterator[MetricSample]:
     if not ports.settings.data:
         return
     try:
         age = ports.clock.now() - Path(ports.settings.data, BACKUP_MARKER).stat().st_mtime
     except FileNotFoundError:
         age = math.inf
-    yield Sample("polyshare.backup.age", age)
+    yield MetricSample("polyshare.backup.age", age)

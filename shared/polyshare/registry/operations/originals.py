@@ -16,7 +16,7 @@ import sqlalchemy as sa
 from polyshare.core.domain.assets import Caller, Kind
 from polyshare.core.domain.channels import PACKAGES
 from polyshare.core.domain.manifest import Manifest
-from polyshare.core.domain.weights import Weights
+from polyshare.core.domain.weights import WeightDigests
 from polyshare.registry.catalogue.assets import Asset, find_assets
 from polyshare.registry.catalogue.files import MAIN, file_rows
 from polyshare.registry.catalogue.tables import assets, files, parents
@@ -31,12 +31,12 @@ def originals_of(
     connection: sa.Connection, caller: Caller, manifest: Manifest, named: Collection[str], name: str, now: float
 ) -> list[Asset]:
     """The readable models of which these files are a copy: the first, the last of this `name`, and the `named` ones."""
-    weights = Weights.of(manifest.entries)
-    holders = find_assets(connection, _holders(weights.digests).where(READABLE), caller_values(caller, now))
-    first = next((model for model in holders if _is_copy(connection, weights, model)), None)
-    versions = (model for model in reversed(holders) if f"{model.organisation}/{model.name}" == name)
+    weights = WeightDigests.of(manifest.entries)
+    matches = find_assets(connection, _with_files(weights.digests).where(READABLE), caller_values(caller, now))
+    first = next((model for model in matches if _is_copy(connection, weights, model)), None)
+    versions = (model for model in reversed(matches) if f"{model.organisation}/{model.name}" == name)
     last = next((model for model in versions if _is_copy(connection, weights, model)), None)
-    stated = [model for model in holders if model.id in named]
+    stated = [model for model in matches if model.id in named]
     if named and not stated:
         unchanged = sa.select(assets).where(assets.c.id.in_(named), _IS_MODEL, has_root(manifest.content_root))
         stated = find_assets(connection, unchanged.where(READABLE), caller_values(caller, now))
@@ -60,9 +60,9 @@ def trained_original(connection: sa.Connection, model: Asset) -> Asset:
         return model
     weights = _weights_of(connection, model)
     sources = set(datasets_of(connection, [model]))
-    for holder in find_assets(connection, _holders(weights.digests).where(assets.c.kind != Kind.IMPORTED_MODEL)):
-        if _is_copy(connection, weights, holder) or sources.intersection(datasets_of(connection, [holder])):
-            return models_of(connection, [holder]).get(holder.id, holder)
+    for match in find_assets(connection, _with_files(weights.digests).where(assets.c.kind != Kind.IMPORTED_MODEL)):
+        if _is_copy(connection, weights, match) or sources.intersection(datasets_of(connection, [match])):
+            return models_of(connection, [match]).get(match.id, match)
     return model
 
 
@@ -78,22 +78,22 @@ def doubtful_sources(connection: sa.Connection, model: Asset) -> set[str]:
     rows = file_rows(connection, model.id, MAIN)
     if not linked or not rows:
         return set()
-    weights = Weights.of(rows)
+    weights = WeightDigests.of(rows)
     largest = min(rows, key=lambda row: (-row.size, row.path)).digest
     is_earlier = assets.c.created < model.created
-    sharing = find_assets(connection, _holders([largest]).where(is_earlier))
+    sharing = find_assets(connection, _with_files([largest]).where(is_earlier))
     suspected = {dataset for other in sharing for dataset in _linked_datasets(connection, other.id)}
     if weights.digests != {largest}:
         erased = sa.select(assets.c.id).where(_IS_MODEL, is_earlier, assets.c.erased.is_not(None))
         links = sa.select(parents.c.parent).where(parents.c.parent.in_(linked), parents.c.asset.in_(erased))
         suspected.update(connection.scalars(links))
-    holders = find_assets(connection, _holders(weights.digests).where(is_earlier))
-    original = next((one for one in holders if _is_copy(connection, weights, one)), None)
+    matches = find_assets(connection, _with_files(weights.digests).where(is_earlier))
+    original = next((one for one in matches if _is_copy(connection, weights, one)), None)
     inherited = datasets_of(connection, [original]) if original else []
     return suspected.intersection(linked).difference(inherited)
 
 
-def _is_copy(connection: sa.Connection, weights: Weights, model: Asset) -> bool:
+def _is_copy(connection: sa.Connection, weights: WeightDigests, model: Asset) -> bool:
     """Each ONNX file of a translation is a whole model."""
     its_weights = _weights_of(connection, model)
     if model.kind == Kind.TRANSLATION:
@@ -101,8 +101,8 @@ def _is_copy(connection: sa.Connection, weights: Weights, model: Asset) -> bool:
     return weights.equal(its_weights)
 
 
-def _weights_of(connection: sa.Connection, model: Asset) -> Weights:
-    return Weights.of(file_rows(connection, model.id, MAIN))
+def _weights_of(connection: sa.Connection, model: Asset) -> WeightDigests:
+    return WeightDigests.of(file_rows(connection, model.id, MAIN))
 
 
 def _linked_datasets(connection: sa.Connection, model: str) -> Sequence[str]:
@@ -113,7 +113,7 @@ def _linked_datasets(connection: sa.Connection, model: str) -> Sequence[str]:
     return connection.scalars(datasets.order_by(assets.c.created)).all()
 
 
-def _holders(digests: Collection[str]) -> sa.Select[Any]:
+def _with_files(digests: Collection[str]) -> sa.Select[Any]:
     """A query for the models and translations that have one of these files, the oldest first."""
     has_file = sa.select(files.c.asset).where(files.c.digest.in_(digests), files.c.part.in_(MAIN))
     return sa.select(assets).where(assets.c.id.in_(has_file), _IS_MODEL, NOT_ERASED).order_by(assets.c.created)

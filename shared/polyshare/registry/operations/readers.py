@@ -17,9 +17,9 @@ from polyshare.core.domain.assets import ANONYMOUS, Caller, Kind, Role, State, V
 from polyshare.core.domain.channels import PACKAGES
 from polyshare.core.domain.delivery import ORIGIN_ROW_VALUES
 from polyshare.core.domain.metadata import Metadata, stored_values
-from polyshare.core.domain.row_values import Finding, Reveal
+from polyshare.core.domain.row_values import Reveal, RowValueFinding
 from polyshare.core.domain.saved import RESUMED
-from polyshare.core.domain.weights import Weights
+from polyshare.core.domain.weights import WeightDigests
 from polyshare.registry.catalogue.assets import Asset, find_assets
 from polyshare.registry.catalogue.files import MAIN, file_rows
 from polyshare.registry.catalogue.tables import assets, files, grants, parents
@@ -152,7 +152,7 @@ def _organisations_with_access(connection: sa.Connection, ids: Collection[str]) 
     return set(map(Audience, connection.scalars(owners.union(partners))))
 
 
-def recorded_row_values(model: Asset) -> list[Finding]:
+def recorded_row_values(model: Asset) -> list[RowValueFinding]:
     """The findings of a model's registration and training. Those before format 9 have recorded none."""
     findings = row_values.in_source(model.source_copies or [])
     if model.origin_contracts and model.metadata is not None:
@@ -163,7 +163,7 @@ def recorded_row_values(model: Asset) -> list[Finding]:
     return findings
 
 
-def row_values_of_import(connection: sa.Connection, model: Asset) -> list[Finding]:
+def row_values_of_import(connection: sa.Connection, model: Asset) -> list[RowValueFinding]:
     """The findings that the names and digests of an import's files show. Other assets have none."""
     if model.kind != Kind.IMPORTED_MODEL:
         return []
@@ -171,8 +171,8 @@ def row_values_of_import(connection: sa.Connection, model: Asset) -> list[Findin
     findings = row_values.in_unsearched_tables(row.path for row in rows)
     if model.origin_contracts:  # its origin has searched its tables
         findings = recorded_row_values(model)
-    holders = sa.select(files.c.asset).where(files.c.digest.in_(Weights.of(rows).digests))
-    originals = sa.select(assets).where(assets.c.id.in_(holders), assets.c.kind == Kind.TRANSLATION)
+    consumers = sa.select(files.c.asset).where(files.c.digest.in_(WeightDigests.of(rows).digests))
+    originals = sa.select(assets).where(assets.c.id.in_(consumers), assets.c.kind == Kind.TRANSLATION)
     if any(map(is_calibrated, find_assets(connection, originals))):
         findings.append(row_values.in_calibration("its copy of a translation"))
     return findings

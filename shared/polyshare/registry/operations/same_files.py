@@ -8,7 +8,7 @@ import sqlalchemy as sa
 
 from polyshare.core.domain.assets import COMPLETE, Caller, Kind
 from polyshare.core.domain.manifest import LIST
-from polyshare.core.domain.weights import File
+from polyshare.core.domain.weights import ModelFile
 from polyshare.registry.catalogue.assets import Asset, find_assets
 from polyshare.registry.catalogue.files import MAIN, file_rows
 from polyshare.registry.catalogue.tables import assets, files
@@ -31,7 +31,12 @@ def twins_of(connection: sa.Connection, caller: Caller, asset: Asset, now: float
 
 
 def revoked_with_files(
-    connection: sa.Connection, caller: Caller, organisation: str, name: str | None, blobs: Iterable[File], now: float
+    connection: sa.Connection,
+    caller: Caller,
+    organisation: str,
+    name: str | None,
+    blobs: Iterable[ModelFile],
+    now: float,
 ) -> list[Asset]:
     """The revoked datasets and models of an organisation that consist of these files and packs, newest first.
 
@@ -40,14 +45,14 @@ def revoked_with_files(
     wanted = _identity(blobs)
     _, digest = min(wanted, default=("", ""))
     has_file = sa.select(files.c.asset).where(files.c.digest == digest, files.c.part.in_(MAIN))
-    holders = sa.select(assets).where(assets.c.id.in_(has_file), assets.c.organisation == organisation, _HAS_FILES)
-    holders = holders.where(assets.c.kind.in_((Kind.DATASET, Kind.MODEL, Kind.IMPORTED_MODEL)), KNOWN)
-    query = holders.where(assets.c.revoked.is_not(None)).order_by(assets.c.created.desc())
+    matches = sa.select(assets).where(assets.c.id.in_(has_file), assets.c.organisation == organisation, _HAS_FILES)
+    matches = matches.where(assets.c.kind.in_((Kind.DATASET, Kind.MODEL, Kind.IMPORTED_MODEL)), KNOWN)
+    query = matches.where(assets.c.revoked.is_not(None)).order_by(assets.c.created.desc())
     found = []
     for revoked in find_assets(connection, query, caller_values(caller, now)):
         if _identity(file_rows(connection, revoked.id, MAIN)) != wanted:
             continue
-        kept = holders.where(assets.c.name.in_({name, revoked.name} - {None}), assets.c.revoked.is_(None))
+        kept = matches.where(assets.c.name.in_({name, revoked.name} - {None}), assets.c.revoked.is_(None))
         kept = kept.where(has_root(revoked.result_root or revoked.content_root))
         if not connection.execute(kept.limit(1), caller_values(caller, now)).first():
             found.append(revoked)
@@ -59,6 +64,6 @@ def has_root(root: bytes | None) -> sa.ColumnElement[bool]:
     return sa.func.coalesce(assets.c.result_root, assets.c.content_root) == root
 
 
-def _identity(blobs: Iterable[File]) -> set[tuple[str, str]]:
+def _identity(blobs: Iterable[ModelFile]) -> set[tuple[str, str]]:
     """The same files give the same packs, but their list is compressed, and so can differ."""
     return {(blob.path, str(blob.digest)) for blob in blobs if blob.path != LIST}

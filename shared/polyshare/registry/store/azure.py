@@ -40,8 +40,8 @@ from polyshare.registry.store.cloud import (
     READ_SECONDS,
     UPLOAD_ID,
     CloudStore,
-    Copy,
     Current,
+    ObjectVersion,
 )
 
 _API_VERSION = "2026-02-06"  # the first that can start a listing at a name
@@ -144,11 +144,13 @@ class AzureStore(CloudStore):
             return Current(blob.size, blob.etag.strip('"'), blob.metadata.get(UPLOAD_ID, ""))
         return None
 
-    def _copies(self, bucket: Bucket, prefix: str) -> Iterator[Copy]:
+    def _copies(self, bucket: Bucket, prefix: str) -> Iterator[ObjectVersion]:
         for blob in self._listing(bucket, prefix, include=["versions", "uncommittedblobs"]):
-            yield Copy(blob.name, blob.version_id, is_current=not blob.version_id or bool(blob.is_current_version))
+            yield ObjectVersion(
+                blob.name, blob.version_id, is_current=not blob.version_id or bool(blob.is_current_version)
+            )
 
-    def _remove(self, bucket: Bucket, copy: Copy, *, keep_current: bool) -> bool:
+    def _remove(self, bucket: Bucket, copy: ObjectVersion, *, keep_current: bool) -> bool:
         blob = self._blob(bucket, copy.key)
         if copy.is_current and keep_current:
             return self._delete(blob, delete_snapshots="only")

@@ -40,7 +40,7 @@ class Current:
 
 
 @dataclass(frozen=True, slots=True)
-class Copy:
+class ObjectVersion:
     """A version of an object."""
 
     key: str
@@ -184,10 +184,10 @@ class CloudStore(ABC):
     def _current(self, bucket: Bucket, key: str) -> Current | None: ...
 
     @abstractmethod
-    def _copies(self, bucket: Bucket, prefix: str) -> Iterator[Copy]: ...
+    def _copies(self, bucket: Bucket, prefix: str) -> Iterator[ObjectVersion]: ...
 
     @abstractmethod
-    def _remove(self, bucket: Bucket, copy: Copy, *, keep_current: bool) -> bool:
+    def _remove(self, bucket: Bucket, copy: ObjectVersion, *, keep_current: bool) -> bool:
         """Returns False if the copy is under retention."""
 
     @abstractmethod

@@ -36,8 +36,8 @@ from polyshare.registry.store.cloud import (
     READ_SECONDS,
     UPLOAD_ID,
     CloudStore,
-    Copy,
     Current,
+    ObjectVersion,
     marker_of,
 )
 
@@ -139,11 +139,11 @@ class GoogleStore(CloudStore):
             return Current(blob.size, str(blob.generation), (blob.metadata or {}).get(UPLOAD_ID, ""))
         return None
 
-    def _copies(self, bucket: Bucket, prefix: str) -> Iterator[Copy]:
+    def _copies(self, bucket: Bucket, prefix: str) -> Iterator[ObjectVersion]:
         for blob in self._listing(bucket, prefix, versions=True):
-            yield Copy(blob.name, str(blob.generation), is_current=blob.time_deleted is None)
+            yield ObjectVersion(blob.name, str(blob.generation), is_current=blob.time_deleted is None)
 
-    def _remove(self, bucket: Bucket, copy: Copy, *, keep_current: bool) -> bool:
+    def _remove(self, bucket: Bucket, copy: ObjectVersion, *, keep_current: bool) -> bool:
         if copy.is_current and keep_current:
             return True
         with self._translating(exceptions.NotFound):

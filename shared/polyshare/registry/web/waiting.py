@@ -17,7 +17,7 @@ from functools import partial
 from typing import Self, TypeVar
 
 from polyshare.core.domain.assets import ANONYMOUS, Caller, Reference, Role
-from polyshare.core.domain.migrated import is_address
+from polyshare.core.earlier.format_1 import is_address
 from polyshare.core.http.threads import in_thread, together
 from polyshare.errors import PolyshareError, Unauthenticated, Unavailable
 from polyshare.registry.catalogue.recent import RecentChanges

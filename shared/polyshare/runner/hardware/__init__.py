@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 from polyshare.toolkit.starting import import_on_use
 
 if TYPE_CHECKING:
-    from polyshare.runner.hardware.conform import Conformance, check_conformance
+    from polyshare.runner.hardware.conform import HardwareComparison, check_conformance
     from polyshare.runner.hardware.providers import Target, named
     from polyshare.runner.hardware.run import FORMATS, InputPath, RunResult, limits_for, run_onnx
     from polyshare.runner.hardware.statement import statement_of

@@ -15,7 +15,7 @@ import msgspec
 
 from polyshare.core.api import Repeated
 from polyshare.core.disk.hashing import hash_file
-from polyshare.core.domain.migrated import former_digest
+from polyshare.core.earlier.format_1 import former_digest
 from polyshare.errors import Invalid, Mismatch
 from polyshare.runner.hardware.model_folder import read_certificate
 from polyshare.runner.hardware.providers import Target, named
@@ -46,7 +46,7 @@ class Difference:
 
 
 @dataclass(frozen=True, slots=True)
-class Conformance:
+class HardwareComparison:
     """Whether a translation has the same outputs on some hardware as on the CPU."""
 
     outcome: Repeated
@@ -81,7 +81,7 @@ def check_conformance(
     cache: Path,
     limits: Limits = LIMITS,
     progress: Callable[[str], None] = sandbox.ignore_log,
-) -> Conformance:
+) -> HardwareComparison:
     """Run a fetched translation (model.onnx, certificate.json) on `target`.
 
     `data` is the folder of the registered data, or None if the caller can't read them: then the inputs differ from the
@@ -100,7 +100,7 @@ def check_conformance(
     verdict, reasons = agreement.judge(found.measured, known.most_affected)
     if verdict == "untested":
         raise Invalid("the detector finds no object in the images that you can read, so no box can be compared")
-    return Conformance(
+    return HardwareComparison(
         outcome="MISMATCH" if verdict == "disagrees" else "MATCH",
         reasons=[_of_two_providers(reason, target.provider.execution) for reason in reasons],
         machine={

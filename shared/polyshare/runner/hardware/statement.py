@@ -7,12 +7,12 @@ from pathlib import Path
 
 from polyshare.core.api import ConformedInputs, ConformedOutput, Hardware, Statement
 from polyshare.core.disk.hashing import hash_file
-from polyshare.runner.hardware.conform import Conformance
+from polyshare.runner.hardware.conform import HardwareComparison
 from polyshare.runner.hardware.providers import Target
 from polyshare.runner.sandbox.environment import resolve_environment
 
 
-def statement_of(found: Conformance, folder: Path, target: Target) -> Statement:
+def statement_of(found: HardwareComparison, folder: Path, target: Target) -> Statement:
     """`folder` and `target` are the arguments with which `conform` returned `found`."""
     return Statement(
         result="MATCH" if found.outcome == "MATCH" else "MISMATCH",

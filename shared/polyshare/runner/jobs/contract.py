@@ -64,7 +64,7 @@ class Invocation:
     observe: bool = True
     inputs: Mapping[str, str] = field(default_factory=dict)  # by role, a text that identifies the asset
     seed: int | None = None
-    registered: plan.Registered | None = None  # only of a repetition
+    registered: plan.RegisteredResult | None = None  # only of a repetition
 
     @classmethod
     def of(cls, request: Mapping[str, Any]) -> Invocation:
@@ -185,7 +185,9 @@ def _of_source(run: Run, layout: JobFolders, invocation: Invocation) -> Run:
     library = _observer(run.environment, layout, invocation.revision) if invocation.observe else None
     arguments = list(invocation.arguments)
     limits = run.limits
-    planned = plan.Plan(program, arguments, library, limits.wall_seconds, limits.memory_bytes, invocation.revision)
+    planned = plan.LaunchPlan(
+        program, arguments, library, limits.wall_seconds, limits.memory_bytes, invocation.revision
+    )
     planned = replace(planned, registered=invocation.registered)
     if layout.has_state:
         restored = dict.fromkeys(file.original for file in working_state.written(layout))

@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 
 from polyshare.core.api import Scoring
-from polyshare.core.domain.channels import RIVAL, RIVAL_TRAINED, TEST, TRAINED, TRANSLATION
+from polyshare.core.domain.channels import CHAMPION, CHAMPION_TRAINED, TEST, TRAINED, TRANSLATION
 from polyshare.core.domain.evaluation import FILE, MAX_BYTES, OPTIONS
 from polyshare.core.domain.metadata import LONGEST_VALUE, Scalar
 from polyshare.core.domain.metrics import as_field
@@ -55,11 +55,11 @@ def run_of(environment: Prepared, layout: JobFolders, options: Mapping[str, Any]
     _write_options(layout.config / "options.json", inputs["model"], options)
     command = ["python", f"{PROGRAMS}/evaluate.py", "--model", f"{_IN}/model", "--data", f"{_IN}/data"]
     command += ["--options", f"{_IN}/config/options.json", "--out", _OUT]
-    if layout.channel(RIVAL).is_dir():
-        inputs[RIVAL] = layout.channel(RIVAL)
-        _write_options(layout.config / "rival.json", inputs[RIVAL], options)
-        command += ["--rival", f"{_IN}/{RIVAL}", "--rival-options", f"{_IN}/config/rival.json"]
-    for option, prefix in (("--trained", TRAINED), ("--rival-trained", RIVAL_TRAINED)):
+    if layout.channel(CHAMPION).is_dir():
+        inputs[CHAMPION] = layout.channel(CHAMPION)
+        _write_options(layout.config / "rival.json", inputs[CHAMPION], options)
+        command += ["--rival", f"{_IN}/{CHAMPION}", "--rival-options", f"{_IN}/config/rival.json"]
+    for option, prefix in (("--trained", TRAINED), ("--rival-trained", CHAMPION_TRAINED)):
         for folder in sorted(layout.data.glob(f"{prefix}*")):
             inputs[folder.name] = folder
             command.append(f"{option}={_IN}/{folder.name}")

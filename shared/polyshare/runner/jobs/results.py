@@ -97,28 +97,28 @@ def warnings(layout: JobFolders) -> list[str]:
     return [line.decode(errors="replace") for line in text.split(b"\n") if line]
 
 
-class Failure(NamedTuple):
+class RunFailure(NamedTuple):
     """Why a run did not succeed. `reason` quotes nothing of it, and has SEE_LOG in the place of its `cause`."""
 
     reason: str
     cause: str = ""
 
 
-def failure(layout: JobFolders, finished: Finished, *, is_trainer: bool) -> Failure:
+def failure(layout: JobFolders, finished: Finished, *, is_trainer: bool) -> RunFailure:
     """If a run ended by itself, its text in /opt/ml/output/failure is the cause, or else its last output."""
     if finished.status != "failed":
-        return Failure(finished.reason)
+        return RunFailure(finished.reason)
     written = (outputs.read_small(layout.output, "failure", 4096) or b"").decode(errors="replace")
     text = "".join(c if c.isprintable() else " " for c in written).strip()[:2000]
     if text and is_trainer:  # our own refusal, which quotes no data, unlike the errors of its reader
         errors = errors_in(reader_messages(layout))
-        return Failure(text + SEE_LOG, errors) if errors else Failure(text)
+        return RunFailure(text + SEE_LOG, errors) if errors else RunFailure(text)
     cause = text or finished.quote
     if text:
         reason = f"it ended with an error{SEE_LOG}"
     else:
         reason = finished.reason.replace(f": {cause}", SEE_LOG, 1) if cause else finished.reason
-    return Failure(f"{reason}. {_NO_NETWORK}" if _FAILED_DOWNLOAD.search(cause) else reason, cause)
+    return RunFailure(f"{reason}. {_NO_NETWORK}" if _FAILED_DOWNLOAD.search(cause) else reason, cause)
 
 
 def _lines(layout: JobFolders, name: str) -> list[str]:

@@ -45,7 +45,7 @@ _ANSWERS = "/opt/ml/answers"  # in the first run
 _PROGRAM = "program"  # the problem of a failure
 
 
-class Answered(msgspec.Struct, frozen=True):
+class AnsweredRun(msgspec.Struct, frozen=True):
     """The file answered.json of the first run."""
 
     files: int
@@ -90,7 +90,7 @@ class ScorerRuns:
             fields[SEEN_FILES] = answered.seen_files
         return fields | evaluation.warnings_field([*warnings, *results.warnings(self.layout), *answered.warnings])
 
-    def _answer(self, gate: Prepared, model_inputs: str) -> Answered:
+    def _answer(self, gate: Prepared, model_inputs: str) -> AnsweredRun:
         own = JobFolders(self.layout.work / "answering")
         answers = self.layout.channel(ANSWERS)
         for folder in (own.data, own.config, own.output, answers):
@@ -105,7 +105,7 @@ class ScorerRuns:
         if finished.status != "done":
             failure = evaluation.failure_of(own, finished)
             raise ScoringFailed(failure.problem, failure.message)
-        return untrusted_files.decode(own.output / "answered.json", MAX_BYTES, Answered)
+        return untrusted_files.decode(own.output / "answered.json", MAX_BYTES, AnsweredRun)
 
     def _run_program(self, environment: Prepared, scorer: ScorerRequest) -> None:
         run = contract.scoring(environment, self.layout, scorer["program"], scorer["parameters"], self.limits, self.log)

@@ -7,8 +7,8 @@ from collections.abc import Callable
 
 from polyshare.errors import Unavailable
 from polyshare.runner.sandbox.isolation import bubblewrap, container
+from polyshare.runner.sandbox.isolation.probe import try_out
 from polyshare.runner.sandbox.isolation.process import PlainProcess
-from polyshare.runner.sandbox.isolation.trial import try_out
 from polyshare.runner.sandbox.run import Overloaded, Sandbox
 
 TRUST_ALL = "POLYSHARE_TRUST_ALL_CODE"

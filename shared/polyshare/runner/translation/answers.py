@@ -19,7 +19,7 @@ _ADVICE = "docs/answers.md shows the form of examples, and how to add a missing 
 _MAX_MESSAGE = 2000  # characters; a job adds to it
 
 
-class Checked(msgspec.Struct, frozen=True):
+class CheckedExamples(msgspec.Struct, frozen=True):
     """The comparison with examples. `differences`, `refusal` and `scores` quote them."""
 
     examples: int = 0
@@ -53,10 +53,10 @@ class Live(msgspec.Struct, frozen=True):
     rounding: Rounding | None = None
 
 
-class Results(msgspec.Struct, frozen=True):
+class AnswerResults(msgspec.Struct, frozen=True):
     """Of polyshare.toolkit.programs.gate.check_answers."""
 
-    checked: Checked | None = None
+    checked: CheckedExamples | None = None
     live: Live | None = None
 
 
@@ -69,7 +69,7 @@ class MissingStep(TranslationFailed):
 class OtherAnswers(TranslationFailed):
     """Only the readers of the examples may see the `details`. `refuted` is the digest of the ONNX file, or empty."""
 
-    def __init__(self, checked: Checked, likely_causes: list[str], refuted: str) -> None:
+    def __init__(self, checked: CheckedExamples, likely_causes: list[str], refuted: str) -> None:
         super().__init__("; ".join([checked.problem, *(likely_causes or [_ADVICE])])[:_MAX_MESSAGE])
         self.details = [checked.refusal] if checked.refusal else checked.differences
         self.refuted = refuted

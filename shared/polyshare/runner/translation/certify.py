@@ -16,11 +16,11 @@ from polyshare.core.domain.row_values import CALIBRATED
 from polyshare.errors import printable
 from polyshare.runner.translation import agreement, certificate, model_search
 from polyshare.runner.translation.options import ConversionOptions
-from polyshare.toolkit.rules import HINTS, Conversion
+from polyshare.toolkit.rules import HINTS, ConvertedModel
 
 
 @dataclass(kw_only=True)
-class Converted(Conversion):
+class ConvertedSignature(ConvertedModel):
     """The signature.json that translate.py writes, with the types of the parts that the certificate takes over."""
 
     texts: dict[str, list[certificate.TextRule]] = field(default_factory=dict)
@@ -68,7 +68,7 @@ class Facts(msgspec.Struct, frozen=True):
 
 
 @dataclass(frozen=True, slots=True)
-class Results:
+class RunResults:
     """The files and environments of the runs, and their results apart from the measures."""
 
     folder: Path  # the native model's
@@ -83,8 +83,8 @@ class Results:
 
 
 def certificate_of(
-    results: Results,
-    converted: Converted,
+    results: RunResults,
+    converted: ConvertedSignature,
     reason: str,
     measured: agreement.Measured,
     judged: tuple[agreement.Verdict, list[str]],
@@ -141,7 +141,7 @@ def _final_verdict(judged: tuple[agreement.Verdict, list[str]], facts: Facts) ->
     return judged
 
 
-def _native(results: Results, converted: Converted) -> certificate.Native:
+def _native(results: RunResults, converted: ConvertedSignature) -> certificate.Native:
     files = sorted(path for path in results.folder.rglob("*") if path.is_file())
     left_out = [*converted.unused, *converted.other_models, *converted.other_items, *converted.attributes]
     return certificate.Native(
@@ -156,14 +156,14 @@ def _native(results: Results, converted: Converted) -> certificate.Native:
     )
 
 
-def _onnx(results: Results) -> certificate.Onnx:
+def _onnx(results: RunResults) -> certificate.Onnx:
     facts = results.facts
     digest = hash_file(results.model).digest
     data = file_of(results.data, results.data.parent) if results.data else None
     return certificate.Onnx(digest.size, str(digest), facts.ir, facts.opset, facts.operators, facts.parameters, data)
 
 
-def _converter(converted: Converted, dtype_reason: str) -> certificate.Converter:
+def _converter(converted: ConvertedSignature, dtype_reason: str) -> certificate.Converter:
     floats = [str(one["dtype"]) for one in converted.inputs if str(one["dtype"]).startswith("float")]
     if floats:
         dtype = floats[0]
@@ -179,7 +179,7 @@ def _converter(converted: Converted, dtype_reason: str) -> certificate.Converter
 
 
 def _inputs(
-    results: Results, converted: Converted, measured: agreement.Measured, options: ConversionOptions
+    results: RunResults, converted: ConvertedSignature, measured: agreement.Measured, options: ConversionOptions
 ) -> certificate.Inputs:
     facts, described = results.facts, results.native.signature
     certified = results.native.certified
@@ -232,7 +232,7 @@ def _limits(facts: Facts, measured: agreement.Measured) -> list[str]:
     return limits
 
 
-def _own_limits(converted: Converted) -> list[str]:
+def _own_limits(converted: ConvertedSignature) -> list[str]:
     widened = [certificate.WIDENED.format(converted.half_type[:20])] if converted.half_type else []
     return [*widened, *(one[:1000] for one in converted.limits[:20])]
 

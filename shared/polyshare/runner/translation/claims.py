@@ -6,12 +6,12 @@ from dataclasses import dataclass
 
 import msgspec
 
-from polyshare.runner.translation.answers import Checked, Live
+from polyshare.runner.translation.answers import CheckedExamples, Live
 from polyshare.runner.translation.certificate import Answers, Preprocessing, Series
 from polyshare.runner.translation.missing_steps import MissingSteps
 from polyshare.runner.translation.model_search import NativeModel
 from polyshare.runner.translation.options import ConversionOptions
-from polyshare.toolkit.rules import Conversion
+from polyshare.toolkit.rules import ConvertedModel
 
 _NOT_CHECKED = "preprocessing was not checked, because "
 _UNOBSERVED = {
@@ -27,9 +27,9 @@ _MAX_LISTED = 300  # characters
 @dataclass(frozen=True, slots=True)
 class Evidence:
     native: NativeModel
-    converted: Conversion
+    converted: ConvertedModel
     options: ConversionOptions
-    checked: Checked | None = None
+    checked: CheckedExamples | None = None
     live: Live | None = None
     is_batchwise: bool = False  # whether the answer to a row depends on the other rows of its batch
 

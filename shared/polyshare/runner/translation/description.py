@@ -151,7 +151,7 @@ class Description(msgspec.Struct, frozen=True):
             raise ValueError('"labels" must be only texts, only numbers or only booleans')
 
 
-class Signature(Description, frozen=True):
+class ParsedDescription(Description, frozen=True):
     """A description that has been read."""
 
     stated: dict[str, Any] = {}  # the whole document, for the translator
@@ -232,7 +232,7 @@ class Signature(Description, frozen=True):
         return [*_unknown(misspelt, Description), *invalid]
 
 
-def parse(stated: Mapping[str, Any], origin: str = "signature.json") -> Signature:
+def parse(stated: Mapping[str, Any], origin: str = "signature.json") -> ParsedDescription:
     """Raises ValueError or RecursionError."""
     problems = {}
     for field in _OPTIONAL:
@@ -243,7 +243,7 @@ def parse(stated: Mapping[str, Any], origin: str = "signature.json") -> Signatur
     if has_note_on_window(stated):
         problems["window"] = 'write it as {"rows": 24}'
     valid = {field: value for field, value in stated.items() if field not in problems}
-    return decoding.convert({**valid, "stated": stated, "origin": origin, "problems": problems}, Signature)
+    return decoding.convert({**valid, "stated": stated, "origin": origin, "problems": problems}, ParsedDescription)
 
 
 def has_note_on_window(stated: Mapping[str, Any]) -> bool:
@@ -252,7 +252,7 @@ def has_note_on_window(stated: Mapping[str, Any]) -> bool:
     return window is not None and not (isinstance(window, dict) and "rows" in window)
 
 
-def check_window(signature: Signature) -> None:
+def check_window(signature: ParsedDescription) -> None:
     """Raises ValueError unless the fields of a window fit each other. The observed ones may complete the user's."""
     if signature.window is None:
         if signature.series and not signature.series.time:
@@ -264,7 +264,7 @@ def check_window(signature: Signature) -> None:
         raise ValueError('with a "window", a step has only a "mean" and a "std", with a number for each column')
 
 
-def check_for_tables(signature: Signature) -> None:
+def check_for_tables(signature: ParsedDescription) -> None:
     """Raises ValueError unless a translator of tables can follow the description."""
     for field in OF_TABLES:
         if field in signature.problems:

@@ -19,7 +19,7 @@ from polyshare.core.domain import decoding
 from polyshare.errors import Invalid, Unavailable
 from polyshare.runner.translation import model_search, translators
 from polyshare.runner.translation.certificate import Certificate
-from polyshare.runner.translation.description import Signature
+from polyshare.runner.translation.description import ParsedDescription
 from polyshare.runner.translation.observed import ObservedModel
 
 _CPU_SECONDS = 20
@@ -33,11 +33,11 @@ class _Found(msgspec.Struct):
 
     translator: str = ""
     file: str = ""
-    signature: Signature = Signature()
+    signature: ParsedDescription = ParsedDescription()
     observed: ObservedModel | None = None
     unused: list[str] = []
     choice: str = ""
-    rivals: list[str] = []
+    alternatives: list[str] = []
     thresholds: list[tuple[str, float | None]] = []
     is_checkpoint: bool = False
     is_key_stated: bool = False

@@ -12,12 +12,12 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from polyshare.core.domain.selection import few
-from polyshare.runner.translation.answers import Checked, Live
+from polyshare.runner.translation.answers import CheckedExamples, Live
 from polyshare.runner.translation.model_search import NativeModel
-from polyshare.runner.translation.observed import Target
+from polyshare.runner.translation.observed import ObservedTarget
 from polyshare.toolkit.model_files.thresholds import THRESHOLD, USUAL
 from polyshare.toolkit.pickled import names_a_step, versions
-from polyshare.toolkit.rules import Conversion
+from polyshare.toolkit.rules import ConvertedModel
 
 OWN_OUTPUTS = "If you want the model's own outputs instead, translate with --own-outputs"
 _MAX_LISTED = 300  # characters
@@ -34,15 +34,15 @@ class MissingSteps:
     """Each finding says what was seen, and then the shortest way out."""
 
     native: NativeModel
-    converted: Conversion
+    converted: ConvertedModel
     takes: str  # as in the certificate's `preprocessing`; ambiguous inputs count as prepared
     is_batchwise: bool  # whether the answer to a row depends on the other rows of its batch
     live: Live | None
-    checked: Checked | None
+    checked: CheckedExamples | None
 
     def findings(self) -> list[str]:
         """Examples that agree refute only the steps that would have changed their answers."""
-        agreed = Checked() if self.checked is None or self.checked.problem else self.checked
+        agreed = CheckedExamples() if self.checked is None or self.checked.problem else self.checked
         if agreed.is_whole_answer:
             return []
         if self._target and self._target.form == "inputs" and not self.native.signature.alarm:
@@ -55,7 +55,7 @@ class MissingSteps:
         return found
 
     @cached_property
-    def _target(self) -> Target | None:
+    def _target(self) -> ObservedTarget | None:
         return self.native.observed.target if self.native.observed else None
 
     @property
@@ -131,10 +131,11 @@ class MissingSteps:
         return f"{seen}, and the translation applies {applied:g}. Translate with a --signature such as {signature}"
 
     def _other_models(self) -> Iterator[str]:
-        if self.native.rivals:
+        if self.native.alternatives:
             yield (
                 f"the program saved several separately trained models: {self.native.file} and "
-                f"{_listed(self.native.rivals)}. Choose one with --file, or combine them in one model and train again"
+                f"{_listed(self.native.alternatives)}. Choose one with --file, "
+                "or combine them in one model and train again"
             )
         if self.converted.other_models and not self.native.is_key_stated:
             yield (

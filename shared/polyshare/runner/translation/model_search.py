@@ -20,7 +20,7 @@ from polyshare.core.domain.translations import STANDALONE
 from polyshare.errors import Invalid
 from polyshare.runner.translation import certified_folder, description, mlmodel, observed
 from polyshare.runner.translation.certificate import Boxes, Certificate
-from polyshare.runner.translation.description import AFTER_THE_MODEL, Signature
+from polyshare.runner.translation.description import AFTER_THE_MODEL, ParsedDescription
 from polyshare.runner.translation.observed import ObservedModel
 from polyshare.runner.translation.recognition import pretrained, sklearn
 from polyshare.runner.translation.stated_description import checked, read_signature, rooted, whole_path
@@ -40,11 +40,11 @@ class NativeModel:
 
     translator: Translator
     file: str  # relative to the model's folder; "." if that is the model itself
-    signature: Signature
+    signature: ParsedDescription
     observed: ObservedModel | None = None
     unused: list[str] = field(default_factory=list)  # files of fitted transformers that the signature leaves out
     choice: str = ""  # why this file was taken, if there are several
-    rivals: list[str] = field(default_factory=list)  # other files of models that the program may answer with
+    alternatives: list[str] = field(default_factory=list)  # other files of models that the program may answer with
     thresholds: list[tuple[str, float | None]] = field(default_factory=list)  # by file beside the model, if readable
     is_checkpoint: bool = False  # whether the user chose another state of the default model
     is_key_stated: bool = False  # whether the user chose among the models in the file
@@ -113,7 +113,7 @@ def find_model(folder: Path, file: str | None = None, described: Mapping[str, An
     choice = f"{default.file} was taken, because {default.merit}. Choose another with --file: {_names(folder, others)}"
     unseen = {path.relative_to(folder).as_posix() for _, path in others} - {str(model.file) for model in seen}
     restored = [name for name in sorted(unseen) if "best" in name.lower() and not default.named_best]  # by --resume
-    return replace(native, choice=choice, rivals=[*_rivals(default, seen), *restored])
+    return replace(native, choice=choice, alternatives=[*_alternatives(default, seen), *restored])
 
 
 def with_own_outputs(native: NativeModel) -> NativeModel:
@@ -125,7 +125,7 @@ def with_own_outputs(native: NativeModel) -> NativeModel:
     return replace(native, signature=checked(stated, native.signature.origin), observed=own)
 
 
-def _rivals(default: ObservedModel, seen: list[ObservedModel]) -> list[str]:
+def _alternatives(default: ObservedModel, seen: list[ObservedModel]) -> list[str]:
     """The files that are no checkpoints of a model in the default's file. A name such as "best" excuses none."""
     origins = {model.origin for model in seen if model.file == default.file}
     others = [model for model in seen if model.file != default.file]
@@ -165,12 +165,12 @@ def _completed(folder: Path, native: NativeModel, seen: list[ObservedModel]) -> 
         observed=own,
         unused=unused,
         thresholds=thresholds,
-        is_checkpoint=bool(own and own.file != seen[0].file and str(own.file) not in _rivals(seen[0], seen)),
+        is_checkpoint=bool(own and own.file != seen[0].file and str(own.file) not in _alternatives(seen[0], seen)),
         is_key_stated=bool(stated.get("key")),
     )
 
 
-def _stated_translators(signature: Signature) -> list[Translator]:
+def _stated_translators(signature: ParsedDescription) -> list[Translator]:
     """The translators for the framework in a model's description. Raises Invalid if that framework is unsupported."""
     framework = signature.framework.lower()
     stated = [one for one in TRANSLATORS if framework in one.frameworks or framework in one.within]
@@ -185,7 +185,7 @@ def _is_pretrained_weights(path: Path) -> bool:
     return bool(formats.PRETRAINED_WEIGHTS.fullmatch(path.name) and pretrained.library(path.parent))
 
 
-def _refuse_other_framework(folder: Path, place: Path, signature: Signature) -> None:
+def _refuse_other_framework(folder: Path, place: Path, signature: ParsedDescription) -> None:
     """Raise Invalid if any translator recognises a model at `place`, after the stated ones found none."""
     if others := _recognised(place, recognisable()):
         translator, path = others[0]
@@ -204,7 +204,7 @@ def _prefer(found: list[tuple[Translator, Path]], paths: tuple[Path, ...]) -> li
 
 
 def _only_model(
-    folder: Path, found: list[tuple[Translator, Path]], files: list[Path], signature: Signature
+    folder: Path, found: list[tuple[Translator, Path]], files: list[Path], signature: ParsedDescription
 ) -> NativeModel:
     """The one model that was found among `files`. Raises Invalid if there are several, or none."""
     if len(found) == 1:
@@ -225,7 +225,7 @@ def _only_model(
     )
 
 
-def _choosing(folder: Path, file: str, signature: Signature) -> Signature:
+def _choosing(folder: Path, file: str, signature: ParsedDescription) -> ParsedDescription:
     """The description of the chosen model. One that names another model or framework does not apply."""
     try:
         found = _recognised(_named_file(folder, file, "--file"), recognisable())
@@ -237,7 +237,7 @@ def _choosing(folder: Path, file: str, signature: Signature) -> Signature:
         models = _names(folder, _recognised(folder, recognisable())) or "none"
         raise Invalid(f"--file {file[:200]} is not a model of this asset; its models: {models}")
     if signature.model or signature.framework.lower() not in ("", *found[0][0].frameworks, *found[0][0].within):
-        signature = Signature()
+        signature = ParsedDescription()
     return msgspec.structs.replace(signature, model=file)
 
 

@@ -22,7 +22,7 @@ _WAY_OUT = ("labels", "classes", "answer_scale")
 _OTHER_WAY = Preprocessing("unknown", "preprocessing was not checked, because your description states it")
 
 
-class Target(msgspec.Struct, frozen=True):
+class ObservedTarget(msgspec.Struct, frozen=True):
     """The targets of the training: a registered `column`, its `codes`, or values that were `computed` from it or from
     several. They are `inverted` if the program computes with the answers. An autoencoder's are its `inputs`. Only
     stored models have `unseen` ones."""
@@ -44,7 +44,7 @@ class ObservedModel(msgspec.Struct, frozen=True):
     problem: str = ""  # why the signature is incomplete
     named_best: bool = False
     origin: int = 0  # equal for the checkpoints and copies of one model
-    target: Target | None = None
+    target: ObservedTarget | None = None
     row_arguments: list[str] = []  # of the program's calls, with a value for each row
     live: Annotated[str, msgspec.Meta(pattern="^[0-9a-f]*$")] = ""  # names the work file with its live answers
     live_error: Annotated[str, msgspec.Meta(max_length=500)] = ""  # the type and the line of an error that prevented it

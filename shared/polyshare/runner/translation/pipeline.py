@@ -36,7 +36,7 @@ from polyshare.runner.translation import (
 )
 from polyshare.runner.translation.answers import MissingStep, OtherAnswers
 from polyshare.runner.translation.claims import Evidence
-from polyshare.runner.translation.description import AFTER_THE_MODEL, Signature
+from polyshare.runner.translation.description import AFTER_THE_MODEL, ParsedDescription
 from polyshare.runner.translation.dialogue import Dialogue
 from polyshare.runner.translation.missing_steps import OWN_OUTPUTS
 from polyshare.runner.translation.options import ConversionOptions
@@ -158,7 +158,7 @@ def _certified(
     if verdict[0] == "disagrees" and compared.outside is not None and gated.converted.stages:
         first = _first_disagreement(runs, gated, compared.outside)
     pinned = runs.framework.reference, runs.gate_environment.reference
-    results = certify.Results(
+    results = certify.RunResults(
         runs.model, runs.native, gated.model, gated.data, gated.inputs, gated.facts, pinned, compared.searched, first
     )
     document = certify.certificate_of(results, gated.converted, gated.reason, measured, verdict, gated.options)
@@ -201,7 +201,7 @@ def _with_checked_answers(
     steps = json.dumps({name: stated.get(name) for name in ("answer_scale", "threshold", "alarm", "boxes")})
     charset = options.charset if has_users_examples else None  # a program writes its examples in Unicode
     paths = {"model": result, "rules": rules, "examples": examples, "live": live}
-    found = runs.check_answers(paths, {"charset": charset, "steps": steps}, answers.Results)
+    found = runs.check_answers(paths, {"charset": charset, "steps": steps}, answers.AnswerResults)
     evidence = replace(evidence, checked=found.checked, live=found.live)
 
     may_differ = options.reduced or (runs.native.is_checkpoint and not has_users_examples)
@@ -257,7 +257,7 @@ class _Gated:
     """A conversion that passed the gate."""
 
     gate: Dialogue
-    converted: certify.Converted
+    converted: certify.ConvertedSignature
     reason: str  # for the dtype of its floating-point inputs
     signature: Path
     model: Path
@@ -294,7 +294,9 @@ def _gated(runs: Runs, options: ConversionOptions, stack: ExitStack) -> _Gated:
         raise error from first
 
 
-def _convert(runs: Runs, options: ConversionOptions, dtype: str | None, attempt: str) -> tuple[Path, certify.Converted]:
+def _convert(
+    runs: Runs, options: ConversionOptions, dtype: str | None, attempt: str
+) -> tuple[Path, certify.ConvertedSignature]:
     document = {
         "opset": options.opset or runs.native.translator.opset,
         "dtype": dtype,
@@ -306,7 +308,7 @@ def _convert(runs: Runs, options: ConversionOptions, dtype: str | None, attempt:
     return candidate, _described(converted, runs)
 
 
-def _described(converted: certify.Converted, runs: Runs) -> certify.Converted:
+def _described(converted: certify.ConvertedSignature, runs: Runs) -> certify.ConvertedSignature:
     """A converter's signature, with the parts of the model's description that are the same for all frameworks."""
     described = runs.native.signature
     if described.boxes or described.mask:
@@ -339,7 +341,7 @@ def _described(converted: certify.Converted, runs: Runs) -> certify.Converted:
     return replace(converted, inputs=inputs, texts=texts)
 
 
-def _check_finder(converted: certify.Converted, described: Signature) -> None:
+def _check_finder(converted: certify.ConvertedSignature, described: ParsedDescription) -> None:
     """Raises TranslationFailed unless a model can answer with the described boxes or mask."""
     if converted.processing or not takes_images(converted.inputs):
         raise TranslationFailed('"boxes" and "mask" need a network of your own whose only input is a batch of images')
@@ -356,7 +358,7 @@ def _pass(
     gate: Dialogue,
     options: ConversionOptions,
     candidate: Path,
-    converted: certify.Converted,
+    converted: certify.ConvertedSignature,
     reason: str,
     attempt: str,
 ) -> _Gated:

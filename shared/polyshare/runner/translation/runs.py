@@ -86,7 +86,7 @@ class Runs:
     code: Path | None  # the source of the model's training
     bases: Mapping[str, Path]  # inputs of that training, by channel
 
-    def convert(self, name: str, options: Path) -> tuple[Path, certify.Converted]:
+    def convert(self, name: str, options: Path) -> tuple[Path, certify.ConvertedSignature]:
         """The converted model and its signature; `name` is that of a new folder."""
         out = self._folder(f"{name}-out")
         arguments: Arguments = {
@@ -102,7 +102,7 @@ class Runs:
         except Invalid as error:
             raise TranslationFailed(f"the converter left no usable ONNX file: {error}") from error
         try:
-            return candidate, untrusted_files.decode(out / "signature.json", MAX_JSON, certify.Converted)
+            return candidate, untrusted_files.decode(out / "signature.json", MAX_JSON, certify.ConvertedSignature)
         except Invalid as error:
             raise TranslationFailed(f"the converter left no usable signature: {error}") from error
 

@@ -11,18 +11,18 @@ from polyshare.core.domain import decoding
 from polyshare.core.domain.documents import json_problem, utf8
 from polyshare.errors import Invalid
 from polyshare.runner.translation import description, mlmodel
-from polyshare.runner.translation.description import Signature
+from polyshare.runner.translation.description import ParsedDescription
 from polyshare.toolkit.model_files import content
 
 _MAX_SIGNATURE = 16 * 1024 * 1024  # it describes each column of a table
 _PATHS = ("model", "source", "parameters", "file")  # fields of a description
 
 
-def read_signature(folder: Path) -> Signature:
+def read_signature(folder: Path) -> ParsedDescription:
     """The model's description: its signature.json, else its MLmodel file."""
     name = next((one for one in ("signature.json", mlmodel.NAME) if content.is_file(folder / one)), None)
     if name is None:
-        return Signature()
+        return ParsedDescription()
     with (folder / name).open("rb") as file:
         data = file.read(_MAX_SIGNATURE + 1)
     try:
@@ -35,7 +35,7 @@ def read_signature(folder: Path) -> Signature:
         raise Invalid(f"the model's {name} can't be read: {json_problem(error, data)}") from error
 
 
-def checked(stated: Mapping[str, Any], source: str) -> Signature:
+def checked(stated: Mapping[str, Any], source: str) -> ParsedDescription:
     try:
         return description.parse(stated, source)
     except (ValueError, RecursionError) as error:

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from polyshare.stack.backup.folder import locked_backup
     from polyshare.stack.backup.inspect import inspect_backup, open_backup
     from polyshare.stack.backup.later import as_commands
-    from polyshare.stack.backup.restore import Restored, restore_backup
+    from polyshare.stack.backup.restore import RestoredRegistry, restore_backup
     from polyshare.stack.backup.resumable import resumable_check
     from polyshare.stack.backup.write import back_up
 else:

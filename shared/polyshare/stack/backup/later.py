@@ -18,7 +18,7 @@ from pathlib import Path
 import sqlalchemy as sa
 
 from polyshare.errors import Conflict, Invalid, Mismatch
-from polyshare.registry.catalogue import Catalogue, upgrade
+from polyshare.registry.catalogue import SqlCatalogue, upgrade
 from polyshare.registry.context import Ports
 from polyshare.registry.operations import (
     copy_decisions,
@@ -30,7 +30,7 @@ from polyshare.registry.operations import (
 from polyshare.stack.backup.folder import Backup, copy_damage, locked_backup
 from polyshare.stack.backup.guard import lacks_audit_entries
 from polyshare.stack.backup.journal import REGISTERED, query
-from polyshare.stack.embedded.data_folder import holder
+from polyshare.stack.embedded.data_folder import locking_process
 from polyshare.stack.folder.formats import check_format
 from polyshare.stack.folder.layout import Layout, read_json
 from polyshare.stack.seaweedfs.weed import identities_path
@@ -116,7 +116,7 @@ def _intact_state(folder: Path) -> Layout:
     check_format(state)
     if not (state.trust_root.exists() and state.database.exists() and state.secrets.exists()):
         raise Invalid(f"{folder} is neither a backup nor a data folder with its database and its keys", _WAY_OUT)
-    if holder(state) is not None:
+    if locking_process(state) is not None:
         raise Conflict(f"the registry in {folder} still runs, so it could withdraw more: stop it first")
     for file in backup.index.files if backup else ():
         if problem := copy_damage(folder, file):
@@ -153,5 +153,5 @@ def _registry_of(state: Layout) -> str | None:
 
 @contextmanager
 def _reading(state: Layout) -> Iterator[sa.Connection]:
-    with closing(Catalogue(f"sqlite:///{state.database}")) as catalogue, catalogue.reading() as connection:
+    with closing(SqlCatalogue(f"sqlite:///{state.database}")) as catalogue, catalogue.reading() as connection:
         yield connection

@@ -30,7 +30,7 @@ from polyshare.stack.folder.restore_draft import drafting
 
 
 @dataclass(frozen=True, slots=True)
-class Restored:
+class RestoredRegistry:
     counts: dict[str, int]  # of the rebuild
     time: float  # of the backup, in Unix seconds
     damage: list[Damage]
@@ -46,7 +46,7 @@ def restore_backup(
     undo_later_changes: bool = False,
     allow_damaged: bool = False,
     say: Callable[[str], None],
-) -> Restored:
+) -> RestoredRegistry:
     """Make a registry in a data folder that is empty or new, or in which a restore has not finished.
 
     Its files go to the store that the environment selects, which can be of another kind than that of the backup.
@@ -94,7 +94,7 @@ def restore_backup(
     release_store(settings)
     if is_last:
         _end_move(folder, say)
-    return Restored(counts, backup.index.time, damage, witnesses, repeated)
+    return RestoredRegistry(counts, backup.index.time, damage, witnesses, repeated)
 
 
 def _restore_state(backup: Backup, draft: Layout, damage: Sequence[Damage]) -> None:

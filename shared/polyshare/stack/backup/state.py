@@ -13,7 +13,7 @@ from polyshare.registry.context import Ports
 from polyshare.registry.ledger import NodeFolder
 from polyshare.registry.operations import environments_in_use
 from polyshare.runner.sandbox import definition_folder
-from polyshare.stack.embedded.data_folder import holder
+from polyshare.stack.embedded.data_folder import locking_process
 from polyshare.stack.folder.formats import FORMAT, format_of, write_format
 from polyshare.stack.folder.layout import Layout
 
@@ -52,7 +52,7 @@ def ledger_position(layout: Layout) -> int | None:
 def _log_newest_block(ports: Ports, layout: Layout) -> None:
     """Else the log would get an entry after the backup, and a restore would lose that without losing a record."""
     registry = ports.settings.trust_root["registry"]
-    if holder(layout) == os.getpid():  # the registry is stopped
+    if locking_process(layout) == os.getpid():  # the registry is stopped
         ports.ledger().prove(bytes.fromhex(registry[2:]))
         return
     with suppress(httpx.HTTPError):  # the registry writes the log itself: it may run as another user

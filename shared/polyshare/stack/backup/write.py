@@ -40,7 +40,7 @@ from polyshare.stack.backup.journal import AssetJournal, gaps, read_entries
 from polyshare.stack.backup.objects import Copier
 from polyshare.stack.backup.state import copy_state, ledger_position
 from polyshare.stack.embedded.choices import check_embedded_database
-from polyshare.stack.embedded.data_folder import holder
+from polyshare.stack.embedded.data_folder import locking_process
 from polyshare.stack.embedded.opened import opened_registry
 from polyshare.stack.folder.formats import check_format
 from polyshare.stack.folder.layout import Layout, read_json, write_json
@@ -184,7 +184,7 @@ def _retiring(layout: Layout) -> Iterator[None]:
     layout.retired.touch()
     try:
         sync(layout.data)
-        if holder(layout) is not None:
+        if locking_process(layout) is not None:
             raise Conflict("no backup was made: stop the registry before you retire it, so that no change is lost")
         yield
     except BaseException:

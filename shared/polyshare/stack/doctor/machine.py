@@ -37,7 +37,7 @@ from polyshare.runner.sandbox import (
     remedy,
 )
 from polyshare.stack.embedded.choices import has_own_store
-from polyshare.stack.embedded.data_folder import holder
+from polyshare.stack.embedded.data_folder import locking_process
 from polyshare.stack.folder.formats import check_format
 from polyshare.stack.folder.layout import Layout, read_json
 from polyshare.stack.folder.restore_draft import restore_command
@@ -58,7 +58,7 @@ def examine(layout: Layout) -> list[Finding]:
     checks: list[Callable[[Layout], Iterator[Finding]]] = [_machine, _programs, _sandbox, _gpus, _space]
     if restore_command(layout):
         checks.append(_restore)
-    elif holder(layout) is not None:
+    elif locking_process(layout) is not None:
         checks += [_processes, _functions, _store, _chain, _clock, _database, _witnesses]
     else:
         checks += [_not_running, _database, _witnesses]
@@ -135,7 +135,7 @@ def _sandbox(layout: Layout) -> Iterator[Finding]:
         yield Finding("engine for oci: images", True, probe_engine("doctor").name)
     except PolyshareError:
         yield Finding("engine for oci: images", True, "none (optional: install podman or docker to use oci: images)")
-    closed = not _has_open_port(layout) if holder(layout) else bool(isolation())
+    closed = not _has_open_port(layout) if locking_process(layout) else bool(isolation())
     found = "in a network namespace" if closed else "other users of this machine can rewrite the embedded ledger"
     yield Finding("isolation of the ledger's node", closed, found, f"Restart the registry after this fix. {advice}")
 

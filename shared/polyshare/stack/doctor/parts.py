@@ -17,7 +17,7 @@ _LEDGER_CLIENTS = {
 }
 
 
-class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class ClusterPart(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """See `parts.toml`."""
 
     installed: str = ""
@@ -26,9 +26,9 @@ class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     ends: dict[str, date] = {}
 
 
-def read_parts() -> dict[str, Part]:
+def read_parts() -> dict[str, ClusterPart]:
     """The parts by name."""
-    return msgspec.toml.decode(Path(__file__).with_name("parts.toml").read_bytes(), type=dict[str, Part])
+    return msgspec.toml.decode(Path(__file__).with_name("parts.toml").read_bytes(), type=dict[str, ClusterPart])
 
 
 def check_support(name: str, version: str, today: date | None = None) -> Iterator[Finding]:

@@ -41,7 +41,7 @@ def hold_data_folder(layout: Layout) -> Iterator[None]:
         yield
 
 
-def holder(layout: Layout) -> int | None:
+def locking_process(layout: Layout) -> int | None:
     """The process id of the stack that is running in a data folder; None if none is."""
     with suppress(FileNotFoundError), layout.lock.open("r") as file:
         try:
@@ -53,7 +53,7 @@ def holder(layout: Layout) -> int | None:
 
 
 def wait_until_free(layout: Layout, seconds: float) -> bool:
-    return wait_until(lambda: holder(layout) is None, seconds, pause=0.1)
+    return wait_until(lambda: locking_process(layout) is None, seconds, pause=0.1)
 
 
 def release_reserve(layout: Layout) -> None:

@@ -10,7 +10,7 @@ from polyshare.errors import Misconfigured
 from polyshare.registry.bootstrap import build
 from polyshare.registry.context import Ports
 from polyshare.registry.settings import Settings
-from polyshare.stack.embedded.data_folder import hold_data_folder, holder
+from polyshare.stack.embedded.data_folder import hold_data_folder, locking_process
 from polyshare.stack.embedded.parts import Stack
 from polyshare.stack.folder.formats import check_format
 from polyshare.stack.folder.layout import Layout
@@ -24,7 +24,7 @@ def opened_registry(layout: Layout, say: Callable[[str], None]) -> Iterator[Port
     if not layout.trust_root.exists():
         raise Misconfigured(f"there is no registry in {layout.data}: set its folder with --data")
     with ExitStack() as started:
-        if holder(layout) is None:
+        if locking_process(layout) is None:
             started.enter_context(hold_data_folder(layout))
             stack = Stack(layout, listening.choose_port(listening.functions_port(layout), exactly=False), say=say)
             started.callback(stack.stop)

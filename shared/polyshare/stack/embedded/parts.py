@@ -13,7 +13,7 @@ from typing import Any
 from polyshare.core.domain.job import PERSONAL_USER
 from polyshare.errors import Conflict, Misconfigured, Mismatch, PolyshareError, Unavailable
 from polyshare.registry.bootstrap import build, check_store, open_store
-from polyshare.registry.catalogue import Catalogue, set_compared
+from polyshare.registry.catalogue import SqlCatalogue, set_compared
 from polyshare.registry.ledger import NodeFolder
 from polyshare.registry.operations import OutdatedDatabase, check_database, start_time
 from polyshare.registry.settings import Settings
@@ -347,7 +347,7 @@ class Stack:
 
 def _forget_comparison(database: str) -> None:
     """The database may have been replaced since the last start, so the functions must compare it again."""
-    with closing(Catalogue(database)) as catalogue, catalogue.transaction() as connection:
+    with closing(SqlCatalogue(database)) as catalogue, catalogue.transaction() as connection:
         set_compared(connection, None)
 
 

@@ -24,7 +24,7 @@ from polyshare.registry.catalogue import models_in_training
 from polyshare.registry.settings import Settings
 from polyshare.registry.store import Reserve, Vacuum
 from polyshare.stack.embedded.caddy import SiteAddress
-from polyshare.stack.embedded.data_folder import hold_data_folder, holder, wait_until_free
+from polyshare.stack.embedded.data_folder import hold_data_folder, locking_process, wait_until_free
 from polyshare.stack.embedded.parts import Stack
 from polyshare.stack.embedded.profile import make_profile, save_as_current
 from polyshare.stack.embedded.purge import Purge
@@ -126,7 +126,7 @@ def stop_stack(layout: Layout, say: Callable[[str], None] = lambda text: None) -
 
     Raises Unavailable if either fails.
     """
-    pid = holder(layout)
+    pid = locking_process(layout)
     if pid is not None:
         os.kill(pid, signal.SIGTERM)
         if not wait_until_free(layout, _END_SECONDS) and not _wait_for_purge(layout, say):
@@ -141,7 +141,7 @@ def stop_stack(layout: Layout, say: Callable[[str], None] = lambda text: None) -
 
 def running_trainings(layout: Layout) -> list[str]:
     """The references of the models whose programs run. A broken database must not prevent `down`, so it gives none."""
-    if holder(layout) is not None and any(layout.runner.glob("running/*")):
+    if locking_process(layout) is not None and any(layout.runner.glob("running/*")):
         with suppress(PolyshareError, DBAPIError):
             ports = build(Settings.read({"POLYSHARE_SETTINGS": str(layout.settings)}))
             with closing(ports.catalogue), ports.catalogue.reading() as connection:

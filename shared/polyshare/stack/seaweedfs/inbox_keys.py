@@ -31,14 +31,14 @@ _ORGANISATION = "inbox-"  # likewise
 
 
 def inbox_credentials(
-    data: Path, settings: Settings, organisation: str, uploader: Uploader | None, holder: str
+    data: Path, settings: Settings, organisation: str, uploader: Uploader | None, principal: str
 ) -> InboxCredentials:
     """The credentials of the organisation or of its uploader, ready to use. Raises Invalid or Unavailable."""
     endpoint = settings.s3_public_endpoint or settings.s3_endpoint
     if not identities_path(Layout(data)).exists():
         raise Misconfigured("inbox keys of your own object store need a role: set POLYSHARE_INBOX_ROLE")
     keys = InboxKeys(Layout(data), settings.bucket_inbox)
-    access_key, secret_key = keys.of_uploader(uploader) if uploader else keys.issue(organisation, holder)
+    access_key, secret_key = keys.of_uploader(uploader) if uploader else keys.issue(organisation, principal)
     _wait_until_known(settings, organisation, lambda: (access_key, secret_key))
     return InboxCredentials(
         endpoint=endpoint,
@@ -61,16 +61,16 @@ def limit_keys(layout: Layout, settings: Settings, readable: Callable[[], dict[s
 
 
 class InboxKeys:
-    """Derives a key from the stack's seed, and its holder or its token. So the key never changes."""
+    """Derives a key from the stack's seed, and its principal or its token. So the key never changes."""
 
     def __init__(self, layout: Layout, bucket: str) -> None:
         self._layout, self._bucket = layout, bucket
         self._arn = f"arn:aws:s3:::{bucket}"
 
-    def issue(self, organisation: str, holder: str = "") -> tuple[str, str]:
+    def issue(self, organisation: str, principal: str = "") -> tuple[str, str]:
         """The access key and the secret key. The supervisor makes the store reload its keys. Raises Invalid."""
         check_name(organisation, "organisation")
-        access_key, secret_key = self._holders_key(organisation, holder)
+        access_key, secret_key = self._principals_key(organisation, principal)
         with self._changing() as (identities, policies):
             name = _ORGANISATION + organisation
             keys = {**_keys_of(identities, name), access_key: secret_key}
@@ -102,8 +102,8 @@ class InboxKeys:
     def of_uploader(self, uploader: Uploader) -> tuple[str, str]:
         return self._derive_key(_UPLOADER + uploader.token_digest)
 
-    def keep(self, uploaders: Callable[[], list[Uploader]], holders: Callable[[str], list[str]]) -> None:
-        """Let exactly these uploaders' keys work, and withdraw each organisation's keys of other holders."""
+    def keep(self, uploaders: Callable[[], list[Uploader]], principals: Callable[[str], list[str]]) -> None:
+        """Let exactly these uploaders' keys work, and withdraw each organisation's keys of other principals."""
         if not identities_path(self._layout).exists():  # the operator's own store
             return
         with self._changing() as (identities, policies):
@@ -113,7 +113,9 @@ class InboxKeys:
                     policies.pop(name, None)
                 elif name.startswith(_ORGANISATION):
                     organisation = name.removeprefix(_ORGANISATION)
-                    valid = dict(self._holders_key(organisation, holder) for holder in holders(organisation))
+                    valid = dict(
+                        self._principals_key(organisation, principal) for principal in principals(organisation)
+                    )
                     keys = {access: secret for access, secret in _keys_of(identities, name).items() if access in valid}
                     identities[name] = self._identity(organisation, keys, is_limited=name in policies)
             for uploader in uploaders():
@@ -121,8 +123,8 @@ class InboxKeys:
                 identities[name] = {**identity(name, *self.of_uploader(uploader), ""), "policyNames": [name]}
                 policies[name] = [may_upload(self._arn, uploader.prefix)]  # the action `Write` would allow deleting
 
-    def _holders_key(self, organisation: str, holder: str) -> tuple[str, str]:
-        return self._derive_key(f"{organisation} {holder}" if holder else organisation)
+    def _principals_key(self, organisation: str, principal: str) -> tuple[str, str]:
+        return self._derive_key(f"{organisation} {principal}" if principal else organisation)
 
     def _identity(self, organisation: str, keys: dict[str, str], *, is_limited: bool) -> dict[str, Any]:
         name = _ORGANISATION + organisation

@@ -14,7 +14,7 @@ import numpy as np
 
 from polyshare.toolkit.data import encoding, text_inputs
 from polyshare.toolkit.data.cells import numbers
-from polyshare.toolkit.data.converters import Reading
+from polyshare.toolkit.data.converters import ConvertedRows
 from polyshare.toolkit.data.encoding import Encoder
 from polyshare.toolkit.data.frames import Frame
 from polyshare.toolkit.data.names import is_placeholder
@@ -23,7 +23,7 @@ from polyshare.toolkit.data.options import ALL, Options
 from polyshare.toolkit.data.public_reading import UNUSED
 from polyshare.toolkit.data.report import Line, ReadingReport, Topic, Unreadable, counted, listed
 from polyshare.toolkit.data.table import Table, check_size, texts
-from polyshare.toolkit.data.windows import Window
+from polyshare.toolkit.data.windows import WindowRule
 
 Input = Mapping[
     str, Any
@@ -112,7 +112,7 @@ class Conversion:
     texts: Mapping[str, Sequence[text_inputs.Rule]]  # for each column of an input
     options: Options
     labelled: bool  # whether a further last column is the target
-    window: Window | None = None  # if it is set, the results are the readings from which the inputs are cut
+    window: WindowRule | None = None  # if it is set, the results are the readings from which the inputs are cut
 
     def whole(self, rows: Rows, report: ReadingReport) -> Values:
         (values,) = self.batches(rows, report, None)
@@ -135,12 +135,12 @@ class Conversion:
         check_size(rows.file, min(size, count) * plan.width, 1)
         if self.encoding and count <= size:  # as in most requests
             ((name, columns),) = plan.columns.items()
-            reading = Reading(rows, columns, report)
+            reading = ConvertedRows(rows, columns, report)
             whole = self._encoder.whole(reading)
             self._check_rows(reading, plan.column_count)
             yield Values({name: whole}, rows, plan.columns)
             return
-        reading = Reading(rows, (), report)
+        reading = ConvertedRows(rows, (), report)
         parts = [self._parts(wanted, reading, plan, size) for wanted in self.inputs]
         for number, arrays in enumerate(zip(*parts, strict=True)):
             if not number:  # the first batch reads all rows
@@ -161,7 +161,7 @@ class Conversion:
         """A copy of an X that the caller has made, with the rules for gaps and bounds applied to its numbers."""
         x = x.astype(np.float64)
         rows = Table(file, {}, np.arange(1, len(x) + 1))
-        reading = Reading(rows, [feature["column"] for feature in self.encoding], report)
+        reading = ConvertedRows(rows, [feature["column"] for feature in self.encoding], report)
         self._encoder.complete(x, reading)
         self._check_rows(reading, len(set(reading.names)))
         return x
@@ -217,7 +217,7 @@ class Conversion:
     def _kept_plan(self) -> Callable[[_Header], _Plan]:
         return functools.lru_cache(_PLANS)(self._new_plan)
 
-    def _check_rows(self, reading: Reading, columns: int) -> None:
+    def _check_rows(self, reading: ConvertedRows, columns: int) -> None:
         """Refuse a row without any value. In a window, such a row is only a gap."""
         if reading.gaps and not self.options.empty_rows and self.window is None:
             reading.check_rows(columns)
@@ -270,13 +270,13 @@ class Conversion:
             return None
         plain = Encoder([{"column": name} for name in names], replace(self.options, valid=(ALL,)))
         try:
-            x = plain.whole(Reading(rows, names, ReadingReport()))
+            x = plain.whole(ConvertedRows(rows, names, ReadingReport()))
         except Unreadable:
             return None
         if not self.takes_as_x(len(names)):
             return None
         name = only(self.inputs, rows.file)["name"]
-        self._encoder.complete(x, Reading(rows, names, report))
+        self._encoder.complete(x, ConvertedRows(rows, names, report))
         return Values({name: x}, rows, {name: names})
 
     def _new_plan(self, header: _Header) -> _Plan:
@@ -371,19 +371,19 @@ class Conversion:
         ((name, columns),) = plan.columns.items()
         if len(rows) * len(columns) != self._width():
             raise self._wrong_width(rows.file, len(columns))
-        (array,) = self._parts(self.inputs[0], Reading(rows, (), report), plan, len(rows))
+        (array,) = self._parts(self.inputs[0], ConvertedRows(rows, (), report), plan, len(rows))
         return Values({name: array.squeeze()[np.newaxis]})
 
-    def _parts(self, wanted: Input, shared: Reading, plan: _Plan, size: int) -> Iterator[np.ndarray]:
+    def _parts(self, wanted: Input, shared: ConvertedRows, plan: _Plan, size: int) -> Iterator[np.ndarray]:
         """The values of an input, for `size` rows at a time. The inputs share the rows, the report and the gaps."""
-        reading = Reading(shared.rows, plan.columns[wanted["name"]], shared.report, gaps=shared.gaps)
+        reading = ConvertedRows(shared.rows, plan.columns[wanted["name"]], shared.report, gaps=shared.gaps)
         encoder = plan.encoders.get(wanted["name"])
         if encoder and (self.encoding or wanted["dtype"] not in ("int64", "uint64")):
             return encoder.batches(reading, size)
         array = _whole_numbers(encoder, reading, wanted["dtype"]) if encoder else self._texts(wanted, reading)
         return (array[start : start + size] for start in range(0, len(array), size))
 
-    def _texts(self, wanted: Input, reading: Reading) -> np.ndarray:
+    def _texts(self, wanted: Input, reading: ConvertedRows) -> np.ndarray:
         rules = self.texts.get(wanted["name"]) or [{}] * len(reading.names)
         known = itertools.cycle(wanted.get("known") or [()])
         columns = zip(reading.names, rules, known, strict=False)
@@ -408,7 +408,7 @@ def _features(wanted: Input, columns: Sequence[str]) -> encoding.Encoding:
     return [{"column": name, "unit": "", "bounds": wanted.get("bounds")} for name in columns]
 
 
-def _whole_numbers(encoder: Encoder, reading: Reading, dtype: str) -> np.ndarray:
+def _whole_numbers(encoder: Encoder, reading: ConvertedRows, dtype: str) -> np.ndarray:
     """The values of an input of 64 bits. They are read as integers if floats would round them."""
     array = encoder.whole(reading)
     if np.count_nonzero(np.abs(array) >= _EXACT_FLOATS):

@@ -38,7 +38,7 @@ _MISSING = -2  # instead of the position of a category
 
 
 @dataclass(slots=True)
-class Reading:
+class ConvertedRows:
     """Rows on their way into X. `names` has the rows' own name of the column of each feature."""
 
     rows: Rows
@@ -97,15 +97,15 @@ class Reading:
         found.add(marked.count(True), itertools.compress(self.rows.lines, marked))
 
 
-class Converter(Protocol):
+class ColumnConverter(Protocol):
     """`read` raises Unreadable. `write` fills the converter's features of all rows of `x`, from row `start` on."""
 
-    def read(self, reading: Reading) -> Any: ...
+    def read(self, reading: ConvertedRows) -> Any: ...
 
     def write(self, values: Any, start: int, x: np.ndarray) -> None: ...
 
 
-class Numbers:
+class NumberConverter:
     """Neighbouring columns of numbers. They are converted together, because each call of numpy has a fixed cost."""
 
     def __init__(self, features: Features, positions: Sequence[int], options: Options) -> None:
@@ -129,7 +129,7 @@ class Numbers:
             for span in time_units.missing_spans(options.for_column(features[at]["column"]), unit)
         ]
 
-    def read(self, reading: Reading, room: np.ndarray | None = None) -> np.ndarray:
+    def read(self, reading: ConvertedRows, room: np.ndarray | None = None) -> np.ndarray:
         """The numbers may be written to `room`, which saves a copy."""
         names = reading.names[self.span]
         if isinstance(reading.rows, ObjectRows):
@@ -141,7 +141,7 @@ class Numbers:
         self.complete(block, reading)
         return block
 
-    def complete(self, block: np.ndarray, reading: Reading) -> None:
+    def complete(self, block: np.ndarray, reading: ConvertedRows) -> None:
         """Fill the gaps among these numbers. Report the gaps, and the values far outside the training's bounds."""
         for at, codes in self._codes:
             block[words.are_codes(self._as_written(block, reading, at), codes), at] = np.nan
@@ -165,17 +165,17 @@ class Numbers:
     def write(self, values: np.ndarray, start: int, x: np.ndarray) -> None:
         x[:, self.span] = values[start : start + len(x)]
 
-    def _as_written(self, block: np.ndarray, reading: Reading, at: int) -> np.ndarray:
+    def _as_written(self, block: np.ndarray, reading: ConvertedRows, at: int) -> np.ndarray:
         return reading.written.get(reading.names[self.span.start + at], block[:, at])
 
-    def _refuse_converted_codes(self, block: np.ndarray, reading: Reading) -> None:
+    def _refuse_converted_codes(self, block: np.ndarray, reading: ConvertedRows) -> None:
         """Refuse the negative codes that the conversion of their unit has moved within the limits."""
         for at, name in enumerate(reading.names[self.span]):
             if name in reading.written:
                 is_far = bounds.are_far_below(self._features[at], block[:, at], reading.written[name])
                 self._refuse_codes(reading.written[name], is_far, reading, at)
 
-    def _refuse_codes(self, values: np.ndarray, is_far: np.ndarray, reading: Reading, at: int) -> None:
+    def _refuse_codes(self, values: np.ndarray, is_far: np.ndarray, reading: ConvertedRows, at: int) -> None:
         feature, far = self._features[at], values[is_far]
         huge = filter(math.isfinite, far[np.abs(far) >= bounds.HUGE].tolist())
         codes = _CODES.intersection(far.tolist()).union(huge)
@@ -187,7 +187,7 @@ class Numbers:
             advice = doubts.advice(feature["column"], [text], [code], self._options)
             raise Unreadable(f"{where} has {text}, which {problem}. {advice}")
 
-    def _refuse_unset_clock(self, values: np.ndarray, reading: Reading, at: int) -> None:
+    def _refuse_unset_clock(self, values: np.ndarray, reading: ConvertedRows, at: int) -> None:
         unit = dict(self._unix_times).get(at)
         if unit is None or self._options.is_valid(bounds.UNIX_YEAR):
             return
@@ -200,7 +200,7 @@ class Numbers:
                 f"a Unix time of 1970, as that of an unset clock is. {advice}"
             )
 
-    def _refuse_infinities(self, block: np.ndarray, reading: Reading) -> None:
+    def _refuse_infinities(self, block: np.ndarray, reading: ConvertedRows) -> None:
         """Most models have no answer for an infinity, so `valid` is not offered."""
         for infinity in itertools.filterfalse(self._options.is_valid, (math.inf, -math.inf)):
             for at, _ in _marked_columns(block == infinity):
@@ -208,10 +208,10 @@ class Numbers:
                 advice = doubts.advice(self._features[at]["column"], [str(infinity)], (), self._options)
                 raise Unreadable(f"{where} has {infinity}, which is no finite number. {advice}")
 
-    def _where(self, is_marked: np.ndarray, reading: Reading, at: int) -> str:
+    def _where(self, is_marked: np.ndarray, reading: ConvertedRows, at: int) -> str:
         return reading.rows.where(int(is_marked.argmax()), reading.names[self.span.start + at])
 
-    def _of_objects(self, reading: Reading, rows: ObjectRows, names: Sequence[str]) -> np.ndarray:
+    def _of_objects(self, reading: ConvertedRows, rows: ObjectRows, names: Sequence[str]) -> np.ndarray:
         cells_of = itemgetter(*names) if len(names) > 1 else lambda row: (row[names[0]],)
         with_texts = set(self._durations)  # positions of the columns that need the reader of tables
         packed = bytearray()
@@ -243,7 +243,7 @@ class Numbers:
         with_texts.update(at for at in others if cells[at] not in (None, ""))
         return self._pack(*(nan if at in others else cell for at, cell in enumerate(cells)))
 
-    def _of_table(self, reading: Reading, at: int, name: str) -> np.ndarray:
+    def _of_table(self, reading: ConvertedRows, at: int, name: str) -> np.ndarray:
         feature, table = self._features[at], reading.table_of_numbers(name)
         found = number_columns.in_unit(table, name, feature, self._units[at], self._options, reading.known.get(name))
         if found.currency and _currency(found.currency) != _currency(feature.get("currency", found.currency)):
@@ -262,7 +262,7 @@ class Numbers:
         return number_columns.checked(table, name, feature, self._options, reading.report, found)
 
 
-class Categories:
+class CategoryConverter:
     """A column of categories, as the category of each different text, and the text of each row."""
 
     def __init__(self, features: Features, positions: Sequence[int], options: Options) -> None:
@@ -276,7 +276,7 @@ class Categories:
         elif lost := sorted(categories.LOST_BY_PANDAS.intersection(texts)):
             self._gap_notice += f" (pandas turns the category {lost[0]!r} into NaN, unless keep_default_na=False)"
 
-    def read(self, reading: Reading) -> tuple[list[int], Sequence[int]]:
+    def read(self, reading: ConvertedRows) -> tuple[list[int], Sequence[int]]:
         name = reading.names[self._positions[0]]
         texts, rows = texts_of(reading.rows, name)
         codes = list(map(self._code, texts))
@@ -313,7 +313,7 @@ class Words:
         known = [feature["word"] for feature in features]
         self._vocabulary = prose.Vocabulary(known, [feature["idf"] for feature in features])
 
-    def read(self, reading: Reading) -> prose.Weights:
+    def read(self, reading: ConvertedRows) -> prose.SparseWeights:
         rows, name = reading.rows, reading.names[self._first]
         texts = prose.each_text(rows.columns[name]) if isinstance(rows, Table) else map(as_text, rows.column(name))
         found = self._vocabulary.weights(texts)
@@ -323,20 +323,20 @@ class Words:
             reading.gaps[name] = np.take([not text for text in different], positions).tobytes()
         return found
 
-    def write(self, values: prose.Weights, start: int, x: np.ndarray) -> None:
+    def write(self, values: prose.SparseWeights, start: int, x: np.ndarray) -> None:
         if len(x) < len(values.empty_rows):
             values = values.part(start, start + len(x))
         x[:, self._index] = 0
         x[values.rows, self._positions.take(values.columns)] = values.values
 
 
-class Dates:
+class DateConverter:
     """A column of dates or times, as days since 1970."""
 
     def __init__(self, features: Features, positions: Sequence[int], options: Options) -> None:
         self._first, self._positions = positions[0], _index(positions)
         self._features, self._options = features, options
-        self._of_days = times.Features(features)
+        self._of_days = times.TimeFeatures(features)
         self._of_gaps = np.array([feature.get("missing", 0.0) for feature in features])
         self._absent = words.missing_values(options.for_column(features[0]["column"]))
         self._earliest, self._latest = bounds.limits_of_days(features[0])
@@ -345,7 +345,7 @@ class Dates:
         self._needs_time = moments.needs_time(features, options)
         self._usual = bounds.usual_days(features[0])
 
-    def read(self, reading: Reading) -> np.ndarray:
+    def read(self, reading: ConvertedRows) -> np.ndarray:
         name = reading.names[self._first]
         days = self._of_objects(reading, reading.rows, name) if isinstance(reading.rows, ObjectRows) else None
         if days is None:
@@ -374,7 +374,7 @@ class Dates:
         found[np.isnan(days)] = self._of_gaps
         return found
 
-    def _of_objects(self, reading: Reading, rows: ObjectRows, name: str) -> np.ndarray | None:
+    def _of_objects(self, reading: ConvertedRows, rows: ObjectRows, name: str) -> np.ndarray | None:
         """The days of dates and of their form in JSON; None if the column needs the reader of tables."""
         if self._features[0].get("time") == "hour":  # times without dates
             return None
@@ -411,11 +411,11 @@ class Dates:
         return day + hours / times.HOURS
 
 
-BY_KIND: dict[str, Callable[[Features, Sequence[int], Options], Converter]] = {
-    "numbers": Numbers,
-    "categories": Categories,
+BY_KIND: dict[str, Callable[[Features, Sequence[int], Options], ColumnConverter]] = {
+    "numbers": NumberConverter,
+    "categories": CategoryConverter,
     "texts": Words,
-    "dates": Dates,
+    "dates": DateConverter,
 }
 
 

@@ -35,7 +35,7 @@ import numpy as np
 
 from polyshare.toolkit.data import converters
 from polyshare.toolkit.data.cells import numbers
-from polyshare.toolkit.data.converters import Reading
+from polyshare.toolkit.data.converters import ConvertedRows
 from polyshare.toolkit.data.files import unit_rows
 from polyshare.toolkit.data.options import ALL, Options
 from polyshare.toolkit.data.report import ReadingReport, Unreadable, counted
@@ -57,7 +57,7 @@ class Encoder:
             for kind, positions in _groups(encoding)
         ]
 
-    def batches(self, reading: Reading, size: int) -> Iterator[np.ndarray]:
+    def batches(self, reading: ConvertedRows, size: int) -> Iterator[np.ndarray]:
         """X, with at most `size` rows at a time. The cells are read as those of one table."""
         values = [converter.read(reading) for converter in self._converters]
         reading.check_units()
@@ -68,25 +68,25 @@ class Encoder:
                 converter.write(own, start, x)
             yield x
 
-    def whole(self, reading: Reading, room: np.ndarray | None = None) -> np.ndarray:
+    def whole(self, reading: ConvertedRows, room: np.ndarray | None = None) -> np.ndarray:
         """X of all rows, with only one column in memory besides. `room` is an array to use as X."""
-        if len(self._converters) == 1 and isinstance(only := self._converters[0], converters.Numbers):
+        if len(self._converters) == 1 and isinstance(only := self._converters[0], converters.NumberConverter):
             x = only.read(reading, room)
             reading.check_units()
             return x
         x = np.empty((len(reading.rows), self._width), order="F") if room is None else room
         for converter in self._converters:
-            if isinstance(converter, converters.Numbers):
+            if isinstance(converter, converters.NumberConverter):
                 converter.write(converter.read(reading, x[:, converter.span]), 0, x)
             else:
                 converter.write(converter.read(reading), 0, x)
         reading.check_units()
         return x
 
-    def complete(self, x: np.ndarray, reading: Reading) -> None:
+    def complete(self, x: np.ndarray, reading: ConvertedRows) -> None:
         """Treat the numbers in an X that the caller has made like those in a table."""
         for converter in self._converters:
-            if isinstance(converter, converters.Numbers):
+            if isinstance(converter, converters.NumberConverter):
                 converter.complete(x[:, converter.span], reading)
 
 
@@ -105,7 +105,7 @@ def apply(
     check_size(table.file, len(table) * len(encoding), 1)
     unbounded = [{key: value for key, value in feature.items() if key not in _BOUNDS} for feature in encoding]
     encoder = Encoder(unbounded, replace(options, valid=(ALL,)))
-    return encoder.whole(Reading(table, names_in(table, encoding), report, known), room)
+    return encoder.whole(ConvertedRows(table, names_in(table, encoding), report, known), room)
 
 
 def names_in(table: Table, encoding: Encoding) -> list[str]:

@@ -21,7 +21,7 @@ from polyshare.toolkit.data.options import LAYOUT, Options, check_missing
 from polyshare.toolkit.data.report import ReadingReport, Unreadable, listed
 from polyshare.toolkit.data.rules import Rules, SoundRules
 from polyshare.toolkit.data.table import Table
-from polyshare.toolkit.data.windows import Window
+from polyshare.toolkit.data.windows import WindowRule
 
 
 class RulesWithInputs(Rules):
@@ -49,7 +49,7 @@ class Reader:
     targets: Sequence[str] = ()  # instead of `target`, if the model has several
     needs_values: bool = False  # whether the model refuses a row of only missing values
     image: Sequence[Step] = ()
-    window: Window | None = None
+    window: WindowRule | None = None
     sound: SoundRules | None = None
     refuses_sounds: bool = False  # whether its training has turned them into other values
 
@@ -73,7 +73,7 @@ class Reader:
         needs_values = bool(signature.get("refuses_nan") and (unfilled or not features))
         needs_values |= bool(signature.get("needed"))
         targets = signature.get("targets") or ()
-        window = Window.of(signature, options)
+        window = WindowRule.of(signature, options)
         needs_values |= not (window.takes_missing if window else options.empty_rows)
         image = signature.get("image") or ()
         checked = signature.get("preprocessing")

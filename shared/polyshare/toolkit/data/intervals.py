@@ -12,7 +12,7 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.toolkit.data.scores import Finds, LabelledAnswers, ScoreCounts, Tally, share_above
+from polyshare.toolkit.data.scores import ClassCounts, Finds, LabelledAnswers, ScoreCounts, share_above
 
 Interval = tuple[float, float]
 
@@ -38,7 +38,7 @@ def of_finds(finds: Finds) -> dict[str, Interval]:
 
 
 def _of_classes(answers: LabelledAnswers, values: Mapping[str, float]) -> dict[str, Interval]:
-    tally = Tally.of(answers.predicted, answers.true)
+    tally = ClassCounts.of(answers.predicted, answers.true)
     found = {
         "accuracy": _wilson(values["accuracy"], len(answers.true)),
         "balanced_accuracy": _of_balanced_accuracy(tally, values["balanced_accuracy"]),
@@ -81,7 +81,7 @@ def _effective_rows(ranking: ScoreCounts, area: float) -> float:
     return area * (1 - area) / variance
 
 
-def _of_balanced_accuracy(tally: Tally, value: float) -> Interval:
+def _of_balanced_accuracy(tally: ClassCounts, value: float) -> Interval:
     occurs = tally.rows > 0
     rows = tally.rows[occurs]
     recalls = tally.hits[occurs] / rows
@@ -90,7 +90,7 @@ def _of_balanced_accuracy(tally: Tally, value: float) -> Interval:
     return _covering(by_class, _wilson(value, effective_rows))  # the first is too narrow for many tiny classes
 
 
-def _of_f1(tally: Tally, value: float) -> Interval:
+def _of_f1(tally: ClassCounts, value: float) -> Interval:
     """The F1 of a class is 2J / (1 + J), where J is the share of hits among the rows with that label or answer."""
     involved = tally.rows + tally.answers - tally.hits
     shares = tally.hits / involved
@@ -99,7 +99,7 @@ def _of_f1(tally: Tally, value: float) -> Interval:
     return _covering(by_class, _wilson(value, tally.rows.sum()))
 
 
-def _widening_of_f1(tally: Tally) -> float:
+def _widening_of_f1(tally: ClassCounts) -> float:
     """The factor by which the mean varies more than for independent classes, since a mistake lowers two of them."""
     sizes = (tally.rows + tally.answers).astype(np.float64)
     errors = sizes - 2 * tally.hits

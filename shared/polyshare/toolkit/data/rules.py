@@ -84,7 +84,7 @@ class MaskRules(TypedDict):
     threshold: float
 
 
-class ObservedColumn(TypedDict, total=False):
+class ColumnRules(TypedDict, total=False):
     name: str
     bounds: list[float]
     raw: list[float]
@@ -96,7 +96,7 @@ class PreprocessingRules(TypedDict):
 
     takes: Literal["raw", "prepared", "unknown"]
     reason: str
-    columns: NotRequired[list[ObservedColumn]]
+    columns: NotRequired[list[ColumnRules]]
     apart: NotRequired[bool]
     refuses_images: NotRequired[bool]
     refuses_sounds: NotRequired[bool]

@@ -197,7 +197,7 @@ class ScoreCounts:
 
 
 @dataclass(frozen=True)
-class Tally:
+class ClassCounts:
     """Counts for each class that is a label or an answer."""
 
     rows: np.ndarray
@@ -206,7 +206,7 @@ class Tally:
     mistakes: np.ndarray  # the positions of the true classes and of the predicted ones: (2, wrong rows)
 
     @classmethod
-    def of(cls, predicted: np.ndarray, true: np.ndarray) -> Tally:
+    def of(cls, predicted: np.ndarray, true: np.ndarray) -> ClassCounts:
         classes, pairs = _numbered(predicted, true)
         labels, answers = pairs
         is_hit = labels == answers
@@ -250,7 +250,7 @@ def metrics(predicted: np.ndarray, true: np.ndarray, *, classifies: bool) -> dic
 
 def _of_classes(predicted: np.ndarray, true: np.ndarray) -> dict[str, Any]:
     """As in scikit-learn, a class that is only predicted counts in F1, and not in the balanced accuracy."""
-    tally = Tally.of(predicted, true)
+    tally = ClassCounts.of(predicted, true)
     occurs = tally.rows > 0
     return {
         "accuracy": tally.hits.sum() / len(true),

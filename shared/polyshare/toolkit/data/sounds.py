@@ -20,7 +20,7 @@ _DESCRIBE = "translate the model with a --signature such as"
 
 
 @dataclass(frozen=True)
-class Sound:
+class Recording:
     """The samples are from -1 to 1, in one channel. They end after MAX_SECONDS, but `seconds` are those of the file."""
 
     samples: np.ndarray
@@ -33,19 +33,19 @@ class Sound:
         return self.samples if rate == self.rate else np.asarray(soxr.resample(self.samples, self.rate, rate))
 
 
-def read(source: Source) -> Sound:
+def read(source: Source) -> Recording:
     """Raises Unreadable."""
     import soundfile  # late: as soxr
 
     try:
         with soundfile.SoundFile(io.BytesIO(source.read())) as file:
             channels = file.read(MAX_SECONDS * file.samplerate, dtype="float32", always_2d=True)
-            return Sound(channels.mean(axis=1), file.samplerate, file.frames / file.samplerate)
+            return Recording(channels.mean(axis=1), file.samplerate, file.frames / file.samplerate)
     except soundfile.LibsndfileError as error:
         raise Unreadable(f"{source.name} is not a WAV, FLAC, MP3, Ogg or AIFF file, or it is damaged") from error
 
 
-def too_long(source: Source, sound: Sound) -> Unreadable:
+def too_long(source: Source, sound: Recording) -> Unreadable:
     return Unreadable(f"{source.name} lasts {sound.seconds:.0f} s; the limit is {MAX_SECONDS} s: split it")
 
 
@@ -83,7 +83,7 @@ def fitted(samples: np.ndarray, length: int) -> np.ndarray:
     return np.pad(samples[:length], (0, max(0, length - len(samples))))
 
 
-def _check_unchanged(source: Source, sound: Sound, wanted: Input, length: int) -> None:
+def _check_unchanged(source: Source, sound: Recording, wanted: Input, length: int) -> None:
     is_scaled = np.abs(wanted.get("range") or 0).max() > _LOUDEST or "int" in wanted["dtype"]
     if len(sound.samples) != length or is_scaled:
         unknown = "the scale of its samples" if is_scaled else "its sampling rate"

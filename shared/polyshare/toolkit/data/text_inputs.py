@@ -20,7 +20,7 @@ from typing import Any
 import numpy as np
 
 from polyshare.toolkit.data.cells import categories, moments, words, zones
-from polyshare.toolkit.data.converters import Reading
+from polyshare.toolkit.data.converters import ConvertedRows
 from polyshare.toolkit.data.object_rows import texts_of
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
@@ -31,7 +31,7 @@ Rule = Mapping[str, Any]
 _TIME_OF_DAY = re.compile(r"\d:\d\d")
 
 
-def read(reading: Reading, name: str, rule: Rule, known: Collection[str], options: Options) -> np.ndarray:
+def read(reading: ConvertedRows, name: str, rule: Rule, known: Collection[str], options: Options) -> np.ndarray:
     """The texts of a column, as an array of objects. `known` are some of its categories. Raises Unreadable."""
     rows, options = reading.rows, options.for_column(name)
     if rule.get("dates"):

@@ -23,14 +23,23 @@ from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
 from polyshare.toolkit.data.table import Cells, Table, flags, texts
 
-__all__ = ["Arrays", "Found", "OtherCharset", "Part", "Wanted", "beginnings", "rows_of_documents", "read_text_rows"]
+__all__ = [
+    "Arrays",
+    "RowCounts",
+    "OtherCharset",
+    "TablePart",
+    "WantedValues",
+    "beginnings",
+    "rows_of_documents",
+    "read_text_rows",
+]
 
 _OF_CELLS = ("charset", "sheet", "separator", "skip", "header", "decimal")  # the parameters that decide the cells
 _ARRAY_CELLS = 4_000_000  # that are compared at once
 _BETWEEN_WORDS = r"[^\pL\pN]+"
 
 
-class Wanted(NamedTuple):
+class WantedValues(NamedTuple):
     """Whole cells and words in the form that `fold` gives to a text, and numbers in float32."""
 
     texts: list[str]
@@ -39,7 +48,7 @@ class Wanted(NamedTuple):
     fold: Callable[[str], str]
 
 
-class Found(NamedTuple):
+class RowCounts(NamedTuple):
     """The number of rows with each wanted value."""
 
     texts: Counter[str]
@@ -47,7 +56,7 @@ class Found(NamedTuple):
     words: Counter[str]
 
 
-def read_text_rows(source: Source, parameters: Mapping[str, str]) -> Iterator[Part | Arrays]:
+def read_text_rows(source: Source, parameters: Mapping[str, str]) -> Iterator[TablePart | Arrays]:
     """A file's rows in parts. Of a workbook, it reads all sheets, unless a parameter chooses one.
 
     The `parameters` can be a program's, so those that the reader would refuse are ignored. Raises Unreadable.
@@ -58,10 +67,10 @@ def read_text_rows(source: Source, parameters: Mapping[str, str]) -> Iterator[Pa
     options = replace(_options(parameters), originals=True)
     for sheet in _sheets(source, options):
         for table in parts.read(source, replace(options, sheet=sheet), ReadingReport(), Expected()):
-            yield Part(table, options)
+            yield TablePart(table, options)
 
 
-def beginnings(source: Source, charset: str | None) -> list[Part]:
+def beginnings(source: Source, charset: str | None) -> list[TablePart]:
     """The first part of each table in a file, which is in Unicode or else in `charset`. Raises Unreadable."""
     try:
         return _beginnings(source, Options(originals=True))
@@ -69,16 +78,16 @@ def beginnings(source: Source, charset: str | None) -> list[Part]:
         return _beginnings(source, replace(_options({"charset": charset or ""}), originals=True))
 
 
-def rows_of_documents(documents: Collection[bytes], parameters: Mapping[str, str]) -> Part:
+def rows_of_documents(documents: Collection[bytes], parameters: Mapping[str, str]) -> TablePart:
     """Texts that are one row each. Raises Unreadable."""
     options = _options(parameters)
     cells = [decode_text("a document", document, options.charset) for document in documents]
     table = Table("documents", {"0": pa.chunked_array([cells], pa.string())}, np.arange(len(cells)), has_header=False)
-    return Part(table, options)
+    return TablePart(table, options)
 
 
 @dataclass(frozen=True)
-class Part:
+class TablePart:
     """Consecutive rows of a table."""
 
     _table: Table
@@ -110,7 +119,7 @@ class Part:
             columns.append([text if math.isnan(number) else number for text, number in pairs if text.strip()])
         return columns
 
-    def count(self, wanted: Wanted) -> Found:
+    def count(self, wanted: WantedValues) -> RowCounts:
         cells, values, words = _Tally(wanted.texts), _Tally(wanted.numbers), _Tally(wanted.words)
         for name, column in self._table.columns.items():
             if wanted.numbers:
@@ -120,7 +129,7 @@ class Part:
                 folded = _folded(texts(column), wanted.fold)
                 cells.add_texts(folded, np.arange(len(folded)))
                 _add_words(words, folded, wanted.words)
-        return Found(cells.rows(), values.rows(), words.rows())
+        return RowCounts(cells.rows(), values.rows(), words.rows())
 
     def _readings(self, table: Table, name: str) -> list[np.ndarray]:
         """A column's numbers. If nothing decides its decimal mark, a program can have used either."""
@@ -133,7 +142,7 @@ class Part:
 
 @dataclass(frozen=True)
 class Arrays:
-    """An array whose first axis counts the rows. It has the members of a `Part` that counting needs."""
+    """An array whose first axis counts the rows. It has the members of a `TablePart` that counting needs."""
 
     _array: np.ndarray
     names = ()
@@ -146,7 +155,7 @@ class Arrays:
     def width(self) -> int:
         return math.prod(self._array.shape[1:])
 
-    def count(self, wanted: Wanted) -> Found:
+    def count(self, wanted: WantedValues) -> RowCounts:
         cells, values, words = _Tally(wanted.texts), _Tally(wanted.numbers), _Tally(wanted.words)
         rows = self._array.reshape(-1, self.width or 1)
         if rows.dtype.kind in "US":
@@ -158,7 +167,7 @@ class Arrays:
             step = _ARRAY_CELLS // rows.shape[1] + 1
             for start in range(0, len(rows), step):
                 values.add_numbers(rows[start : start + step], start)
-        return Found(cells.rows(), values.rows(), words.rows())
+        return RowCounts(cells.rows(), values.rows(), words.rows())
 
 
 class _Tally:
@@ -216,9 +225,9 @@ def _add_words(tally: _Tally, folded: Any, wanted: Collection[str]) -> None:
     tally.add_texts(words.flatten(), rows[pc.list_parent_indices(words).to_numpy()])
 
 
-def _beginnings(source: Source, options: Options) -> list[Part]:
+def _beginnings(source: Source, options: Options) -> list[TablePart]:
     by_sheet = (replace(options, sheet=sheet) for sheet in _sheets(source, options))
-    return [Part(next(parts.read(source, own, ReadingReport(), Expected())), options) for own in by_sheet]
+    return [TablePart(next(parts.read(source, own, ReadingReport(), Expected())), options) for own in by_sheet]
 
 
 def _options(parameters: Mapping[str, str]) -> Options:

@@ -35,7 +35,7 @@ class TooFewRows(Unreadable):
 
 
 @dataclass(frozen=True)
-class Window:
+class WindowRule:
     """The fields `window` and `series` of a certificate, which explains them."""
 
     rows: int
@@ -49,7 +49,7 @@ class Window:
     order: str | None = None
 
     @classmethod
-    def of(cls, rules: Rules, options: Options) -> Window | None:
+    def of(cls, rules: Rules, options: Options) -> WindowRule | None:
         """The parameters `time` and `group` replace the model's columns."""
         window = rules.get("window")
         if not window:
@@ -66,7 +66,7 @@ class Window:
         """The columns that say whose reading a row is, and from when."""
         return [*self.group, *self.time]
 
-    def with_interval(self, series: np.ndarray, times: np.ndarray) -> Window:
+    def with_interval(self, series: np.ndarray, times: np.ndarray) -> WindowRule:
         """If the model states no interval, that of these readings counts."""
         if self.interval or not len(steps := Ordered(series).steps(times)[1]):
             return self
@@ -110,7 +110,7 @@ class Ordered:
         followers = np.flatnonzero(self.earlier)
         return followers, times[followers] - times[self.moved(followers, -1)]
 
-    def windows(self, x: np.ndarray, ends: np.ndarray, window: Window, size: int) -> Iterator[np.ndarray]:
+    def windows(self, x: np.ndarray, ends: np.ndarray, window: WindowRule, size: int) -> Iterator[np.ndarray]:
         """The flattened windows that end with these rows of `x`, in batches of this size."""
         view = sliding_window_view(np.ascontiguousarray(x[self.rows]), window.rows, axis=0)
         if not window.by_column:
@@ -124,7 +124,9 @@ class Ordered:
 class Cutter:
     """Cuts the parts of one file, and keeps the last rows of each series between them. All methods raise Unreadable."""
 
-    def __init__(self, window: Window, known_columns: Sequence[str], options: Options, report: ReadingReport) -> None:
+    def __init__(
+        self, window: WindowRule, known_columns: Sequence[str], options: Options, report: ReadingReport
+    ) -> None:
         self._known_columns = known_columns
         self._window = window
         self._options = options
@@ -293,7 +295,7 @@ def _times_in(table: Table, name: str, options: Options, order: str | None) -> n
     return number_columns.read(table, name, {}, options, ReadingReport())
 
 
-def sample(table: Table, x: np.ndarray, window: Window, most: int) -> np.ndarray:
+def sample(table: Table, x: np.ndarray, window: WindowRule, most: int) -> np.ndarray:
     """Some flattened windows from all over a table, without those that the model refuses. Raises Unreadable."""
     ordered = Ordered(series_of(table, window.group, {}))
     ends = np.flatnonzero(ordered.earlier >= window.rows - 1)

@@ -131,7 +131,7 @@ class Answers:
 
 
 @dataclass(slots=True, eq=False)
-class Batch:
+class AnswerBatch:
     """The outputs for some rows of an input, and where these rows are from."""
 
     outputs: dict[str, np.ndarray]

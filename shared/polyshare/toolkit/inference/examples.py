@@ -35,7 +35,7 @@ _TRUTH = {"true": "1", "false": "0"}
 
 
 @dataclass(frozen=True)
-class Comparison:
+class ExampleComparison:
     """`compared` names the part of the predictor's answers. The differences quote the examples."""
 
     examples: int
@@ -70,7 +70,7 @@ def files_with_answers(folder: Path, charset: str | None = None) -> list[Source]
 
 def compare(
     predictor: Predictor, file: Source, folder: Path, charset: str | None = None, rounding: float = 0
-) -> Comparison:
+) -> ExampleComparison:
     """Answer one of the folder's `files_with_answers`. Raises Refused.
 
     `rounding` is the most by which a half type has moved the live model's answers to other rows.
@@ -99,7 +99,7 @@ def compare(
     )
 
 
-def against(answers: Answers, expected: np.ndarray, places: Sequence[str], margin: float = 0) -> Comparison:
+def against(answers: Answers, expected: np.ndarray, places: Sequence[str], margin: float = 0) -> ExampleComparison:
     """The comparison with the part of the answers that fits best. Raises Refused if no part has the expected form."""
     answers = replace(answers, outputs=answers.tensors())
     found = []
@@ -117,7 +117,7 @@ def against(answers: Answers, expected: np.ndarray, places: Sequence[str], margi
         labels = frozenset(() if are_numbers else _as_labels(own).flat)
         scores = answers.outputs.get("probabilities", np.zeros(0))
         seconds = scores[:, 1].tolist() if labels and scores.shape[1:] == (2,) else []
-        found.append(Comparison(len(places), name, differences, is_whole_answer, are_numbers, labels, seconds))
+        found.append(ExampleComparison(len(places), name, differences, is_whole_answer, are_numbers, labels, seconds))
     if not found:
         shapes = ", ".join(f"{name} {list(output.shape[1:])}" for name, output in answers.outputs.items())
         raise Refused(

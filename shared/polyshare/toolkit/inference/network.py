@@ -22,11 +22,11 @@ from polyshare.toolkit.data.options import ALL
 from polyshare.toolkit.data.report import ReadingReport, Refused
 from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.data.table import Table
-from polyshare.toolkit.inference.answers import Batch, joined
+from polyshare.toolkit.inference.answers import AnswerBatch, joined
 from polyshare.toolkit.inference.files import Given
-from polyshare.toolkit.inference.objects import Objects, finds_objects
-from polyshare.toolkit.inference.received import Allowed, Received, Tie
-from polyshare.toolkit.inference.session import RunFailed, Session
+from polyshare.toolkit.inference.objects import DetectionSteps, finds_objects
+from polyshare.toolkit.inference.received import Allowed, InputCheck, Tie
+from polyshare.toolkit.inference.session import RunFailed, RuntimeSession
 from polyshare.toolkit.inference.tensors import Tensor, describe, first_misfit, fitted
 
 BATCH_CELLS = 2**19  # input values of one run: more would need memory, and be no faster
@@ -40,7 +40,7 @@ Part = tuple[str, Values]  # the values in a file, and its name
 class Network:
     """A session, and the rules by which data become its inputs. All methods raise Refused."""
 
-    def __init__(self, session: Session, rules: Rules) -> None:
+    def __init__(self, session: RuntimeSession, rules: Rules) -> None:
         self._session, self._rules = session, rules
         self.inputs = {one.name: one for one in session.inputs}
         self._names = [one.name for one in session.outputs]
@@ -49,7 +49,7 @@ class Network:
         if self._adds_label([one.shape for one in session.outputs]):
             dtype = "string" if self._classes.dtype.kind == "U" else str(self._classes.dtype)
             self.outputs += (Tensor("label", dtype, (None,)),)
-        self.objects = Objects(rules, session.inputs[0]) if finds_objects(rules) else None
+        self.objects = DetectionSteps(rules, session.inputs[0]) if finds_objects(rules) else None
         if self.objects:
             self.outputs = self.objects.outputs
         has_one_score = len(session.outputs) == 2 and all(one.width == 1 for one in session.outputs)
@@ -62,7 +62,7 @@ class Network:
         is_int8 = rules.get("reduced") == "int8" and self._can_split
         self._runs_single_rows = is_int8 or all(one.shape[:1] == (1,) for one in tensors)
         self._conversion = functools.lru_cache(_CONVERSIONS)(self._new_conversion)
-        self._received = Received(rules, session.inputs)
+        self._received = InputCheck(rules, session.inputs)
         self._allowed = Allowed(rules)
         self.tie = Tie(rules, session.inputs)
 
@@ -89,7 +89,7 @@ class Network:
     def check_declared(self, parameters: Mapping[str, str]) -> None:
         self._received.check_declared(self.conversion(parameters).options)
 
-    def of_parts(self, parts: Iterable[Rows], conversion: Conversion, report: ReadingReport) -> Iterator[Batch]:
+    def of_parts(self, parts: Iterable[Rows], conversion: Conversion, report: ReadingReport) -> Iterator[AnswerBatch]:
         """Answer the parts of one table."""
         has_answered = False
         for rows in parts:
@@ -104,10 +104,10 @@ class Network:
 
     def of_arrays(
         self, file: str, arrays: dict[str, np.ndarray], conversion: Conversion, report: ReadingReport
-    ) -> Batch:
+    ) -> AnswerBatch:
         return self.answer([(file, self._checked(file, Values(arrays), conversion, report))], conversion, report)
 
-    def of_files(self, given: Sequence[Given], reader: Reader) -> Iterator[Batch]:
+    def of_files(self, given: Sequence[Given], reader: Reader) -> Iterator[AnswerBatch]:
         for one in given:
             if one.input and one.input not in self.inputs:
                 raise Refused(f"the model has no input {one.input!r}: {self._usage()}")
@@ -120,7 +120,7 @@ class Network:
         else:
             yield self._side_by_side(files, readers)
 
-    def answer(self, parts: Sequence[Part], conversion: Conversion, report: ReadingReport) -> Batch:
+    def answer(self, parts: Sequence[Part], conversion: Conversion, report: ReadingReport) -> AnswerBatch:
         """Run the model on values that make up its inputs together."""
         feed: dict[str, np.ndarray] = {}
         for _, values in parts:
@@ -153,7 +153,7 @@ class Network:
             raise RunFailed(f"the model answers {place} with NaN{cause}")
         if (row := self.tie.first_affected(feed, outputs, self.run)) is not None:
             raise Refused(f"{parts[0][0] if table is None else table.where(row)} has a new value: {self.tie.message}")
-        return Batch(outputs, seconds, table=table if isinstance(table, Table) else None, frame=frame)
+        return AnswerBatch(outputs, seconds, table=table if isinstance(table, Table) else None, frame=frame)
 
     def run(self, feed: Mapping[str, np.ndarray]) -> dict[str, np.ndarray]:
         """The outputs for arrays that have the types and shapes of the inputs."""
@@ -206,7 +206,7 @@ class Network:
             raise Refused(f"{place} doesn't fit: input {name!r} takes {wanted.dtype}")
         return fitted(array, wanted)
 
-    def _in_turn(self, files: Sequence[Source], reader: Reader) -> Iterator[Batch]:
+    def _in_turn(self, files: Sequence[Source], reader: Reader) -> Iterator[AnswerBatch]:
         """Answer files that have all inputs. Only a part of their rows is in memory at a time."""
         size = self._files_at_once()
         samples: list[Part] = []
@@ -237,7 +237,7 @@ class Network:
                 values = self._checked(source.name, values, reader.conversion, reader.report)
             yield values
 
-    def _of_file(self, source: Source, values: Values | None, reader: Reader) -> Iterator[Batch]:
+    def _of_file(self, source: Source, values: Values | None, reader: Reader) -> Iterator[AnswerBatch]:
         if values is not None:
             yield self.answer([(source.name, values)], reader.conversion, reader.report)
             return
@@ -248,14 +248,14 @@ class Network:
         """Whether the arrays have one row."""
         return _common_length({name: self._fitted(values, name) for name in values.arrays}) == 1
 
-    def _of_samples(self, samples: list[Part], reader: Reader, *, has_names: bool) -> Iterator[Batch]:
+    def _of_samples(self, samples: list[Part], reader: Reader, *, has_names: bool) -> Iterator[AnswerBatch]:
         """Answer files of one row each, if there are any, and empty their list."""
         if samples:
             batch = self.answer([self._stacked(samples)], reader.conversion, reader.report)
             yield replace(batch, files=[name for name, _ in samples]) if has_names or self.objects else batch
             samples.clear()
 
-    def _side_by_side(self, files: Sequence[Sequence[Source]], readers: Sequence[Reader]) -> Batch:
+    def _side_by_side(self, files: Sequence[Sequence[Source]], readers: Sequence[Reader]) -> AnswerBatch:
         """Answer files that have different inputs."""
         parts = [[(one.name, reader.read(one)) for one in own] for own, reader in zip(files, readers, strict=True)]
         batch = self.answer([self._stacked(own) for own in parts], readers[0].conversion, readers[0].report)

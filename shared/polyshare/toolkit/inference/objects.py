@@ -30,7 +30,7 @@ def finds_objects(rules: Rules) -> bool:
     return bool(rules.get("boxes") or rules.get("mask"))
 
 
-class Objects:
+class DetectionSteps:
     """The steps after a model whose certificate has `boxes` or a `mask`."""
 
     def __init__(self, rules: Rules, wanted: Tensor) -> None:

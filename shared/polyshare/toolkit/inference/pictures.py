@@ -14,7 +14,7 @@ from PIL import Image, ImageColor, ImageDraw, ImageFont
 from polyshare.toolkit.data.files import images
 from polyshare.toolkit.data.image_steps import PER_BYTE
 from polyshare.toolkit.data.report import Refused
-from polyshare.toolkit.inference.answers import Batch
+from polyshare.toolkit.inference.answers import AnswerBatch
 
 _GOLDEN_ANGLE = 137  # degrees between the hues of neighbouring classes
 _MASK_OPACITY = 128
@@ -23,7 +23,7 @@ _TEXT_LINES = 6  # the height of a text, likewise
 _LEAST_TEXT = 10  # pixels
 
 
-def saved(batches: Iterable[Batch], archive: Path, classes: Sequence[Any]) -> Iterator[Batch]:
+def saved(batches: Iterable[AnswerBatch], archive: Path, classes: Sequence[Any]) -> Iterator[AnswerBatch]:
     """Pass the batches on, and write each image to a ZIP file under its own name. Raises Refused."""
     with ZipFile(archive, "w") as pictures:
         for batch in batches:

@@ -24,18 +24,18 @@ from polyshare.toolkit.data.report import ReadingReport, Refused, Totals, listed
 from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.data.table import Table
 from polyshare.toolkit.inference import objects, readings
-from polyshare.toolkit.inference.answers import Answers, Batch, joined
+from polyshare.toolkit.inference.answers import AnswerBatch, Answers, joined
 from polyshare.toolkit.inference.files import Given
 from polyshare.toolkit.inference.intake import named
-from polyshare.toolkit.inference.intake.call import TABLE, Call, Signature, Taken, Tensors
+from polyshare.toolkit.inference.intake.call import TABLE, ExpectedInputs, PredictionCall, Taken, Tensors
 from polyshare.toolkit.inference.network import Network
 from polyshare.toolkit.inference.pretrained import media, text_tables
 from polyshare.toolkit.inference.pretrained.model import Pretrained
-from polyshare.toolkit.inference.session import CPU, ProviderChoice, Session
+from polyshare.toolkit.inference.session import CPU, ProviderChoice, RuntimeSession
 from polyshare.toolkit.inference.tensors import Tensor, fitted
 
 _TABLE_FILE = re.compile(r"\S+\.(csv|tsv|txt|jsonl?|parquet|xlsx|gz|zip)", re.IGNORECASE)
-_TRIAL_SIZE, _TRIAL_PIXELS = 8, 224  # for an axis of any size
+_WARM_UP_SIZE, _WARM_UP_PIXELS = 8, 224  # for an axis of any size
 
 
 class Predictor:
@@ -66,10 +66,10 @@ class Predictor:
         allow_cpu: bool = False,
         threads: int | None = None,
     ) -> None:
-        self._set_up(Session(model, ProviderChoice(provider, options, allow_cpu, threads)), rules)
+        self._set_up(RuntimeSession(model, ProviderChoice(provider, options, allow_cpu, threads)), rules)
 
     @classmethod
-    def of_session(cls, session: Session, rules: Rules) -> Self:
+    def of_session(cls, session: RuntimeSession, rules: Rules) -> Self:
         """A predictor for a model that is open already."""
         predictor = cls.__new__(cls)
         predictor._set_up(session, rules)
@@ -112,7 +112,7 @@ class Predictor:
         by_token: bool = False,
         originals: bool = False,
         most_rows: int | None = None,
-    ) -> Iterator[Batch]:
+    ) -> Iterator[AnswerBatch]:
         """Answer files batch by batch.
 
         `by_token` keeps a pretrained model's outputs for each token, and `originals` the input's own types.
@@ -131,7 +131,7 @@ class Predictor:
 
     def stream_table(
         self, table: Table, report: ReadingReport, parameters: Mapping[str, str], *, by_token: bool = False
-    ) -> Iterator[Batch]:
+    ) -> Iterator[AnswerBatch]:
         """Answer a table that has been read, batch by batch."""
         if self._pretrained is None:
             return self.stream_parts([table], report, parameters)
@@ -140,7 +140,7 @@ class Predictor:
 
     def stream_parts(
         self, parts: Iterable[Table], report: ReadingReport, parameters: Mapping[str, str]
-    ) -> Iterator[Batch]:
+    ) -> Iterator[AnswerBatch]:
         """Answer the parts of one table, with a model that has no preprocessor. A window can span them."""
         self._network.check_declared(parameters)
         return self._network.of_parts(parts, self._conversion(parameters), report)
@@ -149,7 +149,7 @@ class Predictor:
         """The reader of files for this model, with the options of its training."""
         return self._network.reader(report, parameters)
 
-    def trial(self) -> Answers:
+    def warm_up(self) -> Answers:
         """Answer one made-up input, to see that the model runs."""
         if self._pretrained is not None:
             feed = self._pretrained.made_up()
@@ -165,7 +165,7 @@ class Predictor:
         """The lines of a report, and those that hold for every answer of this model."""
         return report.text() + self._constant_notices
 
-    def _set_up(self, session: Session, rules: Rules) -> None:
+    def _set_up(self, session: RuntimeSession, rules: Rules) -> None:
         self._rules = rules
         window = rules.get("window")
         self.window = window["rows"] if window else None
@@ -188,7 +188,7 @@ class Predictor:
         if self._pretrained is not None and processing:
             self.outputs, self.columns, self.takes = self._pretrained.outputs, {}, f"{self._pretrained.takes[0]}s"
             names = text_tables.USUAL_NAMES
-            self._signature = Signature(self.takes, self.inputs, names, self._pretrained.takes, processing["task"])
+            self._signature = ExpectedInputs(self.takes, self.inputs, names, self._pretrained.takes, processing["task"])
             return
         conversion = self._network.conversion({})
         self.outputs, self.columns = self._network.outputs, _columns(conversion, session.inputs)
@@ -201,9 +201,9 @@ class Predictor:
             self.takes = "sounds"
         if series := conversion.window:
             self.series_columns = {name: "times" if name in series.time else "categories" for name in series.keys}
-        self._signature = Signature(self.takes, self.inputs, list(self.columns), keys=list(self.series_columns))
+        self._signature = ExpectedInputs(self.takes, self.inputs, list(self.columns), keys=list(self.series_columns))
 
-    def _call(self, parameters: Mapping[str, str], report: ReadingReport, most_rows: int | None) -> Call:
+    def _call(self, parameters: Mapping[str, str], report: ReadingReport, most_rows: int | None) -> PredictionCall:
         signature = self._signature
         if not self.has_preprocessor:
             self._network.check_declared(parameters)
@@ -211,7 +211,7 @@ class Predictor:
             signature = replace(signature, columns=[stated, *stated.split(",")])  # a name can contain a comma
         if parameters and self.columns:
             self._check_named_columns(parameters)
-        return Call(signature, self._conversion(parameters), report, most_rows)
+        return PredictionCall(signature, self._conversion(parameters), report, most_rows)
 
     def _conversion(self, parameters: Mapping[str, str]) -> Conversion:
         if self._pretrained is not None:
@@ -240,8 +240,8 @@ class Predictor:
         return text
 
     def _batches(
-        self, taken: Taken, call: Call, parameters: Mapping[str, str], *, by_token: bool = False
-    ) -> Iterator[Batch]:
+        self, taken: Taken, call: PredictionCall, parameters: Mapping[str, str], *, by_token: bool = False
+    ) -> Iterator[AnswerBatch]:
         value, report = taken.value, call.report
         if isinstance(value, ObjectRows):
             if self._pretrained is None:
@@ -262,7 +262,7 @@ class Predictor:
         *,
         by_token: bool,
         originals: bool,
-    ) -> Iterator[Batch]:
+    ) -> Iterator[AnswerBatch]:
         if self._pretrained is None or self._pretrained.are_tensors(given):
             return self._network.of_files(given, self._network.reader(report, parameters, originals=originals))
         files = [file for each in given for file in each.files]
@@ -278,7 +278,9 @@ class Predictor:
         tables = (file for file in given.files if file.suffix not in others)
         return (len(part) for file in tables for part in reader.tables(file))
 
-    def _collect(self, batches: Iterator[Batch], report: ReadingReport, labels: Sequence[Any] | None = None) -> Answers:
+    def _collect(
+        self, batches: Iterator[AnswerBatch], report: ReadingReport, labels: Sequence[Any] | None = None
+    ) -> Answers:
         try:
             if self.window:
                 outputs, labels = readings.with_places(list(batches), labels)
@@ -294,7 +296,7 @@ class Predictor:
 
     def _made_up(self, wanted: Tensor) -> np.ndarray:
         """A row of values that the certificate states, or else of zeros or empty texts."""
-        free = _TRIAL_PIXELS if self.takes == "images" else _TRIAL_SIZE
+        free = _WARM_UP_PIXELS if self.takes == "images" else _WARM_UP_SIZE
         defaults = itertools.chain([1], itertools.repeat(free))
         shape = [size or default for size, default in zip(wanted.shape, defaults, strict=False)]
         blank = "" if wanted.dtype == "string" else 0
@@ -306,7 +308,7 @@ class Predictor:
         return fitted(array, wanted)
 
 
-def _object_in(file: Source, call: Call) -> object:
+def _object_in(file: Source, call: PredictionCall) -> object:
     """The array or the JSON document in a file, which means the same as that object; None for other files."""
     if file.suffix == ".npy":
         return formats.arrays(file)["X"]

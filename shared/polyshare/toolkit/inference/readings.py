@@ -16,21 +16,21 @@ from polyshare.toolkit.data.object_rows import Rows
 from polyshare.toolkit.data.report import ReadingReport, Refused, counted
 from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.data.table import Table, texts
-from polyshare.toolkit.data.windows import Cutter, TooFewRows, Window
-from polyshare.toolkit.inference.answers import Batch, joined, unused_name
+from polyshare.toolkit.data.windows import Cutter, TooFewRows, WindowRule
+from polyshare.toolkit.inference.answers import AnswerBatch, joined, unused_name
 from polyshare.toolkit.inference.network import BATCH_CELLS, Network
-from polyshare.toolkit.inference.session import Session
+from polyshare.toolkit.inference.session import RuntimeSession
 
 
 class WindowNetwork(Network):
     """A table gets an answer for each full window. An array in the shape of the model's input has whole windows."""
 
-    def __init__(self, session: Session, rules: Rules) -> None:
+    def __init__(self, session: RuntimeSession, rules: Rules) -> None:
         """Missing values are refused among the readings, which are far fewer than the values of their windows."""
         window = rules.get("window")
         super().__init__(session, rules if window and window.get("takes_missing") else {**rules, "refuses_nan": False})
 
-    def of_parts(self, parts: Iterable[Rows], conversion: Conversion, report: ReadingReport) -> Iterator[Batch]:
+    def of_parts(self, parts: Iterable[Rows], conversion: Conversion, report: ReadingReport) -> Iterator[AnswerBatch]:
         window = conversion.window
         assert window is not None
         (wanted,) = self.inputs.values()
@@ -50,7 +50,7 @@ class WindowNetwork(Network):
             rows_before += len(table)
         cutter.finish()
 
-    def _in_turn(self, files: Sequence[Source], reader: Reader) -> Iterator[Batch]:
+    def _in_turn(self, files: Sequence[Source], reader: Reader) -> Iterator[AnswerBatch]:
         """A file that is too short gets only a notice, if others get answers."""
         refusals = []
         for source in files:
@@ -81,7 +81,7 @@ class WindowNetwork(Network):
         return values
 
 
-def with_places(batches: Sequence[Batch], labels: Any) -> tuple[dict[str, np.ndarray], Any]:
+def with_places(batches: Sequence[AnswerBatch], labels: Any) -> tuple[dict[str, np.ndarray], Any]:
     """The outputs, followed by the file, number, machine and time of each window's last row; and that row's label."""
     parts = list(map(_placed, batches))
     shared = [name for name in parts[0] if all(name in part for part in parts)]  # files can have different columns
@@ -91,7 +91,7 @@ def with_places(batches: Sequence[Batch], labels: Any) -> tuple[dict[str, np.nda
     return joined([{name: part[name] for name in shared} for part in parts]), labels
 
 
-def _placed(batch: Batch) -> dict[str, np.ndarray]:
+def _placed(batch: AnswerBatch) -> dict[str, np.ndarray]:
     if batch.ends is None or batch.table is None:
         return batch.outputs
     places = [("file", np.full(len(batch.ends), batch.file))] if batch.file else []
@@ -103,13 +103,15 @@ def _placed(batch: Batch) -> dict[str, np.ndarray]:
     return outputs
 
 
-def last_rows(batches: Sequence[Batch]) -> np.ndarray | None:
+def last_rows(batches: Sequence[AnswerBatch]) -> np.ndarray | None:
     """The position of each window's last row in its table; None for other answers."""
     ends = [batch.ends for batch in batches if batch.ends is not None]
     return np.concatenate(ends) if ends else None
 
 
-def _readings(rows: Rows, conversion: Conversion, window: Window, report: ReadingReport) -> tuple[Table, np.ndarray]:
+def _readings(
+    rows: Rows, conversion: Conversion, window: WindowRule, report: ReadingReport
+) -> tuple[Table, np.ndarray]:
     """The rows under the model's names, and their numbers."""
     table = rows if isinstance(rows, Table) else rows.whole_table(report)
     values = conversion.whole(replace(table, conventions=table.conventions or Conventions()), report)

@@ -9,7 +9,7 @@ import numpy as np
 from polyshare.toolkit.data import bounds, preprocessing
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Refused
-from polyshare.toolkit.data.rules import MOST_CATEGORIES, ObservedColumn, Rules
+from polyshare.toolkit.data.rules import MOST_CATEGORIES, ColumnRules, Rules
 from polyshare.toolkit.inference.tensors import Tensor
 
 Feed = Mapping[str, np.ndarray]
@@ -18,7 +18,7 @@ _ROUNDING = 1e-6  # of float32
 _PIXEL_MARGIN = 0.5  # of the range of a network's pixels
 
 
-class Received:
+class InputCheck:
     """Only categories are checked for a model whose training was not observed."""
 
     def __init__(self, rules: Rules, inputs: Sequence[Tensor]) -> None:
@@ -150,7 +150,7 @@ def _note_unknown_codes(place: str, rows: np.ndarray, columns: list[list[float]]
             report.count(int(is_unknown.sum()), "unknown number", ", in no category", place, place)
 
 
-def _aligned(columns: list[ObservedColumn], inputs: Sequence[Tensor]) -> tuple[list[str], list[ObservedColumn]]:
+def _aligned(columns: list[ColumnRules], inputs: Sequence[Tensor]) -> tuple[list[str], list[ColumnRules]]:
     """The inputs of numbers that the columns describe, and the columns in the order of their values."""
     numbers = [one for one in inputs if one.is_array and one.dtype != "string"]
     by_name = {column.get("name"): column for column in columns}

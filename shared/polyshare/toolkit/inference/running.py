@@ -13,7 +13,7 @@ import pyarrow as pa
 
 from polyshare.toolkit.data.report import Refused, Totals
 from polyshare.toolkit.inference import csv_lines, saving
-from polyshare.toolkit.inference.answers import Answers, Batch, unused_name
+from polyshare.toolkit.inference.answers import AnswerBatch, Answers, unused_name
 from polyshare.toolkit.inference.files import Given
 from polyshare.toolkit.inference.objects import UNSEEN
 from polyshare.toolkit.inference.predictor import Predictor
@@ -74,7 +74,7 @@ class _Summary:
         self.outputs: dict[str, dict[str, Any]] = {}
         self.shown: list[dict[str, str]] = []
 
-    def watch(self, batches: Iterable[Batch]) -> Iterator[saving.AnswerRows]:
+    def watch(self, batches: Iterable[AnswerBatch]) -> Iterator[saving.AnswerRows]:
         """Pass the batches on with their leading columns."""
         origins = None
         for batch in batches:
@@ -93,7 +93,7 @@ class _Summary:
                 self.shown += shown[:count]
             yield rows
 
-    def _kept(self, batch: Batch, answers: Answers) -> dict[str, Any]:
+    def _kept(self, batch: AnswerBatch, answers: Answers) -> dict[str, Any]:
         if not self._keep:
             return {}
         if batch.table is None or not _has_rows(answers, len(batch.table)):
@@ -114,7 +114,7 @@ def _has_rows(answers: Answers, count: int) -> bool:
     return answers.has_rows and len(answers) == count
 
 
-def _origins(batch: Batch, answers: Answers) -> dict[str, Any]:
+def _origins(batch: AnswerBatch, answers: Answers) -> dict[str, Any]:
     """The file and the line of each row, as far as they tell the rows apart; of a window, also its machine and time."""
     found = {}
     if files := batch.files or ([batch.file] * len(answers) if batch.file else []):

@@ -53,7 +53,7 @@ class ProviderChoice:
         return {**_DEFAULT_OPTIONS.get(self.provider, {}), **self.options}
 
 
-class Session:
+class RuntimeSession:
     """A model in ONNX Runtime. Several threads can run it at once."""
 
     def __init__(self, path: Path, target: ProviderChoice) -> None:
@@ -127,7 +127,7 @@ class Session:
         )
 
 
-class ObservedSession(Session):
+class ObservedSession(RuntimeSession):
     """A session for one thread, which reports where its nodes run and how long they take."""
 
     def __init__(self, path: Path, target: ProviderChoice, scratch: Path, content: bytes | None = None) -> None:

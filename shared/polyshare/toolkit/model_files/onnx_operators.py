@@ -51,7 +51,7 @@ _TEXTS: Mapping[str, Mapping[int, str]] = {"node": {4: "op_type", 7: "domain"}, 
 Read = Callable[[int, int], bytes]  # takes a position and a length
 
 
-class Refused(Exception):
+class OperatorRefused(Exception):
     """The file is not accepted; the message says why and what to do."""
 
 
@@ -68,37 +68,37 @@ def check_translation(read: Read, size: int) -> None:
     for kind, texts in messages(read, size):
         has_graph |= kind == "graph"
         if kind in ("function", "training"):
-            raise Refused("the ONNX file has local functions or training information, which no translation has")
+            raise OperatorRefused("the ONNX file has local functions or training information, which no translation has")
         if kind == "node":
             check_operator(texts.get("domain", ""), texts.get("op_type", ""))
         if texts.get("key") == "location" and texts.get("value") != _DATA:
-            raise Refused(f"a tensor keeps its data in another file than {_DATA}")
+            raise OperatorRefused(f"a tensor keeps its data in another file than {_DATA}")
     if not has_graph:
-        raise Refused("the file is not ONNX: it has no graph")
+        raise OperatorRefused("the file is not ONNX: it has no graph")
 
 
 def check_operator(domain: str, operator: str) -> None:
     """Raises Refused."""
     if domain not in _DOMAINS and (domain, operator) not in RUNTIME_ONLY:
-        raise Refused(
+        raise OperatorRefused(
             f"operator {operator!r} is of the domain {domain[:100]!r}: only ai.onnx and ai.onnx.ml run "
             "everywhere; convert without custom operators"
         )
     if operator in RANDOM:
-        raise Refused(f"operator {operator!r} draws random numbers: its outputs can't be compared")
+        raise OperatorRefused(f"operator {operator!r} draws random numbers: its outputs can't be compared")
 
 
 def messages(read: Read, size: int) -> Iterator[Message]:
     """The nested messages of a model, each after those inside it. Raises Refused for too many or too deep ones."""
     for count, message in enumerate(_walk(_Wire(read), 0, size, "model", 0), 1):
         if count > MAX_MESSAGES:
-            raise Refused(f"the ONNX file has more than {MAX_MESSAGES} nodes, attributes and types")
+            raise OperatorRefused(f"the ONNX file has more than {MAX_MESSAGES} nodes, attributes and types")
         yield message
 
 
 def _walk(wire: _Wire, start: int, end: int, kind: str, depth: int) -> Iterator[Message]:
     if depth > MAX_DEPTH:
-        raise Refused(f"the ONNX file nests graphs or types more than {MAX_DEPTH} deep")
+        raise OperatorRefused(f"the ONNX file nests graphs or types more than {MAX_DEPTH} deep")
     nesting, text_fields = _NESTING.get(kind, {}), _TEXTS.get(kind, {})
     texts = {}
     for field, at, length in wire.delimited_fields(start, end):
@@ -127,7 +127,7 @@ class _Wire:
             if wire_type == _LENGTH_DELIMITED:
                 length, at = self._varint(at)
                 if length > end - at:
-                    raise Refused("the file is not ONNX, or is cut short")
+                    raise OperatorRefused("the file is not ONNX, or is cut short")
                 yield (tag & 0xFFFF_FFFF) >> 3, at, length  # some parsers keep only 32 bits of a tag
                 at += length
             elif wire_type == _VARINT:
@@ -135,9 +135,9 @@ class _Wire:
             elif wire_type in _FIXED_BYTES:
                 at += _FIXED_BYTES[wire_type]
             else:
-                raise Refused("the file is not ONNX: it is not a protobuf")
+                raise OperatorRefused("the file is not ONNX: it is not a protobuf")
         if at != end:
-            raise Refused("the file is not ONNX, or is cut short")
+            raise OperatorRefused("the file is not ONNX, or is cut short")
 
     def text(self, at: int, length: int) -> str:
         length = min(length, _LONGEST_TEXT)
@@ -157,4 +157,4 @@ class _Wire:
             value |= (byte & 127) << 7 * count
             if byte < 128:
                 return value, at + count + 1
-        raise Refused("the file is not ONNX: it is not a protobuf")
+        raise OperatorRefused("the file is not ONNX: it is not a protobuf")

@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from polyshare.toolkit.observer import failures
-from polyshare.toolkit.observer.notes import RESTORED_SINCE, Model, Notes, Place, Transformer, stamp
+from polyshare.toolkit.observer.notes import RESTORED_SINCE, Notes, SavedModel, SaveLocation, Transformer, stamp
 
 FOLDER = "polyshare-observed"  # as in polyshare.runner.translation.observed
-Saved = TypeVar("Saved", Model, Transformer)
+Saved = TypeVar("Saved", SavedModel, Transformer)
 
 
 def main(notes_folder: Path, model_folder: Path) -> None:
@@ -68,14 +68,14 @@ class _Files:
             for path in self._paths(place):
                 yield dataclasses.replace(saved, place=dataclasses.replace(place, path=path))
 
-    def _paths(self, place: Place) -> list[Path]:
+    def _paths(self, place: SaveLocation) -> list[Path]:
         if place.stamp:
             return [path for path, own in self._stamps.items() if own == place.stamp]
         roots = [root for root in (self._folder, Path(os.environ["SM_MODULE_DIR"])) if place.path.is_relative_to(root)]
         return [path for path in map(place.path.relative_to, roots) if (self._folder / path).exists()]
 
 
-def _ranked(models: list[Model], folder: Path) -> list[Model]:
+def _ranked(models: list[SavedModel], folder: Path) -> list[SavedModel]:
     """The default comes first. Inside one file, a model that the program evaluates comes before the others."""
     newest = {(model.place.path, model.place.key): model for model in sorted(models, key=lambda model: model.order)}
     saved_at = {model.place.path: model.order for model in sorted(newest.values(), key=lambda model: model.order)}
@@ -86,7 +86,7 @@ def _ranked(models: list[Model], folder: Path) -> list[Model]:
             return (folder / path).stat().st_size if (folder / path).is_file() else 0
         return -(folder / path).stat().st_mtime_ns if RESTORED_SINCE in os.environ else 0
 
-    def rank(model: Model) -> tuple[Any, ...]:
+    def rank(model: SavedModel) -> tuple[Any, ...]:
         preference = not model.is_best, not model.is_named_best, -saved_at[model.place.path]
         place = tie_break(model.place.path), model.place.path
         return bool(model.problem), preference, not model.blueprint, place, not model.received.evaluation
@@ -94,7 +94,7 @@ def _ranked(models: list[Model], folder: Path) -> list[Model]:
     return sorted(newest.values(), key=rank)
 
 
-def _entry(model: Model, described: dict[str, Any], origin: int, out: Path) -> dict[str, Any]:
+def _entry(model: SavedModel, described: dict[str, Any], origin: int, out: Path) -> dict[str, Any]:
     signature = {"model": model.place.path.as_posix(), **model.signature, **described["signature"]}
     if model.place.key:
         signature["key"] = list(model.place.key)

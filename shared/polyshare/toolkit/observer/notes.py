@@ -21,7 +21,7 @@ Key = tuple[str | int, ...]  # leads to an object inside nested dicts and lists
 
 
 @dataclass(frozen=True)
-class Place:
+class SaveLocation:
     """Where an object was saved. The `stamp` finds a file again after it was moved or copied."""
 
     path: Path
@@ -30,7 +30,7 @@ class Place:
 
 
 @dataclass
-class Received:
+class InputSamples:
     """A sample of each input of a model."""
 
     training: list[Sample] = field(default_factory=list)
@@ -49,7 +49,7 @@ class Received:
 
 
 @dataclass
-class Answered:
+class LiveAnswers:
     """The answers of a live model, with its saved weights, to a few rows."""
 
     inputs: list[Sample]
@@ -61,19 +61,19 @@ class Answered:
 
 
 @dataclass
-class Model:
+class SavedModel:
     """A saved model."""
 
-    place: Place
+    place: SaveLocation
     order: int  # time.monotonic_ns() of its saving, which all processes share
-    received: Received
+    received: InputSamples
     is_network: bool = False
     is_best: bool = False  # according to the program's own record
     class_count: int | None = None  # of a classifier; of a network, the width of its only output
     signature: dict[str, Any] = field(default_factory=dict)  # the fields that need no check
     blueprint: bytes = b""  # see polyshare.toolkit.observer.watch.blueprint
     problem: str = ""  # why it has no description
-    answered: list[Answered] = field(default_factory=list)
+    answered: list[LiveAnswers] = field(default_factory=list)
 
     @property
     def is_named_best(self) -> bool:
@@ -88,7 +88,7 @@ class Transformer:
     received: Sample
     scale: dict[str, list[float]] | None = None  # the `mean` and `std` of a scaler
     classes: list[Any] | None = None  # of a label encoder
-    place: Place | None = None
+    place: SaveLocation | None = None
 
 
 @dataclass
@@ -110,7 +110,7 @@ class ImageDataset:
 
 @dataclass
 class Notes:
-    models: list[Model] = field(default_factory=list)
+    models: list[SavedModel] = field(default_factory=list)
     transformers: list[Transformer] = field(default_factory=list)  # in the order of their fits
     image_steps: list[ImageSteps] = field(default_factory=list)
     images: list[str] = field(default_factory=list)  # the paths of each dataset's first ones
@@ -130,7 +130,7 @@ class Notes:
         }
 
 
-def _unchanged(places: Iterable[Place | None]) -> list[str]:
+def _unchanged(places: Iterable[SaveLocation | None]) -> list[str]:
     """The paths of the files that still have their saved content."""
     return [str(place.path) for place in places if place and place.stamp == stamp(place.path)]
 

@@ -3,8 +3,8 @@
 A blueprint is JSON. It has the module's code, and only those values that a prediction reads. Building runs that code,
 so use a sandbox.
 
-Each object is a *node*: a list of a kind and its fields, as in the methods of `Builder`. Inside a node, a *term* is a
-plain value, or `[N]` for the node at position N.
+Each object is a *node*: a list of a kind and its fields, as in the methods of `BlueprintBuilder`. Inside a node, a
+*term* is a plain value, or `[N]` for the node at position N.
 """
 
 from __future__ import annotations
@@ -84,7 +84,7 @@ class StandIn:
         return self
 
 
-class Builder:
+class BlueprintBuilder:
     """Builds the nodes of one blueprint. `weights` are those of the model's own file, and `load` reads marshalled code.
 
     Objects can refer to each other in a circle. So a method stores its object before it builds the object's parts.

@@ -21,7 +21,7 @@ _FIXED_SIZES = {b"g": 8, b"y": 16}  # of a float and a complex number
 
 
 @dataclass(frozen=True)
-class Origin:
+class Definition:
     """Where a function is defined. `names` are the globals and attributes that it uses."""
 
     file: str
@@ -30,15 +30,15 @@ class Origin:
     names: frozenset[str]
 
 
-def origin_of(marshalled: bytes) -> Origin:
+def origin_of(marshalled: bytes) -> Definition:
     """Of a code object of Python 3.11 or later, in version 2 of marshal's format. Raises ValueError."""
     found = _read(io.BytesIO(marshalled))
-    if not isinstance(found, Origin):
+    if not isinstance(found, Definition):
         raise ValueError("a function has no code")
     return found
 
 
-def recompiled(origin: Origin, source: Path) -> CodeType:
+def recompiled(origin: Definition, source: Path) -> CodeType:
     """`source` is the folder of the training's source. Raises ValueError."""
     file = next(filter(Path.is_file, _places(origin.file, source)), None)
     if file is None:
@@ -92,12 +92,12 @@ def _read(stream: io.BytesIO) -> Any:
     return None
 
 
-def _read_code(stream: io.BytesIO) -> Origin:
+def _read_code(stream: io.BytesIO) -> Definition:
     stream.read(5 * 4)  # the numbers of arguments, the size of the stack and the flags
     _bytecode, _constants, names, _variables, _kinds, file, name, _qualified = (_read(stream) for _ in range(8))
     line = _read_integer(stream)
     _lines, _exceptions = _read(stream), _read(stream)
-    return Origin(file, name, line, frozenset(names))
+    return Definition(file, name, line, frozenset(names))
 
 
 def _read_integer(stream: io.BytesIO) -> int:

@@ -22,7 +22,7 @@ Answer = Mapping[str, np.ndarray]  # `boxes` [n, 4] as x1, y1, x2, y2 in pixels;
 
 
 @dataclass(frozen=True)
-class Match:
+class BoxMatch:
     """The counts are those of both answers together."""
 
     same: int
@@ -36,7 +36,7 @@ class Match:
         return self.other > _MOST_OTHER * (self.same + self.tied + self.other) + _OTHERS_PER_TIE * self.tied
 
 
-def match(first: Answer, second: Answer) -> Match:
+def match(first: Answer, second: Answer) -> BoxMatch:
     have_label = first["labels"][:, np.newaxis] == second["labels"]
     score_gaps = np.abs(first["scores"][:, np.newaxis] - second["scores"])
     pixel_gaps = np.abs(first["boxes"][:, np.newaxis] - second["boxes"]).max(2)
@@ -51,7 +51,7 @@ def match(first: Answer, second: Answer) -> Match:
         other += int((~is_same & ~is_tied).sum())
     pixels = float(pixel_gaps[are_same].max(initial=0))
     score = float(score_gaps[are_same].max(initial=0))
-    return Match(same, tied, other, pixels, score)
+    return BoxMatch(same, tied, other, pixels, score)
 
 
 def overlaps(first: np.ndarray, second: np.ndarray) -> np.ndarray:

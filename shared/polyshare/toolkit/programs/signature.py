@@ -30,7 +30,7 @@ class Signature:
 
 
 @dataclass(kw_only=True)
-class Conversion(Signature):
+class ConvertedModel(Signature):
     """A signature with the facts about its conversion."""
 
     translator: str

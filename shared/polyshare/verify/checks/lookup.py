@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from polyshare.core.domain.trust_root import TrustRoot
 
 
-class Profile(Protocol):
+class TrustedProfile(Protocol):
     """The part of `polyshare.client.Profile` that verification uses."""
 
     @property
@@ -21,9 +21,9 @@ class Profile(Protocol):
 
 class DocumentSource(Protocol):
     @property
-    def profile(self) -> Profile: ...
+    def profile(self) -> TrustedProfile: ...
 
-    def trusted(self) -> Profile: ...
+    def trusted(self) -> TrustedProfile: ...
 
     def document(self, ref: str) -> api.AssetDocument: ...
 

@@ -12,7 +12,7 @@ import msgspec
 from polyshare.core.api import Address, AssetDocument, Id
 from polyshare.core.domain import decoding
 from polyshare.core.domain.metadata import Metadata
-from polyshare.core.domain.migrated import FIELDS, FORMER_ADDRESS, FORMER_TIME
+from polyshare.core.earlier.format_1 import FIELDS, FORMER_ADDRESS, FORMER_TIME
 from polyshare.errors import Invalid, Mismatch, PolyshareError, Undecided
 from polyshare.verify.checks.lookup import DocumentSource
 

@@ -373,9 +373,9 @@ def _program_scores(measured: Mapping[str, Scalar], overlap: Scalar) -> str:
     return f"void, because the model was trained on {overlap}: {detail}" if overlap else detail
 
 
-def _sealed(holder: AssetDocument | ResultDocument | None) -> Mapping[str, Scalar]:
+def _sealed(with_metadata: AssetDocument | ResultDocument | None) -> Mapping[str, Scalar]:
     """The values of sealed metadata; none if they are malformed, which a check reports."""
     try:
-        return Metadata.from_json(holder.metadata).values() if holder else {}
+        return Metadata.from_json(with_metadata.metadata).values() if with_metadata else {}
     except Invalid:
         return {}

@@ -13,7 +13,8 @@ from polyshare.toolkit.data.files import sources
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
 from polyshare.toolkit.inference.pretrained import media
 from polyshare.toolkit.inference.pretrained.preprocessing import Preprocessor
-from polyshare.toolkit.programs.gate.admit import Refused, admit
+from polyshare.toolkit.model_files.onnx_operators import OperatorRefused
+from polyshare.toolkit.programs.gate.admit import admit
 from polyshare.toolkit.programs.gate.canonical import canonical
 from polyshare.toolkit.programs.onnx_files.weights import DATA, Weights
 
@@ -84,5 +85,5 @@ def test_weights(tmp_path):
         model = onnx.load(two, load_external_data=False)
         next(tensor for tensor in model.graph.initializer if tensor.external_data).external_data[at].value = value
         (tmp_path / "wrong.onnx").write_bytes(model.SerializeToString())
-        with pytest.raises(Refused, match=message):
+        with pytest.raises(OperatorRefused, match=message):
             admit(tmp_path / "wrong.onnx", kept)

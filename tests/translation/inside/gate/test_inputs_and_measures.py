@@ -9,11 +9,11 @@ from typing import Any
 import numpy as np
 import pytest
 
+from polyshare.toolkit.model_files.onnx_operators import OperatorRefused
 from polyshare.toolkit.programs.gate import batches, gate, measures
-from polyshare.toolkit.programs.gate.admit import Refused
 from polyshare.toolkit.programs.gate.rows import InputSpace, generated
 from polyshare.toolkit.programs.gate.search import searched
-from polyshare.toolkit.programs.gate.task import Task
+from polyshare.toolkit.programs.gate.task import GateTask
 
 TOLERANCES = {kind: {"absolute": 2e-5, "relative": 1e-4} for kind in ("float16", "float32", "float64")}
 
@@ -75,8 +75,8 @@ def test_output_without_batch_dimension_is_compared_as_a_whole() -> None:
 
 
 def test_inputs_are_reproducible() -> None:
-    made = [gate.inputs(1, Task.of(_signature()), gate.Folders()).batches for _ in range(2)]
-    other = gate.inputs(2, Task.of(_signature()), gate.Folders()).batches
+    made = [gate.inputs(1, GateTask.of(_signature()), gate.Folders()).batches for _ in range(2)]
+    other = gate.inputs(2, GateTask.of(_signature()), gate.Folders()).batches
     first, second, third = (_saved(one) for one in (*made, other))
     assert first == second != third
 
@@ -106,7 +106,7 @@ def test_free_dimensions_have_several_sizes() -> None:
 
 
 def test_search_respects_the_signature() -> None:
-    signature = InputSpace.of(Task.of(_signature()), None)
+    signature = InputSpace.of(GateTask.of(_signature()), None)
     rows = generated(signature, 20, np.random.Generator(np.random.PCG64(1)))
     worst = [(1.0 / (i + 1), {name: array[[i]] for name, array in rows.items()}) for i in range(16)]
     made, again = searched(signature, worst, 7, 0), searched(signature, worst, 7, 0)
@@ -123,7 +123,7 @@ def test_invalid_ranges_are_refused() -> None:
         return {"inputs": [{"name": "x", "dtype": "float32", "shape": [None, 2], "range": given}]}
 
     for given in ([5, 1], [[0, 1]] * 3, "wide", [[0, float("inf")]]):
-        with pytest.raises(Refused, match="the range of the input 'x'"):
+        with pytest.raises(OperatorRefused, match="the range of the input 'x'"):
             _made(inputs(given))
     assert _all(_made(inputs([0, 1000])), "x")[:2000].max() > 900
 
@@ -141,7 +141,7 @@ def _signature() -> dict[str, Any]:
 
 
 def _made(document: dict[str, Any]) -> Any:
-    return batches.make(InputSpace.of(Task.of({"outputs": [], **document}), None), None, 7, None)
+    return batches.make(InputSpace.of(GateTask.of({"outputs": [], **document}), None), None, 7, None)
 
 
 def _all(made: Any, name: str) -> np.ndarray:
@@ -168,7 +168,7 @@ def _add(
         "nan_open": [],
         "probability": False,
     }
-    one = measures.Output(about, TOLERANCES, classes)
+    one = measures.OutputMeasures(about, TOLERANCES, classes)
     native, onnx = np.asarray(native), np.asarray(onnx)
     one.scale_from([(native, onnx)])
     one.add([origin] * (len(native) if rows is None else rows), native, onnx, scores)

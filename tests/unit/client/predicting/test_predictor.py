@@ -110,7 +110,7 @@ def test_it_describes_the_model_and_its_answers(late):
     ]
     frame = late.predict(FRAME[2:]).to_pandas()
     assert (list(frame), list(frame.index)) == (["label", "probabilities_no", "probabilities_yes"], [2, 3, 4])
-    assert len(late.trial()) == 1
+    assert len(late.warm_up()) == 1
 
 
 def test_label_is_added_to_scores(tmp_path):
@@ -122,7 +122,7 @@ def test_label_is_added_to_scores(tmp_path):
 def test_trial_uses_values_that_the_model_takes(tmp_path):
     path = echo_model(tmp_path / "m", town=("string", 1), sizes=("int64", 2))
     model = Predictor(path, {"valid_values": {"town": ["Graz"], "sizes": [3, 0.5]}})
-    assert model.trial().records() == [{"town_out": "Graz", "sizes_out": [3, 1]}]
+    assert model.warm_up().records() == [{"town_out": "Graz", "sizes_out": [3, 1]}]
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from polyshare.core.disk import archives
 from polyshare.core.domain.selection import Selection
 from polyshare.errors import Invalid, TooLarge
 
-LIMITS = archives.Limits(files=3, size=2**30)
+LIMITS = archives.ArchiveLimits(files=3, size=2**30)
 END = bytes(1024)
 
 
@@ -107,7 +107,9 @@ def test_unpacking_stays_under_a_cap_on_memory(kind, tmp_path):
 
 
 def test_long_paths_are_limited_in_total():
-    paths = archives._Paths("a", archives.Limits(files=100_000, size=0))  # a whole archive would take ten seconds
+    paths = archives._Paths(
+        "a", archives.ArchiveLimits(files=100_000, size=0)
+    )  # a whole archive would take ten seconds
     for number in range(16_384):
         paths.add(f"{number:01024}")
     with pytest.raises(TooLarge, match="paths of more than 16"):

@@ -87,7 +87,7 @@ def test_ruff_refuses_changes_and_allows_queries() -> None:
     allowed = [
         "import sqlalchemy as sa",
         "from sqlalchemy.dialects import postgresql, sqlite",
-        "from polyshare.catalogue import tables",
+        "from polyshare.registry.catalogue import tables",
         "from polyshare.registry.catalogue.tables import assets, uploads, writes, writes as queue",
         "sa.select(assets, uploads, writes)",
     ]

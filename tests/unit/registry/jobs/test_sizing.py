@@ -16,7 +16,7 @@ from polyshare.errors import Invalid
 from polyshare.registry.catalogue.tables import assets, files
 from polyshare.registry.operations.jobs.requests import begin
 from polyshare.runner.jobs.sizing import Capacity, advice, fit_limits, limits_of
-from polyshare.runner.jobs.steps import Place, perform
+from polyshare.runner.jobs.steps import Workspace, perform
 from polyshare.runner.sandbox import environment, machine
 from polyshare.runner.sandbox.limits import Limits
 
@@ -121,7 +121,7 @@ def test_translation_can_request_limits() -> None:
     ],
 )
 def test_error_names_the_option_that_raises_the_limit(
-    platform: Platform, client: httpx.Client, place: Place, program: str, ending: str
+    platform: Platform, client: httpx.Client, place: Workspace, program: str, ending: str
 ) -> None:
     code = {"train.py": f"import os, threading, time\n{program}\ntime.sleep(60)".encode()}
     limits = {"memory_bytes": 128 * MIB, "disk_bytes": 64 * MIB, "wall_seconds": 60 if program else 1}

@@ -105,12 +105,10 @@ def test_concurrent_journal_writers_do_not_mix_lines(tmp_path):
 
 
 def test_ledger_readers_do_not_import_ethereum_libraries():
-    light = ["record", "rpc", "artifacts", "reasons", "embedded.node", "embedded.journal"]
-    light += [f"chain.{name}" for name in ("gas", "read", "keys", "writer", "gateway", "kms", "signing")]
-    modules = [f"polyshare.verify.ledger.{name}" for name in light] + [
-        "polyshare.registry.operations.registration.anchor"
-    ]
-    modules += ["polyshare.verify", "polyshare.client", "polyshare.cli.operate.ledger", "polyshare.stack.embedded.up"]
+    light = ["verify.checks.asset", "client.sdk.client", "cli.operate.ledger", "stack.embedded.up", "stack.ledger.node"]
+    light += [f"verify.ledger.{name}" for name in ("record", "rpc", "artifacts", "read")]
+    light += [f"registry.ledger.{name}" for name in ("reasons", "gas", "keys", "writer", "gateway", "kms", "signing")]
+    modules = [f"polyshare.{name}" for name in (*light, "registry.operations.registration.anchor")]
     script = f"import sys, {', '.join(modules)}; print([m for m in sys.modules if m.startswith(('web3', 'eth_'))])"
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=60, check=True)
     assert done.stdout.strip() == "[]"

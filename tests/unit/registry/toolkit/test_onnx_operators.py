@@ -6,7 +6,7 @@ import pytest
 
 from harness.samples.onnx_wire import field, model_with, node, varint
 from harness.worlds.scored_models import translation
-from polyshare.toolkit.model_files.onnx_operators import Refused, check_translation
+from polyshare.toolkit.model_files.onnx_operators import OperatorRefused, check_translation
 
 
 def check(data):
@@ -48,13 +48,13 @@ EXTERNAL = {
 
 @pytest.mark.parametrize("cause", REFUSED)
 def test_a_file_that_the_gate_would_refuse_is_refused(cause):
-    with pytest.raises(Refused, match=cause):
+    with pytest.raises(OperatorRefused, match=cause):
         check(REFUSED[cause])
 
 
 @pytest.mark.parametrize("place", EXTERNAL)
 def test_no_tensor_reads_another_file(place):
-    with pytest.raises(Refused, match="another file"):
+    with pytest.raises(OperatorRefused, match="another file"):
         check(field(7, EXTERNAL[place]))
 
 
@@ -72,6 +72,6 @@ def test_a_damaged_file_is_refused_or_passes():
         data[chance.randrange(len(data))] = chance.randrange(256)
         try:
             check(field(7, bytes(data)))
-        except Refused:
+        except OperatorRefused:
             refused += 1
     assert refused > 200

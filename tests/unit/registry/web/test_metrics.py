@@ -13,7 +13,7 @@ from harness.worlds.catalogue_copies import note_as_compared
 from harness.worlds.http_world import EVENT_TOKEN, HttpWorld
 from harness.worlds.world import ADMIN, READER, unavailable
 from polyshare.errors import TooLarge
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.operations.monitoring import read_state
 
 TOKEN = "for-prometheus"
@@ -30,7 +30,7 @@ def http(tmp_path):
 @pytest.fixture
 def world(http, database):
     """On each kind of database."""
-    http.world.catalogue = Catalogue(note_as_compared(database))
+    http.world.catalogue = SqlCatalogue(note_as_compared(database))
     http.use(catalogue=http.world.catalogue)
     yield http.world
     http.world.catalogue.close()
@@ -149,7 +149,7 @@ def test_a_hanging_store_is_down_and_hides_nothing_else(http, slow):
 
 def test_a_stopped_database_has_no_old_values(http):
     assert "outbox_depth" in scrape(http)
-    http.use(catalogue=Catalogue("postgresql://nobody@127.0.0.1:1/none"))
+    http.use(catalogue=SqlCatalogue("postgresql://nobody@127.0.0.1:1/none"))
     up = {sample.labels["part"]: sample.value for sample in read_state(http.world.ports)}
     assert up == {"database": 0, "store": 1}
     wait_until(lambda: ask(http).status == 503)  # which raises the alert PolyshareDown
@@ -158,7 +158,7 @@ def test_a_stopped_database_has_no_old_values(http):
 def test_an_emptied_database_fails_the_scrape(http, tmp_path):
     http.world.dataset()
     http.world.settle(sweeps=1)
-    http.use(catalogue=Catalogue(f"sqlite:///{tmp_path / 'empty.db'}"))
+    http.use(catalogue=SqlCatalogue(f"sqlite:///{tmp_path / 'empty.db'}"))
     wait_until(lambda: ask(http).status == 503)
     assert "rebuild" in ask(http).detail
 

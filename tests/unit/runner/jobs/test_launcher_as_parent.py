@@ -15,7 +15,7 @@ from harness.samples.parcels import write
 from polyshare.core.domain.job_request import CONTRACT_REVISION
 from polyshare.runner.jobs import contract
 from polyshare.runner.jobs.launcher.arguments import WARNING
-from polyshare.runner.jobs.launcher.plan import TAKEN, UNRECOGNISED, WORK_LIST, Plan, Registered
+from polyshare.runner.jobs.launcher.plan import TAKEN, UNRECOGNISED, WORK_LIST, LaunchPlan, RegisteredResult
 from polyshare.runner.sandbox.supervision.processes import sigterm_handlers, terminate
 from polyshare.runner.translation import model_search
 
@@ -36,7 +36,7 @@ def start(root, program, *, observer=None, seconds=60, revision=CONTRACT_REVISIO
     write(root / "programs/polyshare/toolkit/observer", observer or {})
     (root / "model").mkdir()
     library = str(root / "programs/polyshare") if observer else None
-    Plan("train.py", [], library, seconds, 200 * 1024**2, revision, registered=registered).write(root / "plan")
+    LaunchPlan("train.py", [], library, seconds, 200 * 1024**2, revision, registered=registered).write(root / "plan")
     folders = {"SM_MODULE_DIR": root / "code", "SM_MODEL_DIR": root / "model", "SM_INPUT_DIR": root}
     variables = {"HOME": root, "SM_OUTPUT_DIR": root, "SM_HPS": "{}", **folders}
     contract.JobFolders(root).make()
@@ -155,7 +155,7 @@ def digests(files):
 
 def test_repetition_takes_the_registered_files_and_shows_the_observer_the_spare_ones(tmp_path):
     model = {"net.pt": b"1", "metrics.json": b"other", "run-2026-12-30/a.txt": b"2", "x7qk": BOOSTER, "gone": b"3"}
-    registered = Registered(model=digests(model), spare=digests({"epoch1.pt": b"4"}))
+    registered = RegisteredResult(model=digests(model), spare=digests({"epoch1.pt": b"4"}))
     written = {"net.pt": b"1", "metrics.json": b"5", "run-2027-01-05/a.txt": b"2", "b3zm": BOOSTER, "epoch1.pt": b"4"}
     others = {"rf.pkl": FOREST, "threshold.txt": b"0.2", "../model/more": b"6"}
     found = model_of(tmp_path, saving(written | others), observer=describing({}), registered=registered)

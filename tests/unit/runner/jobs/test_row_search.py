@@ -11,7 +11,7 @@ import pytest
 
 from harness.samples.staff import staff
 from polyshare.core.domain.metadata import check_fields
-from polyshare.core.domain.row_values import FIELD, Finding, Reveal, as_field, from_field, shown_by_paths
+from polyshare.core.domain.row_values import FIELD, Reveal, RowValueFinding, as_field, from_field, shown_by_paths
 from polyshare.runner.jobs.row_search import find_row_values
 
 TABLE = staff().to_csv(index=False).encode()
@@ -242,6 +242,6 @@ def test_examples_and_unrecognised_files_need_no_content():
 
 
 def test_field_is_bounded_and_keeps_every_kind():
-    findings = [Finding(kind, f"{number} {'𝄞' * 999}") for kind in Reveal for number in range(99)]
+    findings = [RowValueFinding(kind, f"{number} {'𝄞' * 999}") for kind in Reveal for number in range(99)]
     field = check_fields({FIELD: as_field(findings)})[FIELD]
     assert {finding.kind for finding in from_field(field)} == set(Reveal)

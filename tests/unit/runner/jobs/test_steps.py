@@ -18,7 +18,7 @@ from polyshare.core.domain.listing import Contents, FileList
 from polyshare.core.domain.manifest import LIST, Manifest, is_pack
 from polyshare.errors import Unavailable
 from polyshare.runner.jobs.record import comparable
-from polyshare.runner.jobs.steps import Place, perform
+from polyshare.runner.jobs.steps import Workspace, perform
 from polyshare.runner.sandbox import environment
 from polyshare.runner.sandbox.run import Sandbox
 
@@ -29,13 +29,13 @@ def sklearn() -> str:
     return environment.resolve_environment("uv:sklearn")
 
 
-def another(place: Place, name: str) -> Place:
+def another(place: Workspace, name: str) -> Workspace:
     work = place.work.parent / name
     work.mkdir()
-    return Place(work, place.cache)
+    return Workspace(work, place.cache)
 
 
-def test_ingest_copies_large_files_in_parts(platform: Platform, client: httpx.Client, place: Place) -> None:
+def test_ingest_copies_large_files_in_parts(platform: Platform, client: httpx.Client, place: Workspace) -> None:
     big = bytes(range(256)) * 70_000  # two parts
     job = platform.add("ingest", {"inbox": {"big.bin": big, "small/x": b"", "y": b"1"}})
     perform(job, client, place)
@@ -44,7 +44,7 @@ def test_ingest_copies_large_files_in_parts(platform: Platform, client: httpx.Cl
 
 
 def test_many_small_files_are_packed_by_the_ingest_and_unpacked_for_a_training(
-    platform: Platform, client: httpx.Client, place: Place
+    platform: Platform, client: httpx.Client, place: Workspace
 ) -> None:
     many = {f"{('train', 'test')[n % 2]}/{n}.txt": bytes([n % 256]) * 9000 * (n % 3) for n in range(300)}
     many |= {"large.bin": bytes(2**20 + 1), "train/notes": b""}
@@ -76,7 +76,7 @@ open("/opt/ml/model/found", "w").write(repr(sorted(found.items())))
 
 
 def test_objects_with_content_encoding_are_copied_unchanged(
-    platform: Platform, client: httpx.Client, place: Place
+    platform: Platform, client: httpx.Client, place: Workspace
 ) -> None:
     packed = gzip.compress(bytes(100_000))
     job = platform.add("ingest", {"inbox": {"a.csv.gz": packed}})
@@ -86,14 +86,14 @@ def test_objects_with_content_encoding_are_copied_unchanged(
     assert platform.result(job) == {"a.csv.gz": packed}
 
 
-def test_a_table_that_is_stored_packed_is_refused(platform: Platform, client: httpx.Client, place: Place) -> None:
+def test_a_table_that_is_stored_packed_is_refused(platform: Platform, client: httpx.Client, place: Workspace) -> None:
     job = platform.add("ingest", {"inbox": {"a.csv": gzip.compress(CSV)}})
     platform.encodings[f"in/{job.id}/inbox/a.csv"] = "gzip"
     perform(job, client, place)
     assert "a.csv has Content-Encoding: gzip" in platform.completions[job.id]["reason"]
 
 
-def test_object_changed_during_ingest_fails_the_job(platform: Platform, client: httpx.Client, place: Place) -> None:
+def test_object_changed_during_ingest_fails_the_job(platform: Platform, client: httpx.Client, place: Workspace) -> None:
     job = platform.add("ingest", {"inbox": {"a.csv": b"old"}})
     platform.etags[f"in/{job.id}/inbox/a.csv"] = "another"
     perform(job, client, place)
@@ -102,7 +102,7 @@ def test_object_changed_during_ingest_fails_the_job(platform: Platform, client: 
 
 
 @pytest.mark.exhaustive
-def test_training_is_reproducible_and_recorded(platform: Platform, client: httpx.Client, place: Place) -> None:
+def test_training_is_reproducible_and_recorded(platform: Platform, client: httpx.Client, place: Workspace) -> None:
     data = {"train": {"d.csv": CSV}, "test": {"t.csv": CSV}}
     jobs = [platform.add("train", data, environment=sklearn(), parameters={"C": 0.5}) for _ in range(2)]
     for index, job in enumerate(jobs):
@@ -121,7 +121,7 @@ def test_training_is_reproducible_and_recorded(platform: Platform, client: httpx
 
 
 def test_training_does_not_run_on_inputs_with_wrong_digests(
-    platform: Platform, client: httpx.Client, place: Place
+    platform: Platform, client: httpx.Client, place: Workspace
 ) -> None:
     job = platform.add("train", {"train": {"d.csv": CSV}}, environment=sklearn())
     platform.objects[f"in/{job.id}/train/d.csv"] = CSV[:-1] + b"9"
@@ -131,7 +131,7 @@ def test_training_does_not_run_on_inputs_with_wrong_digests(
     assert "train/d.csv does not match its registered digest" in completion["reason"]
 
 
-def test_trainer_error_becomes_the_failure_reason(platform: Platform, client: httpx.Client, place: Place) -> None:
+def test_trainer_error_becomes_the_failure_reason(platform: Platform, client: httpx.Client, place: Workspace) -> None:
     job = platform.add("train", {"train": {"d.csv": CSV}}, environment=sklearn(), parameters={"depth": 3})
     perform(job, client, place)
     assert "logistic_regression has no parameter 'depth'" in platform.completions[job.id]["reason"]
@@ -149,7 +149,7 @@ def test_trainer_error_becomes_the_failure_reason(platform: Platform, client: ht
     ],
 )
 def test_failed_training_reports_the_reason(
-    platform: Platform, client: httpx.Client, place: Place, program: str, reason: str
+    platform: Platform, client: httpx.Client, place: Workspace, program: str, reason: str
 ) -> None:
     job = platform.add(
         "train", {"train": {"d": b"1"}, "code": {"train.py": program.encode()}}, environment=sklearn(), wall=2
@@ -162,7 +162,7 @@ def test_failed_training_reports_the_reason(
 
 
 def test_source_bundle_runs_under_the_container_contract(
-    platform: Platform, client: httpx.Client, place: Place
+    platform: Platform, client: httpx.Client, place: Workspace
 ) -> None:
     program = b"""
 import json, os, sys
@@ -182,7 +182,7 @@ json.dump(seen, open(os.path.join(os.environ["SM_MODEL_DIR"], "seen.json"), "w")
     assert "secret" not in json.dumps(seen)
 
 
-def test_cancelled_job_is_killed_without_a_report(platform: Platform, client: httpx.Client, place: Place) -> None:
+def test_cancelled_job_is_killed_without_a_report(platform: Platform, client: httpx.Client, place: Workspace) -> None:
     code = {"train.py": b"import time\nwhile True: time.sleep(1)"}
     job = platform.add("train", {"train": {"d": b"1"}, "code": code}, environment=sklearn())
     started = time.monotonic()
@@ -191,7 +191,7 @@ def test_cancelled_job_is_killed_without_a_report(platform: Platform, client: ht
     assert job.id not in platform.completions
 
 
-def test_job_cancelled_by_the_platform_is_killed(platform: Platform, client: httpx.Client, place: Place) -> None:
+def test_job_cancelled_by_the_platform_is_killed(platform: Platform, client: httpx.Client, place: Workspace) -> None:
     code = {"train.py": b"import time\nwhile True: print('on', flush=True); time.sleep(.2)"}
     job = platform.add("train", {"train": {"d": b"1"}, "code": code}, environment=sklearn())
     started = time.monotonic()
@@ -208,7 +208,7 @@ def test_job_cancelled_by_the_platform_is_killed(platform: Platform, client: htt
 
 @pytest.mark.parametrize("outage", [(503, b'{"detail": "down"}'), (404, b""), (403, b"RBAC: access denied")])
 def test_job_survives_a_short_outage_of_the_platform_or_its_proxy(
-    outage: tuple[int, bytes], platform: Platform, client: httpx.Client, place: Place
+    outage: tuple[int, bytes], platform: Platform, client: httpx.Client, place: Workspace
 ) -> None:
     job = platform.add("ingest", {"inbox": {"a": b"1"}})
     platform.down, platform.outage = 2, outage
@@ -216,29 +216,33 @@ def test_job_survives_a_short_outage_of_the_platform_or_its_proxy(
     assert platform.completions[job.id]["outcome"] == "ingested"
 
 
-def test_fenced_attempt_stops_without_a_report(platform: Platform, client: httpx.Client, place: Place) -> None:
+def test_fenced_attempt_stops_without_a_report(platform: Platform, client: httpx.Client, place: Workspace) -> None:
     job = platform.add("ingest", {"inbox": {"a": b"1"}}, attempt=2)
     perform(Job(job.id, 1, "ingest", job.endpoint, job.token, job.deadline), client, place)
     assert platform.completions == {}
 
 
-def test_missing_sandbox_fails_the_training_with_advice(platform: Platform, client: httpx.Client, place: Place) -> None:
+def test_missing_sandbox_fails_the_training_with_advice(
+    platform: Platform, client: httpx.Client, place: Workspace
+) -> None:
     def none(reference: str) -> Sandbox:
         raise Unavailable("no sandbox works: install bubblewrap")
 
     job = platform.add("train", {"train": {"d.csv": CSV}}, environment=sklearn())
-    perform(job, client, Place(place.work, place.cache, sandbox=none))
+    perform(job, client, Workspace(place.work, place.cache, sandbox=none))
     assert "install bubblewrap" in platform.completions[job.id]["reason"]
 
 
-def test_log_folder_contains_only_the_run_log(platform: Platform, client: httpx.Client, place: Place) -> None:
+def test_log_folder_contains_only_the_run_log(platform: Platform, client: httpx.Client, place: Workspace) -> None:
     job = platform.add("train", {"train": {"d": b"1"}, "code": {"train.py": b"pass"}}, environment=sklearn())
     perform(job, client, place)
     assert sorted(p.name for p in Path(place.work, "log").iterdir()) == ["run.log"]
 
 
 @pytest.mark.exhaustive
-def test_trained_model_is_translated_with_a_certificate(platform: Platform, client: httpx.Client, place: Place) -> None:
+def test_trained_model_is_translated_with_a_certificate(
+    platform: Platform, client: httpx.Client, place: Workspace
+) -> None:
     training = platform.add("train", {"train": {"d.csv": CSV}}, environment=sklearn())
     perform(training, client, another(place, "training"))
     more = {"translate": {"opset": None}, "gate": environment.resolve_environment("uv:gate")}
@@ -257,7 +261,7 @@ def test_trained_model_is_translated_with_a_certificate(platform: Platform, clie
 
 
 def test_framework_of_a_trained_model_is_detected_from_its_files(
-    platform: Platform, client: httpx.Client, place: Place
+    platform: Platform, client: httpx.Client, place: Workspace
 ) -> None:
     program = b"open('/opt/ml/model/trees.txt', 'w').write('tree\\nversion=v4\\n')"
     job = platform.add("train", {"train": {"d": b"1"}, "code": {"train.py": program}}, environment=sklearn())
@@ -266,7 +270,7 @@ def test_framework_of_a_trained_model_is_detected_from_its_files(
 
 
 def test_translation_refuses_a_model_of_another_framework(
-    platform: Platform, client: httpx.Client, place: Place
+    platform: Platform, client: httpx.Client, place: Workspace
 ) -> None:
     job = platform.add(
         "translate",
@@ -279,7 +283,7 @@ def test_translation_refuses_a_model_of_another_framework(
 
 
 def test_translation_of_an_unrecognised_model_fails_with_a_reason(
-    platform: Platform, client: httpx.Client, place: Place
+    platform: Platform, client: httpx.Client, place: Workspace
 ) -> None:
     job = platform.add(
         "translate",
@@ -293,7 +297,7 @@ def test_translation_of_an_unrecognised_model_fails_with_a_reason(
 
 
 @pytest.mark.exhaustive
-def test_failed_translation_publishes_its_logs(platform: Platform, client: httpx.Client, place: Place) -> None:
+def test_failed_translation_publishes_its_logs(platform: Platform, client: httpx.Client, place: Workspace) -> None:
     pins = {
         "environment": environment.resolve_environment("uv:translator-sklearn"),
         "gate": environment.resolve_environment("uv:gate"),

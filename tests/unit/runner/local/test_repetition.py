@@ -17,7 +17,7 @@ import pytest
 from harness.samples.parcels import write
 from harness.seed import SEED
 from polyshare.runner.local.repetition import causes, files
-from polyshare.runner.local.repetition.files import Difference
+from polyshare.runner.local.repetition.files import FileDifference
 from polyshare.runner.local.repetition.stamps import Stamps
 from polyshare.runner.sandbox.limits import Limits
 
@@ -95,12 +95,12 @@ def test_files_are_paired_across_folders_of_other_times_and_names(tmp_path):
     registered = {"2026-12-30/10-00-00/a.pt": "a", "run-xq1/b.pt": "b", "metrics.json": "1", "c.pt": "c", "d.pt": "d"}
     repeated = {"2030-03-17/17-46-40/a.pt": "a", "run-9zk/b.pt": "B", "metrics.json": "2", "c.pt": "c", "e.pt": "e"}
     assert differences(tmp_path, registered, repeated) == {
-        "2026-12-30/10-00-00/a.pt": Difference.MOVED,
-        "run-xq1/b.pt": Difference.BYTES,
-        "metrics.json": Difference.BYTES,
+        "2026-12-30/10-00-00/a.pt": FileDifference.MOVED,
+        "run-xq1/b.pt": FileDifference.BYTES,
+        "metrics.json": FileDifference.BYTES,
         "c.pt": None,
-        "d.pt": Difference.ONLY_REGISTERED,
-        "e.pt": Difference.ONLY_REPEATED,
+        "d.pt": FileDifference.ONLY_REGISTERED,
+        "e.pt": FileDifference.ONLY_REPEATED,
     }
 
 
@@ -108,7 +108,7 @@ def test_file_with_several_possible_partners_is_paired_only_by_its_bytes(tmp_pat
     registered = {"run-xq1/a.json": "a", "run-xq1/b.json": "b"}
     repeated = {"old/a.json": "A", "run-9zk/a.json": "a", "old/b.json": "B", "run-9zk/b.json": "C"}
     found = differences(tmp_path, registered, repeated)
-    assert (found["run-xq1/a.json"], found["run-xq1/b.json"]) == (Difference.MOVED, Difference.ONLY_REGISTERED)
+    assert (found["run-xq1/a.json"], found["run-xq1/b.json"]) == (FileDifference.MOVED, FileDifference.ONLY_REGISTERED)
 
 
 def test_durations_of_the_training_and_tensorboards_events_are_explained(tmp_path):
@@ -120,7 +120,7 @@ def test_durations_of_the_training_and_tensorboards_events_are_explained(tmp_pat
         }
 
     found = differences(tmp_path, texts(1.5), texts(2.25))
-    assert found == {"a": Difference.STAMPS, "b": Difference.LOG, "c.tfevents": Difference.BYTES}
+    assert found == {"a": FileDifference.STAMPS, "b": FileDifference.LOG, "c.tfevents": FileDifference.BYTES}
 
 
 def as_npy(values):

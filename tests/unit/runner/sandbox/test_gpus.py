@@ -112,7 +112,7 @@ def test_the_device_of_wsl_is_old_only_if_all_gpus_are(tmp_path: Path, second: s
 
 
 def test_the_environments_that_need_turing_are_those_with_cudnn() -> None:
-    for name in environment.names():
+    for name in environment.environment_names():
         has_wheels = any(package.startswith("nvidia-cudnn") for package in environment.versions(f"uv:{name}"))
         assert cuda.needs_turing(f"uv:{name}") == (has_wheels and not name.startswith("translator")), name
     assert not cuda.needs_turing("uv:torch@sha256:" + "0" * 64)

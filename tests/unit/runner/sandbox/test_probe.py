@@ -11,10 +11,10 @@ import pytest
 from harness.servers.job_platform import Platform
 from polyshare.core.domain.assets import Action
 from polyshare.errors import Unavailable
-from polyshare.runner.jobs.steps import Place, perform
+from polyshare.runner.jobs.steps import Workspace, perform
 from polyshare.runner.sandbox import environment
 from polyshare.runner.sandbox.isolation import bubblewrap
-from polyshare.runner.sandbox.isolation.trial import try_out
+from polyshare.runner.sandbox.isolation.probe import try_out
 from polyshare.runner.sandbox.run import Sandbox
 
 
@@ -32,7 +32,7 @@ def test_probe_that_times_out_is_repeated(hangs_once: bubblewrap.Bubblewrap) -> 
 
 
 def test_job_waits_if_all_probes_time_out(
-    hangs_once: bubblewrap.Bubblewrap, platform: Platform, client: httpx.Client, place: Place
+    hangs_once: bubblewrap.Bubblewrap, platform: Platform, client: httpx.Client, place: Workspace
 ) -> None:
     timeouts = iter((2, 60))
 

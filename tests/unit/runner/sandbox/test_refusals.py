@@ -26,7 +26,7 @@ esac
 """
 RUN = """
 from pathlib import Path
-from polyshare.runner.sandbox.choose import choose
+from polyshare.runner.sandbox import choose_sandbox as choose
 from polyshare.runner.sandbox.run import Prepared, Run
 sandbox = choose("uv:")
 sandbox.run(Run(Prepared("uv:any"), ("python", "train.py"), cores=frozenset({0}), log=Path("log").absolute()))

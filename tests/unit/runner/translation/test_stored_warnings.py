@@ -50,4 +50,4 @@ def test_warning_of_a_missing_step_refuses_predictions(warning):
     ],
 )
 def test_other_warnings_stop_nothing(stored):
-    assert len(predictor(*stored).trial()) == 1
+    assert len(predictor(*stored).warm_up()) == 1

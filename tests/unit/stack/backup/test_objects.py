@@ -11,7 +11,7 @@ import sqlalchemy as sa
 from harness.fakes.store import MemoryStore
 from harness.worlds.world import ADMIN, World, rebuilt_on
 from polyshare.core.domain.hashing import digest_bytes
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.tables import assets
 from polyshare.registry.operations.inbox.restored import mark_as_ingested
 from polyshare.registry.operations.inbox.sources import status_key
@@ -102,7 +102,7 @@ def test_datasets_of_the_inbox_are_not_ingested_again_after_a_restore(tmp_path: 
         world.clock.time += seconds
 
     found = restore_inbox(world.store, backup, pause)
-    world.catalogue = Catalogue(f"sqlite:///{database}")
+    world.catalogue = SqlCatalogue(f"sqlite:///{database}")
     world.ports = rebuilt_on(world.ports, world.catalogue)
     rebuild(world.ports)
     mark_as_ingested(database, found)

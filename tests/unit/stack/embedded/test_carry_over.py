@@ -3,13 +3,13 @@
 import sqlite3
 from contextlib import closing
 
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.tables import audit, sign_ins
 from polyshare.stack.embedded.carry_over import carry_over
 
 
 def database(path, subject, changed_assets):
-    with closing(Catalogue(f"sqlite:///{path}")) as catalogue, catalogue.transaction() as connection:
+    with closing(SqlCatalogue(f"sqlite:///{path}")) as catalogue, catalogue.transaction() as connection:
         entry = {"at": 1, "organisation": "acme", "subject": subject, "action": "visibility"}
         connection.execute(audit.insert(), [entry | {"asset": asset} for asset in changed_assets])
         if subject == "alice":

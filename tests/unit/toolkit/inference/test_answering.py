@@ -10,7 +10,7 @@ from PIL import Image
 from harness.samples.echo_model import naming_model, weighted_model
 from harness.samples.parcels import write
 from polyshare.toolkit.data.files.sources import Source
-from polyshare.toolkit.inference.answers import Batch
+from polyshare.toolkit.inference.answers import AnswerBatch
 from polyshare.toolkit.inference.evaluation.answering import answer, save_answers
 from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest
@@ -23,7 +23,7 @@ def ragged(*arrays):
 
 
 def saved(folder, name, **outputs):
-    save_answers(Source(name, Path()), [Batch(outputs, 0.0)], folder)
+    save_answers(Source(name, Path()), [AnswerBatch(outputs, 0.0)], folder)
     with np.load(folder / f"{name}.npz") as arrays:
         return {key: array.tolist() for key, array in arrays.items()}
 

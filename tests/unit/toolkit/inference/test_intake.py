@@ -10,7 +10,7 @@ import pytest
 
 from harness.samples.echo_model import echo_model
 from polyshare.toolkit.inference import Predictor, Refused, TooManyRows
-from polyshare.toolkit.inference.session import Session
+from polyshare.toolkit.inference.session import RuntimeSession
 
 SENSORS = [{"column": "heat", "missing": 20.0, "bounds": [10, 40]}, {"column": "damp", "bounds": [0, 1]}]
 
@@ -202,7 +202,7 @@ def test_too_many_rows_are_refused_before_the_model_runs(echo, monkeypatch):
     model = echo(SENSORS)
     csv = FRAME.to_csv(index=False).encode()
     assert len(model.predict_file("a.csv", csv, most_rows=4)) == len(model.predict(FRAME, most_rows=4)) == 4
-    monkeypatch.delattr(Session, "run")
+    monkeypatch.delattr(RuntimeSession, "run")
     for data in (READINGS, np.array(READINGS), {"X": READINGS}, FRAME, FRAME.to_dict("list"), FRAME.to_dict("records")):
         with pytest.raises(TooManyRows):
             model.predict(data, most_rows=3)

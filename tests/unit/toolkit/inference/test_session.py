@@ -2,7 +2,7 @@ import numpy as np
 import pytest
 
 from harness.samples.echo_model import pair_model
-from polyshare.toolkit.inference.session import CUDA, ProviderChoice, RunFailed, Session
+from polyshare.toolkit.inference.session import CUDA, ProviderChoice, RunFailed, RuntimeSession
 
 
 def test_cuda_computes_in_float32_unless_the_user_asks_for_tf32():
@@ -20,6 +20,6 @@ def test_cuda_computes_in_float32_unless_the_user_asks_for_tf32():
     ],
 )
 def test_errors_of_onnx_runtime_come_with_their_likely_cause(tmp_path, operator, values, cause):
-    session = Session(pair_model(tmp_path / "model.onnx", operator), ProviderChoice())
+    session = RuntimeSession(pair_model(tmp_path / "model.onnx", operator), ProviderChoice())
     with pytest.raises(RunFailed, match=f"{cause}.*ONNX Runtime says"):
         session.run(["y"], {"x": np.array(values)})

@@ -11,7 +11,15 @@ from PIL import Image
 from harness.seed import SEED
 from polyshare.toolkit.observer import failures
 from polyshare.toolkit.observer.check.description import Describer
-from polyshare.toolkit.observer.notes import Answered, ImageSteps, Model, Notes, Place, Received, Transformer
+from polyshare.toolkit.observer.notes import (
+    ImageSteps,
+    InputSamples,
+    LiveAnswers,
+    Notes,
+    SavedModel,
+    SaveLocation,
+    Transformer,
+)
 from polyshare.toolkit.observer.sample import Sample
 from polyshare.toolkit.observer.watch import saving
 
@@ -26,10 +34,10 @@ def folder(tmp_path, monkeypatch):
 
 
 def described(x, y=None, class_count=2, **notes):
-    received = Received([Sample.of(x)], target=None if y is None else Sample.of(y))
-    model = Model(Place(Path("model"), b""), 0, received, class_count=class_count)
+    received = InputSamples([Sample.of(x)], target=None if y is None else Sample.of(y))
+    model = SavedModel(SaveLocation(Path("model"), b""), 0, received, class_count=class_count)
     if y is not None and np.asarray(y).dtype.kind == "f":  # a perfect model
-        model.answered = [Answered([Sample.of(x)], [np.asarray(y)], "predict", is_of_training=True)]
+        model.answered = [LiveAnswers([Sample.of(x)], [np.asarray(y)], "predict", is_of_training=True)]
     return Describer(Notes(**notes)).describe(model)
 
 
@@ -193,9 +201,9 @@ def test_steady_columns_are_tied_after_a_scaler(folder, names, tied):
 
 
 def test_best_model_outlasts_any_number_of_checkpoints():
-    saved = saving.Saved()
+    saved = saving.SavedModels()
     for order, name in enumerate(["best", *range(300)]):
-        saved.add(Model(Place(Path(f"{name}.keras"), b""), order, Received()))
+        saved.add(SavedModel(SaveLocation(Path(f"{name}.keras"), b""), order, InputSamples()))
     assert {"best", "299"} < {path.stem for path, _ in saved}
     assert len(saved) < 20
 

@@ -4,7 +4,7 @@ from pathlib import Path
 import pytest
 
 from polyshare.toolkit.observer.__main__ import _ranked
-from polyshare.toolkit.observer.notes import RESTORED_SINCE, Model, Place, Received
+from polyshare.toolkit.observer.notes import RESTORED_SINCE, InputSamples, SavedModel, SaveLocation
 
 
 @pytest.mark.parametrize(("order", "default"), [(7, "smallest"), (0, "newest")], ids=["equal weights", "restored"])
@@ -14,5 +14,5 @@ def test_a_tie_is_not_decided_by_the_name(tmp_path, monkeypatch, order, default)
     for second, (name, text) in enumerate(files.items()):
         (tmp_path / name).write_text(text)
         os.utime(tmp_path / name, (second, second))
-    models = [Model(Place(Path(name), b""), order, Received()) for name in files]
+    models = [SavedModel(SaveLocation(Path(name), b""), order, InputSamples()) for name in files]
     assert _ranked(models, tmp_path)[0].place.path.name == default

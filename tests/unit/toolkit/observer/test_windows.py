@@ -9,7 +9,7 @@ import pytest
 
 from harness.seed import SEED
 from polyshare.toolkit.observer.check.description import Describer
-from polyshare.toolkit.observer.notes import Answered, Model, Notes, Place, Received, Transformer
+from polyshare.toolkit.observer.notes import InputSamples, LiveAnswers, Notes, SavedModel, SaveLocation, Transformer
 from polyshare.toolkit.observer.sample import Sample
 from tests.unit.toolkit.observer import test_checks
 
@@ -144,7 +144,9 @@ def test_flag_that_chose_the_rows_is_no_machine(table):
 
 def test_detector_that_also_answers_the_other_rows_takes_raw_ones(table):
     learnt, answered = (Sample.of(cut(rows.assign(rig=0), ["a"], 8)[0]) for rows in (table[table.on == 1], table))
-    model = Model(Place(Path("model"), b""), 0, Received([learnt]), answered=[Answered([answered], [], "", False)])
+    model = SavedModel(
+        SaveLocation(Path("model"), b""), 0, InputSamples([learnt]), answered=[LiveAnswers([answered], [], "", False)]
+    )
     assert Describer(Notes()).describe(model)["preprocessing"]["takes"] == "raw"
 
 

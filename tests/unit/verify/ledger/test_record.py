@@ -14,7 +14,6 @@ from polyshare.core.domain.metadata import keccak256
 from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.verify.ledger.record import (
-    LONGEST,
     Record,
     asset_address,
     clone_code,
@@ -83,7 +82,7 @@ def test_an_evaluation_has_no_record_of_its_own_kind():
 @given(records())
 def test_records_round_trip(record):
     data = record.encode()
-    assert len(data) <= LONGEST
+    assert len(data) <= 4096  # the limit of RecordLayout.sol
     assert Record.decode(record.kind, data) == record
     definition = b"d" * 20
     assert record_of(clone_code(definition, data)) == (definition, data)

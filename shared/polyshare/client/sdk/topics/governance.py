@@ -8,7 +8,6 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from polyshare.client.calls import queries
 from polyshare.client.calls.endpoint import segment
 from polyshare.client.sdk.topics.evaluation import as_list, wait_for_scores
 from polyshare.client.sdk.topics.session import Session
@@ -199,7 +198,7 @@ class Governance(Session):
         """
         from polyshare.verify.checks import attestation_statement
 
-        document = ref if isinstance(ref, api.AssetDocument) else queries.document(self._connection, ref)
+        document = ref if isinstance(ref, api.AssetDocument) else self._client.document(ref)
         body = api.Attest(outcome=outcome, machine=dict(machine), detail=detail)
         body.organisation = organisation or self.profile.organisation
         if sign is not None:

@@ -22,7 +22,7 @@ from polyshare.errors import Conflict
 
 if TYPE_CHECKING:
     from polyshare.client.files.fetch import Fetched
-    from polyshare.client.files.reader import File
+    from polyshare.client.files.remote_file import File
     from polyshare.client.serving.model import Model
     from polyshare.core.domain.changes import Changes
     from polyshare.core.domain.listing import FileList, ListedFile
@@ -117,8 +117,8 @@ class Reading(Session):
 
         Raises Forbidden for a training unless you can read all its inputs.
         """
-        status = queries.status(self._connection, ref)
-        document = queries.document(self._connection, status.id) if status.finished and status.report else None
+        status = self._client.status(ref)
+        document = self._client.document(status.id) if status.finished and status.report else None
         report = document.report if document else ()
         logs = sorted(file.path for file in report if file.path.endswith(".log") and "/" not in file.path)
         if document is None or not logs:
@@ -151,7 +151,7 @@ class Reading(Session):
 
         Those of the trainings that it has resumed come first, if you can read them.
         """
-        trainings = resumed_trainings(self.log_piece, queries.status(self._connection, ref).id)
+        trainings = resumed_trainings(self.log_piece, self._client.status(ref).id)
         return tuple(step for training in trainings for step in read_metrics(self.log(training)))
 
     def translation(self, ref: str | api.AssetDocument) -> api.AssetDocument | None:

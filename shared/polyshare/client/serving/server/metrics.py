@@ -11,7 +11,7 @@ from typing import Any
 
 from polyshare.client.serving.model import Model
 from polyshare.core.telemetry import prometheus
-from polyshare.core.telemetry.metrics import SERVER, Sample
+from polyshare.core.telemetry.metrics import SERVER, MetricSample
 from polyshare.toolkit.inference import Answers
 
 MOST_LABELS = 1000
@@ -42,10 +42,10 @@ class ServerMetrics:
 
     def exposition(self, model: Model | None) -> bytes:
         """The answer to a scrape. `model` is the served one, if there is any."""
-        samples = [Sample("polyshare.serve.ready", model is not None), *self._request_samples()]
+        samples = [MetricSample("polyshare.serve.ready", model is not None), *self._request_samples()]
         if model is not None:
             identity = {"model": model.version, "contract": model.contract, "translation": model.translation}
-            samples.append(Sample("polyshare.serve.model", 1, identity))
+            samples.append(MetricSample("polyshare.serve.model", 1, identity))
             samples += self._answers_of(model).samples()
         return prometheus.exposition(SERVER, samples)
 
@@ -55,11 +55,11 @@ class ServerMetrics:
             self._answers = _AnswerCounts(model)
         return self._answers
 
-    def _request_samples(self) -> Iterator[Sample]:
+    def _request_samples(self) -> Iterator[MetricSample]:
         for (route, status), count in self._requests.items():
-            yield Sample("polyshare.serve.requests", count, {"route": route, "status": str(status)})
+            yield MetricSample("polyshare.serve.requests", count, {"route": route, "status": str(status)})
         for problem, count in self._refusals.items():
-            yield Sample("polyshare.serve.refusals", count, {"problem": problem})
+            yield MetricSample("polyshare.serve.refusals", count, {"problem": problem})
         for route, histogram in self._durations.items():
             yield from histogram.samples({"route": route})
 
@@ -73,11 +73,11 @@ class _Histogram:
         self._counts[bisect_left(_BOUNDS, seconds)] += 1
         self._seconds += seconds
 
-    def samples(self, labels: dict[str, str]) -> Iterator[Sample]:
+    def samples(self, labels: dict[str, str]) -> Iterator[MetricSample]:
         for bound, count in zip(_BOUNDS, accumulate(self._counts), strict=True):
-            yield Sample(_DURATION, count, labels | {"le": str(bound).replace("inf", "+Inf")}, "_bucket")
-        yield Sample(_DURATION, self._seconds, labels, "_sum")
-        yield Sample(_DURATION, sum(self._counts), labels, "_count")
+            yield MetricSample(_DURATION, count, labels | {"le": str(bound).replace("inf", "+Inf")}, "_bucket")
+        yield MetricSample(_DURATION, self._seconds, labels, "_sum")
+        yield MetricSample(_DURATION, sum(self._counts), labels, "_count")
 
 
 class _AnswerCounts:
@@ -96,11 +96,11 @@ class _AnswerCounts:
         for column, count in answers.far_values.items():
             self._far_values[column] += count
 
-    def samples(self) -> Iterator[Sample]:
+    def samples(self) -> Iterator[MetricSample]:
         for label, count in self._labels.items():
-            yield Sample("polyshare.serve.labels", count, {"model": self.version, "label": label})
+            yield MetricSample("polyshare.serve.labels", count, {"model": self.version, "label": label})
         for column, count in self._far_values.items():
-            yield Sample("polyshare.serve.far_values", count, {"model": self.version, "column": column})
+            yield MetricSample("polyshare.serve.far_values", count, {"model": self.version, "column": column})
 
 
 def _labels_in(answers: Answers) -> list[Any]:

@@ -52,8 +52,8 @@ def admit(
 ) -> None:
     """Pin a translation for an alias that moves to a locked model. Raises Conflict if none meets its requirements.
 
-    A rollback needs no scores: an earlier holder gets the alias back, with the translation that it served. If the model
-    `is_approved` after its round asked for that, the approval replaces the evidence that no evaluation can give.
+    A rollback needs no scores: an earlier version gets the alias back, with the translation that it served. If the
+    model `is_approved` after its round asked for that, the approval replaces the evidence that no evaluation can give.
     """
     if not is_guarded(connection, model, alias):
         return
@@ -160,7 +160,7 @@ def warnings_of(connection: sa.Connection, caller: Caller, model: Asset, alias: 
 def _as_it_was_served(
     connection: sa.Connection, model: Asset, alias: str, served: Asset | None, now: float
 ) -> Candidate | None:
-    """An earlier holder of the alias, if it can serve the same translation again. A later one may have no scores."""
+    """An earlier version of the alias, if it can serve the same translation again. A later one may have no scores."""
     lost = time_of_loss(connection, model, alias)
     if lost is None:
         return None

@@ -12,7 +12,7 @@ from polyshare.core.advice import shell
 from polyshare.core.api import Evaluate, Evaluation, Requirement, Scorer
 from polyshare.core.domain.assets import Caller, State
 from polyshare.core.domain.bounds import ScoreBound, read_bounds
-from polyshare.core.domain.channels import OF_SCORER, RIVAL
+from polyshare.core.domain.channels import CHAMPION, OF_SCORER
 from polyshare.core.domain.program_scores import SEEN_FILES
 from polyshare.core.domain.scores import (
     EQUAL_ROWS,
@@ -55,7 +55,7 @@ class Shortfall(Exception):
 
     message: str
     kind: Literal["refuted", "pending", "unproven"] = "unproven"
-    comparison: Evaluate | None = None  # the request that scores it and its rival on the same rows
+    comparison: Evaluate | None = None  # the request that scores it and its champion on the same rows
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,37 +83,41 @@ def shortfall(
     alias: str | None = None,
 ) -> Shortfall | None:
     """None if a candidate meets a requirement. `alias` defaults to that of the requirement."""
-    rival = rival_of(connection, candidate.model, alias or requirement.alias, now) if requirement.no_worse else None
+    champion = (
+        champion_of(connection, candidate.model, alias or requirement.alias, now) if requirement.no_worse else None
+    )
     try:
-        _check(connection, caller, requirement, candidate, rival, now)
+        _check(connection, caller, requirement, candidate, champion, now)
     except Shortfall as found:
         return found
     return None
 
 
-def rival_of(connection: sa.Connection, model: Asset, alias: str, now: float) -> Candidate | None:
+def champion_of(connection: sa.Connection, model: Asset, alias: str, now: float) -> Candidate | None:
     """The version of the model's name that had the alias last, with the translation that the alias served.
 
     Removing the alias resets nothing. If that version or its pinned translation is recalled, the one before counts.
     """
-    for holder in find_assets(connection, _holders(model, alias).where(assets.c.erased.is_(None))):
-        if not is_usable(connection, holder):
+    for current in find_assets(connection, _versions_with_alias(model, alias).where(assets.c.erased.is_(None))):
+        if not is_usable(connection, current):
             continue
-        pin = pins.last_pin(connection, holder)
+        pin = pins.last_pin(connection, current)
         if pin is None:
-            return Candidate(holder, pins.served_translation(connection, holder, now))
+            return Candidate(current, pins.served_translation(connection, current, now))
         if pin.translation is not None and is_live(translation := get_asset(connection, pin.translation)):
-            return Candidate(holder, translation)
+            return Candidate(current, translation)
     return None
 
 
-def has_last_holder_as_rival(connection: sa.Connection, model: Asset, alias: str, now: float) -> bool:
+def is_champion_last_version(connection: sa.Connection, model: Asset, alias: str, now: float) -> bool:
     """False if no version has had the alias, or if the last one is recalled or erased."""
-    rival = rival_of(connection, model, alias, now)
-    return rival is not None and rival.model == find_asset(connection, _holders(model, alias).limit(1))
+    champion = champion_of(connection, model, alias, now)
+    return champion is not None and champion.model == find_asset(
+        connection, _versions_with_alias(model, alias).limit(1)
+    )
 
 
-def _holders(model: Asset, alias: str) -> sa.Select[Any]:
+def _versions_with_alias(model: Asset, alias: str) -> sa.Select[Any]:
     """A query for the versions that have had the alias, the last one first."""
     move = aliases.c
     held = sa.select(assets).join(aliases, move.asset == assets.c.id)
@@ -149,7 +153,7 @@ def _check(
     caller: Caller,
     requirement: Requirement,
     candidate: Candidate,
-    rival: Candidate | None,
+    champion: Candidate | None,
     now: float,
 ) -> None:
     if not is_live(get_asset(connection, requirement.dataset_id)):
@@ -157,24 +161,24 @@ def _check(
     if requirement.scorer and not _has_live_files(connection, requirement.scorer):
         raise Shortfall("its scoring program was revoked or erased, so an admin must change the requirement", "pending")
     challenger = _scored(connection, caller, requirement, candidate, now)
-    has_other_rival = rival is not None and rival.model.id != candidate.model.id
+    has_other_champion = champion is not None and champion.model.id != candidate.model.id
     bounded = [bound.metric for bound in _bounds(requirement)]
-    _check_flaws(challenger, bounded if has_other_rival else [*bounded, *requirement.no_worse])
+    _check_flaws(challenger, bounded if has_other_champion else [*bounded, *requirement.no_worse])
     for bound in _bounds(requirement):
         if not bound.holds_for(score := challenger.scores[bound.metric]):
             raise Shortfall(f"{challenger.show(bound.metric, score)} is not {bound.operator} {bound.value}", "refuted")
-    if rival is None:
+    if champion is None:
         return
     try:
-        incumbent = _scored(connection, caller, requirement, rival, now)
-    except Shortfall as lack:  # the rival may be unable to answer these rows
+        incumbent = _scored(connection, caller, requirement, champion, now)
+    except Shortfall as lack:  # the champion may be unable to answer these rows
         raise Shortfall(lack.message) from lack
     _check_flaws(incumbent, [])
     if incumbent.labels != challenger.labels:
         raise Shortfall(f"{challenger.name} and {incumbent.name} were scored on different labels or rows")
     pairs = {metric: (challenger.scores[metric], incumbent.scores[metric]) for metric in requirement.no_worse}
     rows = ""
-    if has_other_rival and (has_training_rows(challenger.evaluation) or has_training_rows(incumbent.evaluation)):
+    if has_other_champion and (has_training_rows(challenger.evaluation) or has_training_rows(incumbent.evaluation)):
         pairs = _on_common_rows(connection, requirement, challenger, incumbent)
         rows = ", on the rows that neither has seen"
     lower = requirement.scorer.lower_labels if requirement.scorer else ERRORS
@@ -192,16 +196,16 @@ def _on_common_rows(
     connection: sa.Connection, requirement: Requirement, challenger: _Scored, incumbent: _Scored
 ) -> dict[str, tuple[float, float]]:
     """The scores of both for `no_worse`, from an evaluation that has left out the rows that either has seen."""
-    own, rival = challenger.candidate.translation, incumbent.candidate.translation
+    own, champion = challenger.candidate.translation, incumbent.candidate.translation
     assert own is not None
-    assert rival is not None
+    assert champion is not None
     request = Evaluate(
-        model=own.id, dataset=requirement.dataset_id, against=rival.id, parameters=requirement.parameters
+        model=own.id, dataset=requirement.dataset_id, against=champion.id, parameters=requirement.parameters
     )
     command = f"{_evaluate_command(requirement, challenger.name)} --against {incumbent.name}"
     overlap = f"the training data of {challenger.name} or {incumbent.name} have some of its rows"
-    with_rival = sa.select(parents.c.asset).where(parents.c.parent == rival.id, parents.c.role == RIVAL)
-    comparisons = _evaluations(connection, requirement, own, assets.c.id.in_(with_rival))
+    with_champion = sa.select(parents.c.asset).where(parents.c.parent == champion.id, parents.c.role == CHAMPION)
+    comparisons = _evaluations(connection, requirement, own, assets.c.id.in_(with_champion))
     if not comparisons:
         raise Shortfall(f"{overlap}, so both must be scored on the others. Run: {command}", "pending", request)
     for evaluation in comparisons:

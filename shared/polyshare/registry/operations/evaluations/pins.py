@@ -47,20 +47,20 @@ class Pin:
     translation: str | None
 
 
-class Choice(NamedTuple):
+class TranslationChoice(NamedTuple):
     """The id of the translation that stands for a model, and whether the model has a pin."""
 
     translation: str | None
     is_pinned: bool
 
 
-def chosen_translation(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> Choice:
+def chosen_translation(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> TranslationChoice:
     """The pinned translation, even if it is revoked, or else the newest."""
     pin = pin_of(connection, model)
     if pin is None:
-        return Choice(newest_translation(connection, caller, model, now), is_pinned=False)
+        return TranslationChoice(newest_translation(connection, caller, model, now), is_pinned=False)
     readable = {row.id for row in _readable_translations(connection, caller, model, now)}
-    return Choice(pin.translation if pin.translation in readable else None, is_pinned=True)
+    return TranslationChoice(pin.translation if pin.translation in readable else None, is_pinned=True)
 
 
 def newest_translation(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> str | None:

@@ -13,7 +13,7 @@ from polyshare.core.domain.scores import find_metric
 from polyshare.errors import NotFound
 from polyshare.registry.catalogue.assets import get_asset
 from polyshare.registry.catalogue.moves import approver_for
-from polyshare.registry.catalogue.retraining import Comparison, Round
+from polyshare.registry.catalogue.retraining import Round, RoundComparison
 from polyshare.registry.catalogue.stages import NOT_TRANSLATED, last_among
 from polyshare.registry.operations.access import find, readable_among
 from polyshare.registry.operations.evaluations.views import seen_by_id
@@ -51,7 +51,7 @@ def _cause(connection: sa.Connection, caller: Caller, job: str, now: float) -> s
     return None
 
 
-def _scores(connection: sa.Connection, caller: Caller, comparison: Comparison, now: float) -> Iterator[RoundScore]:
+def _scores(connection: sa.Connection, caller: Caller, comparison: RoundComparison, now: float) -> Iterator[RoundScore]:
     own = seen_by_id(connection, caller, comparison.evaluation, now)
     other = seen_by_id(connection, caller, comparison.previous, now) if comparison.previous else None
     common = seen_by_id(connection, caller, comparison.on_common_rows, now) if comparison.on_common_rows else None

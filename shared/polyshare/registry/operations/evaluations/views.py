@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from polyshare.core.api import Against, Evaluation, EvaluationPart, Evaluations, Group, Score, Scorer
 from polyshare.core.domain import decoding
 from polyshare.core.domain.assets import Caller, Kind, State
-from polyshare.core.domain.channels import CODE, OF_SCORER, PACKAGES, RIVAL, TEST, TRANSLATION
+from polyshare.core.domain.channels import CHAMPION, CODE, OF_SCORER, PACKAGES, TEST, TRANSLATION
 from polyshare.core.domain.evaluation import PROBLEM
 from polyshare.core.domain.metadata import Metadata, Scalar
 from polyshare.core.domain.program_scores import INPUT_FILES, SEEN_FILES
@@ -84,7 +84,7 @@ class _Inputs:
     dataset: Asset
     readable: set[str]
     has_revoked_source: bool  # of the translation
-    rival: Asset | None  # the model to compare with
+    champion: Asset | None  # the model to compare with
     of_scorer: dict[str, Asset]  # by role
 
 
@@ -153,15 +153,15 @@ def partner_metrics(asset: Asset) -> Sequence[str]:
 
 
 def common_scores(asset: Asset) -> CommonScores | None:
-    """None unless the evaluation has a rival, and has succeeded."""
+    """None unless the evaluation has a champion, and has succeeded."""
     stored = result_of(asset).get(COMMON)
     return None if stored is None else decoding.decode(str(stored), CommonScores)
 
 
 def _against(asset: Asset, inputs: _Inputs) -> Against | None:
-    if inputs.rival is None or (common := common_scores(asset)) is None:
+    if inputs.champion is None or (common := common_scores(asset)) is None:
         return None
-    model = inputs.rival.reference if inputs.rival.id in inputs.readable else None
+    model = inputs.champion.reference if inputs.champion.id in inputs.readable else None
     return Against(model=model, rows=common.rows, scores=common.scores)
 
 
@@ -272,14 +272,14 @@ def _inputs(connection: sa.Connection, caller: Caller, ids: list[str], now: floa
     found = {}
     for one in ids:
         translation = by_role[one, TRANSLATION]
-        rival = by_role.get((one, RIVAL))
+        champion = by_role.get((one, CHAMPION))
         found[one] = _Inputs(
             translation,
             models[translation.id],
             by_role[one, TEST],
             readable=shown,
             has_revoked_source=translation.id in recalled,
-            rival=models[rival.id] if rival else None,
+            champion=models[champion.id] if champion else None,
             of_scorer={role: by_role[one, role] for role in OF_SCORER if (one, role) in by_role},
         )
     return found

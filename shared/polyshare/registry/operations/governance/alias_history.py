@@ -34,14 +34,14 @@ def history(connection: sa.Connection, caller: Caller, asset: Asset, now: float)
     if not (required or need_approval or max_origin_ages):
         return found
     current = connection.execute(current_moves(asset, READABLE), caller_values(caller, now)).all()
-    holders = {move.alias: get_asset(connection, move.asset) for move in current}
+    with_alias = {move.alias: get_asset(connection, move.asset) for move in current}
     for requirement in required:
-        if holder := holders.get(requirement.alias):
-            requirement.met_by = admission.met_by(connection, caller, requirement, holder, now)
+        if current_version := with_alias.get(requirement.alias):
+            requirement.met_by = admission.met_by(connection, caller, requirement, current_version, now)
     warnings = []
-    for alias, holder in sorted(holders.items()):
-        if alias in requirements.guarded_aliases(connection, holder):
-            warnings += admission.warnings_of(connection, caller, holder, alias, now)
+    for alias, current_version in sorted(with_alias.items()):
+        if alias in requirements.guarded_aliases(connection, current_version):
+            warnings += admission.warnings_of(connection, caller, current_version, alias, now)
     return replace(
         found, requirements=required, need_approval=need_approval, max_origin_ages=max_origin_ages, warnings=warnings
     )

@@ -29,7 +29,7 @@ from polyshare.registry.operations.governance.approval import approver_of, await
 from polyshare.registry.operations.governance.confirmation import findings_about
 from polyshare.registry.operations.governance.govern import check_registered, governed, locked
 from polyshare.registry.operations.governance.moves import lock_aliases, seal
-from polyshare.registry.operations.governance.succession import Succession, give_readers
+from polyshare.registry.operations.governance.reader_transfer import ReaderTransfer, give_readers
 from polyshare.registry.operations.journal.changes import AliasMoved, Change, Shared
 from polyshare.registry.operations.readers import Audience, audiences_of
 from polyshare.registry.operations.registration.scorers import pin_scorer
@@ -50,11 +50,11 @@ def set_alias(ports: Ports, caller: Caller, reference: str, body: SetAlias) -> A
     findings = findings_about(ports, caller, reference)
     with ports.catalogue.transaction() as connection:
         asset = usable_version(connection, caller, reference, body, now)
-        holder = holder_of(connection, asset, body.alias)
+        current = version_with_alias(connection, asset, body.alias)
         plan: list[Change] = []
-        if holder is not None and holder.id != asset.id:
-            succession = Succession(connection, body.alias, holder, asset, findings, now)
-            plan = _new_readers(succession, may_lose_readers=body.fewer_readers)
+        if current is not None and current.id != asset.id:
+            transfer = ReaderTransfer(connection, body.alias, current, asset, findings, now)
+            plan = _new_readers(transfer, may_lose_readers=body.fewer_readers)
         previous = move_alias(
             connection,
             ports,
@@ -88,34 +88,34 @@ def usable_version(connection: sa.Connection, caller: Caller, reference: str, bo
     return asset
 
 
-def holder_of(connection: sa.Connection, asset: Asset, alias: str) -> Asset | None:
+def version_with_alias(connection: sa.Connection, asset: Asset, alias: str) -> Asset | None:
     """The version of an asset's name that has the alias."""
     last = newest_move(connection, asset, alias)
     return None if last is None or last.removed else get_asset(connection, last.asset)
 
 
-def _new_readers(succession: Succession, *, may_lose_readers: bool) -> list[Change]:
+def _new_readers(transfer: ReaderTransfer, *, may_lose_readers: bool) -> list[Change]:
     """An approved model of a round gets the readers that its rule would have given it, unless somebody chose others."""
-    version = succession.successor
-    if awaits_approval(succession.connection, version, succession.alias) and not version.is_visibility_set:
+    version = transfer.successor
+    if awaits_approval(transfer.connection, version, transfer.alias) and not version.is_visibility_set:
         with suppress(Conflict):
-            return succession.for_all_readers()
-    plan = succession.for_partners()
+            return transfer.for_all_readers()
+    plan = transfer.for_partners()
     if not may_lose_readers:
-        _check_readers(succession.connection, succession.holder, version, succession.alias, plan, succession.now)
+        _check_readers(transfer.connection, transfer.current, version, transfer.alias, plan, transfer.now)
     return plan
 
 
 def _check_readers(
-    connection: sa.Connection, holder: Asset, asset: Asset, alias: str, plan: list[Change], now: float
+    connection: sa.Connection, current: Asset, asset: Asset, alias: str, plan: list[Change], now: float
 ) -> None:
     """Raises Conflict if a reader of the version that has the alias can't read this one, even after the plan."""
     kept = {Audience(change.organisation) for change in plan if isinstance(change, Shared)}
-    others = [audience for audience in audiences_of(connection, holder, now) if audience not in kept]
+    others = [audience for audience in audiences_of(connection, current, now) if audience not in kept]
     lost = [audience for audience in others if not audience.reads(connection, asset.id, now)]
-    owner = Caller(holder.owner, {holder.organisation: Role.READER})
+    owner = Caller(current.owner, {current.organisation: Role.READER})
     if lost and lost[0].organisation in (None, asset.organisation):
-        readers, command = str(lost[0]), f"visibility {asset.reference} {holder.visibility}"
+        readers, command = str(lost[0]), f"visibility {asset.reference} {current.visibility}"
     elif lost:  # the caller may not govern that version, and so must not learn its partners
         readers, command = "a partner", f"share {asset.reference} PARTNER"
     elif not readable_among(connection, owner, [asset.id], now):
@@ -154,12 +154,12 @@ def require(ports: Ports, caller: Caller, reference: str, body: Require) -> Alia
     with ports.catalogue.transaction() as connection:
         now = ports.clock.now()
         model = administered(connection, caller, reference, now)
-        holders = _holders(connection, model, body.alias)
-        served = [pins.served_translation(connection, holder, now) for holder in holders]
+        with_alias = _versions_with_alias(connection, model, body.alias)
+        served = [pins.served_translation(connection, current, now) for current in with_alias]
         check_parameters(body.parameters)
         requirements.require(connection, ports, caller, model, body, classes)
-        for holder, translation in zip(holders, served, strict=True):
-            pins.pin_translation(connection, ports, holder, translation)
+        for current, translation in zip(with_alias, served, strict=True):
+            pins.pin_translation(connection, ports, current, translation)
         return history(connection, caller, model, ports.clock.now())
 
 
@@ -168,8 +168,8 @@ def unrequire(ports: Ports, caller: Caller, reference: str, body: Unrequire) -> 
     with ports.catalogue.transaction() as connection:
         model = administered(connection, caller, reference, ports.clock.now())
         requirements.unrequire(connection, ports, caller, model, body)
-        for holder in _holders(connection, model, body.alias):
-            pins.unpin_unless_guarded(connection, ports, holder)
+        for current in _versions_with_alias(connection, model, body.alias):
+            pins.unpin_unless_guarded(connection, ports, current)
         return history(connection, caller, model, ports.clock.now())
 
 
@@ -185,7 +185,7 @@ def administered(connection: sa.Connection, caller: Caller, reference: str, now:
     return get_asset(connection, model.id)
 
 
-def _holders(connection: sa.Connection, model: Asset, alias: str) -> list[Asset]:
+def _versions_with_alias(connection: sa.Connection, model: Asset, alias: str) -> list[Asset]:
     """The versions to which a requirement of this alias applies, except erased ones."""
     moves = connection.execute(current_moves(model, assets.c.erased.is_(None))).all()
     ids = {move.asset for move in moves if alias in requirements.guarding_names(move.alias)}
@@ -204,7 +204,7 @@ def move_alias(
     reason: str | None = None,
     plan: Sequence[Change] = (),
 ) -> Asset | None:
-    """Returns the other version that had the alias until now, if there is one. `plan` is that of a `Succession`."""
+    """Returns the other version that had the alias until now, if there is one. `plan` is that of a `ReaderTransfer`."""
     lock_aliases(connection, asset)
     last = newest_move(connection, asset, alias)
     has_it = last is not None and last.asset == asset.id and not last.removed

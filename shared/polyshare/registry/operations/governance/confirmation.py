@@ -9,7 +9,7 @@ import sqlalchemy as sa
 
 from polyshare.core.domain import row_values
 from polyshare.core.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind
-from polyshare.core.domain.row_values import Finding, Reveal
+from polyshare.core.domain.row_values import Reveal, RowValueFinding
 from polyshare.errors import Conflict
 from polyshare.registry.catalogue.assets import Asset
 from polyshare.registry.catalogue.locks import lock_asset
@@ -24,7 +24,7 @@ from polyshare.registry.operations.readers import Audience, is_calibrated, recor
 from polyshare.registry.operations.rule import PARTNER, models_of
 
 
-def findings_about(ports: Ports, caller: Caller, reference: str) -> list[Finding]:
+def findings_about(ports: Ports, caller: Caller, reference: str) -> list[RowValueFinding]:
     """As `row_values_of`, for an asset that the caller governs. A translation has those of its model."""
     with ports.catalogue.reading() as connection:
         model = _model_of(connection, find_to_govern(connection, caller, reference, ports.clock.now()))
@@ -32,14 +32,16 @@ def findings_about(ports: Ports, caller: Caller, reference: str) -> list[Finding
 
 
 def revealed_to(
-    connection: sa.Connection, asset: Asset, audience: Audience, findings: Sequence[Finding], now: float
-) -> list[Finding]:
+    connection: sa.Connection, asset: Asset, audience: Audience, findings: Sequence[RowValueFinding], now: float
+) -> list[RowValueFinding]:
     """The values that an audience would get with an asset and its translations, and can't read in their data."""
     calibrated = _calibrated_for(connection, asset, audience, now)
     return _of_model(connection, asset, audience, findings, now) + [_ranges_in(form, asset) for form in calibrated]
 
 
-def describe(connection: sa.Connection, caller: Caller, asset: Asset, findings: Sequence[Finding], now: float) -> str:
+def describe(
+    connection: sa.Connection, caller: Caller, asset: Asset, findings: Sequence[RowValueFinding], now: float
+) -> str:
     """An admin governs a model without reading it, and then learns no file's name."""
     if readable_among(connection, caller, [_model_of(connection, asset).id], now):
         return f"{asset.reference} contains {row_values.listed(findings)}"
@@ -52,7 +54,7 @@ def confirm(
     caller: Caller,
     asset: Asset,
     audience: Audience,
-    findings: Sequence[Finding],
+    findings: Sequence[RowValueFinding],
     confirmed: Collection[Reveal],
     *,
     name: str = "",
@@ -97,8 +99,8 @@ def _record(connection: sa.Connection, ports: Ports, asset: Asset, confirmed: Co
 
 
 def _of_model(
-    connection: sa.Connection, asset: Asset, audience: Audience, findings: Sequence[Finding], now: float
-) -> list[Finding]:
+    connection: sa.Connection, asset: Asset, audience: Audience, findings: Sequence[RowValueFinding], now: float
+) -> list[RowValueFinding]:
     """The findings, with those of a training that has ended since, if this audience can't read the model's data."""
     model = _model_of(connection, asset)
     known = list(dict.fromkeys([*findings, *recorded_row_values(model)]))
@@ -121,7 +123,7 @@ def _follows_to(translation: Asset, audience: Audience) -> bool:
     return is_concerned and translation.access in (Access.MODEL, None)
 
 
-def _ranges_in(translation: Asset, asset: Asset) -> Finding:
+def _ranges_in(translation: Asset, asset: Asset) -> RowValueFinding:
     return row_values.in_calibration("its graph" if translation.id == asset.id else f"its translation {translation.id}")
 
 

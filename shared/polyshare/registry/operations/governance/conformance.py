@@ -16,7 +16,7 @@ from polyshare.core.api import Attest, Conform, Conformance, Conformances, State
 from polyshare.core.domain import decoding
 from polyshare.core.domain.assets import Caller, Kind, Role
 from polyshare.core.domain.channels import BASE
-from polyshare.core.domain.migrated import former_digest
+from polyshare.core.earlier.format_1 import former_digest
 from polyshare.errors import Invalid
 from polyshare.registry.catalogue.assets import Asset
 from polyshare.registry.catalogue.files import MAIN, file_rows

@@ -37,7 +37,7 @@ from polyshare.registry.context import Ports
 from polyshare.registry.operations import journal
 from polyshare.registry.operations.audit import REGISTRY, note
 from polyshare.registry.operations.documents import erased_document
-from polyshare.registry.operations.governance.work_copies import AWAITS_WORK, Holder, holders_of
+from polyshare.registry.operations.governance.work_copies import AWAITS_WORK, Consumer, consumers_of
 from polyshare.registry.operations.inbox import history as inbox
 from polyshare.registry.operations.jobs.requests import uploads_of
 from polyshare.registry.operations.journal.changes import WorkPruned
@@ -72,10 +72,10 @@ def finish_erasing(ports: Ports, asset: str) -> None:
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
         remains = _find_remains(connection, asset, set(connection.scalars(_keys_of(asset))))
-        holders = holders_of(connection, [asset])
+        consumers = consumers_of(connection, [asset])
     if not remains.row.erases_reports:  # an upgrade deletes nothing, so these wait until somebody repeats `erase`
-        holders = [holder._replace(has_report=False) for holder in holders]
-    last_activity = max([remains.row.erased or 0.0, *(holder.last_report for holder in holders)])
+        consumers = [consumer._replace(has_report=False) for consumer in consumers]
+    last_activity = max([remains.row.erased or 0.0, *(consumer.last_report for consumer in consumers)])
     settled = last_activity + settling_seconds(ports)
     retained = _delete_blobs(ports, asset, remains)
     if remains.row.record is not None:
@@ -84,12 +84,12 @@ def finish_erasing(ports: Ports, asset: str) -> None:
     if has_inbox and (dropped := inbox.copy_of(ports, asset)):
         _reopen(ports, asset)
         ports.inbox().delete(dropped)
-    awaits_job = any(holder.is_unfinished for holder in holders)
+    awaits_job = any(consumer.is_unfinished for consumer in consumers)
     if awaits_job:  # that can take days, so don't search the store for the others every minute
-        holders = [holder for holder in holders if holder.has_copies and not holder.is_unfinished]
-    for holder in holders:
-        retained |= _erase_work(ports, asset, holder)
-    listed_until = _recoverable_until(ports, remains, [holder.id for holder in holders])
+        consumers = [consumer for consumer in consumers if consumer.has_copies and not consumer.is_unfinished]
+    for consumer in consumers:
+        retained |= _erase_work(ports, asset, consumer)
+    listed_until = _recoverable_until(ports, remains, [consumer.id for consumer in consumers])
     recoverable_until = _remember_soft_delete(ports, asset, listed_until)
     if retained or recoverable_until:
         with ports.catalogue.transaction() as connection:
@@ -130,32 +130,32 @@ def settling_seconds(ports: Ports) -> float:
     return ports.settings.hung_seconds + ports.settings.url_seconds
 
 
-def _erase_work(ports: Ports, erased: str, holder: Holder) -> set[str]:
+def _erase_work(ports: Ports, erased: str, consumer: Consumer) -> set[str]:
     """Delete an ended job's work files and report, and what its other attempts have left. Returns as `_delete_blobs`.
 
     The journal lists the blobs until they are gone, so this can continue after a crash or a rebuild.
     """
-    if holder.has_copies:
-        _prune_work(ports, holder)
-    _, changes = journal.read(ports, holder.id) or ({}, [])
+    if consumer.has_copies:
+        _prune_work(ports, consumer)
+    _, changes = journal.read(ports, consumer.id) or ({}, [])
     keys = journal.work_keys(changes)
     with ports.catalogue.reading() as connection:
-        remains = _find_remains(connection, holder.id, keys)
+        remains = _find_remains(connection, consumer.id, keys)
     retained = _delete_blobs(ports, erased, remains)
     if not retained:
         with ports.catalogue.transaction() as connection:
-            lock_asset(connection, holder.id)  # or its own erasure could be undone
-            journal.forget_work(ports, holder.id)
+            lock_asset(connection, consumer.id)  # or its own erasure could be undone
+            journal.forget_work(ports, consumer.id)
     return retained
 
 
-def _prune_work(ports: Ports, holder: Holder) -> None:
+def _prune_work(ports: Ports, consumer: Consumer) -> None:
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
-        row = lock_asset(connection, holder.id)
+        row = lock_asset(connection, consumer.id)
         if row is not None and row.erased is None:
             journal.record(
-                connection, ports, row, WorkPruned(at=now, with_examples=True, with_report=holder.has_report)
+                connection, ports, row, WorkPruned(at=now, with_examples=True, with_report=consumer.has_report)
             )
             note(connection, REGISTRY, "erase work", row, now)
 
@@ -196,10 +196,10 @@ def _delete_blobs(ports: Ports, erased: str, remains: _Remains) -> set[str]:
     return store.delete(Bucket.BLOBS, [name for key in unused for name in (key, parts_key(key))])
 
 
-def _recoverable_until(ports: Ports, remains: _Remains, holders: Sequence[str]) -> float:
+def _recoverable_until(ports: Ports, remains: _Remains, consumers: Sequence[str]) -> float:
     """The time until which the service's soft delete keeps what an erasure has deleted; 0 if it keeps nothing."""
     with ports.catalogue.reading() as connection:
-        owners = [remains, *(_find_remains(connection, holder, set()) for holder in holders)]
+        owners = [remains, *(_find_remains(connection, consumer, set()) for consumer in consumers)]
     places = {
         (Bucket.BLOBS, key) for key in remains.keys - remains.shared_keys if upload_of(key) not in remains.uploads
     }

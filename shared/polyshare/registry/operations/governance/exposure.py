@@ -16,7 +16,7 @@ from polyshare.registry.catalogue.tables import assets
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.governance.following import translations_of
 from polyshare.registry.operations.governance.leaks import row_values_of
-from polyshare.registry.operations.governance.work_copies import holders_of
+from polyshare.registry.operations.governance.work_copies import consumers_of
 from polyshare.registry.operations.readers import EVERYBODY, Audience, audiences_of, unconfirmed_range_readers
 from polyshare.registry.operations.rule import LEFT_REPORTS, NOT_ERASED
 
@@ -70,9 +70,9 @@ def left_reports(ports: Ports) -> list[LeftReport]:
     found = []
     with ports.catalogue.reading() as connection:
         for erased in find_assets(connection, sa.select(assets).where(LEFT_REPORTS).order_by(assets.c.id)):
-            for holder in holders_of(connection, [erased.id]):
-                if holder.has_report:
-                    model = get_asset(connection, holder.id)
+            for consumer in consumers_of(connection, [erased.id]):
+                if consumer.has_report:
+                    model = get_asset(connection, consumer.id)
                     paths = [row.path for row in file_rows(connection, model.id, [REPORT])]
                     found.append(LeftReport(model.reference, model.owner, erased.id, paths or [LOG_FILE]))
     return found

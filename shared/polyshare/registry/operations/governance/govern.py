@@ -40,7 +40,7 @@ _PAGE = 100
 def share(ports: Ports, caller: Caller, reference: str, body: Share) -> Grants:
     """Let an organisation read an asset, or only evaluate on a dataset. This replaces its earlier grant.
 
-    If an admin names an alias, its later holders get the grant too. Raises Conflict if the grant would reveal
+    If an admin names an alias, its later versions get the grant too. Raises Conflict if the grant would reveal
     unconfirmed values of rows.
     """
     check_name(body.organisation, "organisation")
@@ -61,7 +61,7 @@ def share(ports: Ports, caller: Caller, reference: str, body: Share) -> Grants:
             check_parameters(terms.parameters)
             grant = SharedToEvaluate(terms=msgspec.to_builtins(terms), **asdict(grant))
             detail |= {"evaluations": terms.evaluations, "least_rows": terms.least_rows, "columns": len(terms.columns)}
-        elif alias and caller.role(asset.organisation) == Role.ADMIN:  # later holders can belong to anybody
+        elif alias and caller.role(asset.organisation) == Role.ADMIN:  # later versions can belong to anybody
             earlier = read_grants(connection, asset.id).get(body.organisation, grant)
             grant = replace(grant, aliases=sorted({alias, *(earlier.aliases or ())}))
             detail["alias"] = alias

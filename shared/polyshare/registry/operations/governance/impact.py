@@ -21,7 +21,7 @@ from polyshare.registry.operations.evaluation_rule import GOVERNABLE_WITH_EVALUA
 from polyshare.registry.operations.evaluations.pins import served_translation
 from polyshare.registry.operations.governance.leaks import models_with_rows
 from polyshare.registry.operations.governance.reach import Reach, governed_among, versions_containing
-from polyshare.registry.operations.governance.work_copies import holders_of
+from polyshare.registry.operations.governance.work_copies import consumers_of
 from polyshare.registry.operations.inbox import history as inbox
 from polyshare.registry.operations.rule import NOT_ERASED, READABLE, caller_values, models_of, standing, translates
 from polyshare.registry.operations.same_files import twins_of
@@ -79,9 +79,9 @@ def impact(ports: Ports, caller: Caller, reach: Reach, versions: Sequence[str]) 
         is_ungoverned = sa.case((governs, sa.false()), else_=NOT_ERASED)
         counts = sa.select(sa.func.count(), sa.func.count().filter(is_ungoverned)).select_from(assets).where(*below)
         count, ungoverned = connection.execute(counts, values).one()
-        holders = connection.scalars(sa.select(assets.c.id).where(affected, _HAD_ALIAS, known), values).all()
+        consumers = connection.scalars(sa.select(assets.c.id).where(affected, _HAD_ALIAS, known), values).all()
         serving = readable_among(connection, caller, _models_that_serve(connection, asset, now), now)
-        pointing = current_aliases(connection, [*holders, *serving])
+        pointing = current_aliases(connection, [*consumers, *serving])
         reads = connection.execute(
             sa.select(audit.c.subject, audit.c.detail["organisation"].as_string().label("organisation"))
             .where(audit.c.action == "read", audit.c.asset.in_(sa.select(assets.c.id).where(affected, governs)))
@@ -142,12 +142,12 @@ def _listed(
 
 def _work_loss(connection: sa.Connection, caller: Caller, erased: Sequence[str], now: float) -> WorkLoss | None:
     translations = connection.scalars(sa.select(assets.c.id).where(translates(erased)))
-    holders = holders_of(connection, [*erased, *translations])
-    losing = [holder.id for holder in holders if holder.has_copies or holder.is_unfinished]
+    consumers = consumers_of(connection, [*erased, *translations])
+    losing = [consumer.id for consumer in consumers if consumer.has_copies or consumer.is_unfinished]
     if not losing:
         return None
     listed = sorted(readable_among(connection, caller, losing, now))[:_MOST_LISTED]
-    return WorkLoss([reference_of(get_asset(connection, holder)) for holder in listed], len(losing) - len(listed))
+    return WorkLoss([reference_of(get_asset(connection, consumer)) for consumer in listed], len(losing) - len(listed))
 
 
 def _models_that_serve(connection: sa.Connection, asset: Asset, now: float) -> list[str]:

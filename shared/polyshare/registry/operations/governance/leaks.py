@@ -20,7 +20,7 @@ from polyshare.core.domain import decoding, row_values
 from polyshare.core.domain.assets import Kind
 from polyshare.core.domain.job_request import trained_by
 from polyshare.core.domain.metadata import Metadata
-from polyshare.core.domain.row_values import Finding, Reveal, in_files
+from polyshare.core.domain.row_values import Reveal, RowValueFinding, in_files
 from polyshare.core.domain.saved import (
     spare_checkpoints,
     unrecognised_files,
@@ -59,7 +59,7 @@ _KEPT_BY_ESTIMATOR = {  # of the built-in trainers
 Files = Mapping[str, sa.Row[Any]]  # by path
 
 
-def row_values_of(ports: Ports, model: Asset) -> list[Finding]:
+def row_values_of(ports: Ports, model: Asset) -> list[RowValueFinding]:
     """The findings about a model, which hold for its translations and copies too. Other assets have none.
 
     This can read the store, so it must hold no lock.
@@ -77,7 +77,7 @@ def models_with_rows(ports: Ports, models: Sequence[Asset]) -> list[Asset]:
     return [model for model in models if Reveal.ROWS in row_values.kinds_of(row_values_of(ports, model))]
 
 
-def _of_training(ports: Ports, model: Asset) -> list[Finding]:
+def _of_training(ports: Ports, model: Asset) -> list[RowValueFinding]:
     if model.training_request is None:
         return []
     findings = recorded_row_values(model)
@@ -92,7 +92,7 @@ def _of_training(ports: Ports, model: Asset) -> list[Finding]:
     return findings
 
 
-def _of_earlier_training(ports: Ports, model: Asset, revision: int | None) -> Iterator[Finding]:
+def _of_earlier_training(ports: Ports, model: Asset, revision: int | None) -> Iterator[RowValueFinding]:
     with ports.catalogue.reading() as connection:
         files = {row.path: row for row in file_rows(connection, model.id, ["result"])}
     own = [path for path in files if _OBSERVED not in path]
@@ -108,7 +108,7 @@ def _of_earlier_training(ports: Ports, model: Asset, revision: int | None) -> It
     yield from _quoted_messages(ports, model)
 
 
-def _of_built_in_trainer(model: Asset, paths: list[str]) -> list[Finding]:
+def _of_built_in_trainer(model: Asset, paths: list[str]) -> list[RowValueFinding]:
     is_built_in = model.training_request is not None and trained_by(model.training_request) == "trainer"
     estimator = str(model.parameters.get("estimator", "")).strip("\"'").removesuffix("_regressor")
     if not is_built_in or estimator not in _KEPT_BY_ESTIMATOR:
@@ -116,7 +116,7 @@ def _of_built_in_trainer(model: Asset, paths: list[str]) -> list[Finding]:
     return in_files(*_KEPT_BY_ESTIMATOR[estimator], [path for path in paths if path != "signature.json"])
 
 
-def _quoted_messages(ports: Ports, model: Asset) -> Iterator[Finding]:
+def _quoted_messages(ports: Ports, model: Asset) -> Iterator[RowValueFinding]:
     """Until release 0.7.0, a certificate had the messages of the data's reader."""
     with ports.catalogue.reading() as connection:
         certificates = [
@@ -127,7 +127,7 @@ def _quoted_messages(ports: Ports, model: Asset) -> Iterator[Finding]:
     for translation, row in certificates:
         if _QUOTING_CERTIFICATE.search(read_end(ports, row, _CERTIFICATE_BYTES)):
             place = f"{_CERTIFICATE} of the translation {translation}"
-            yield Finding(Reveal.ROWS, f"a quoted error about a file of the data in {place}")
+            yield RowValueFinding(Reveal.ROWS, f"a quoted error about a file of the data in {place}")
 
 
 def _unrecognised_by_0_7_0(model: Asset, paths: list[str]) -> list[str]:
@@ -138,7 +138,7 @@ def _unrecognised_by_0_7_0(model: Asset, paths: list[str]) -> list[str]:
     return [path for path in paths if path in doubted or _COMPANION.search(path)]
 
 
-def _of_release_0_6_0(ports: Ports, model: Asset, files: Files, own: list[str]) -> Iterator[Finding]:
+def _of_release_0_6_0(ports: Ports, model: Asset, files: Files, own: list[str]) -> Iterator[RowValueFinding]:
     pickles = [path for path in files if PurePosixPath(path).match(_OBSERVED + "module-*.pkl")]
     yield from in_files(Reveal.ROWS, "the program's variables, which may be rows,", pickles)
     if _may_be_of_working_folder(ports, model):
@@ -162,7 +162,7 @@ def field_of(model: Asset, name: str) -> str:
     return ""
 
 
-def _of_descriptions(ports: Ports, model: Asset, files: Files, revision: int | None) -> Iterator[Finding]:
+def _of_descriptions(ports: Ports, model: Asset, files: Files, revision: int | None) -> Iterator[RowValueFinding]:
     has_keras = "keras" in str(model.run)  # the run record lists the installed packages
     for path in filter(lambda path: PurePosixPath(path).match(_OBSERVED + "models.json"), files):
         try:

@@ -18,7 +18,7 @@ from polyshare.core.domain.limits import show_seconds
 from polyshare.errors import Conflict, NotFound, Unauthenticated, Unavailable
 from polyshare.registry.catalogue import roles, tables
 from polyshare.registry.catalogue.position import advance
-from polyshare.registry.catalogue.roles import NO_ROLE, Member, Source, Statement
+from polyshare.registry.catalogue.roles import NO_ROLE, Member, RoleStatement, Source
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.access import check_role_again, organisation_of
 from polyshare.registry.operations.audit import note
@@ -47,7 +47,7 @@ def set_role(ports: Ports, caller: Caller, body: SetRole) -> People:
     with ports.catalogue.transaction() as connection:
         check_role_again(connection, caller, organisation, Role.ADMIN)
         role = roles.role_named(body.role)
-        decision = Statement(body.person, organisation, "admin", role, ports.clock.now(), body.role == AUDITOR)
+        decision = RoleStatement(body.person, organisation, "admin", role, ports.clock.now(), body.role == AUDITOR)
         _check_decision(roles.members(connection, organisation), decision, force=body.force)
         _apply(connection, ports, caller, decision)
         _journal(ports, decision)
@@ -78,7 +78,7 @@ def follow_login(ports: Ports, login: Caller) -> None:
     is_operator = login.is_embedded and login.subject == PERSONAL_USER  # the operator can have several roles
     for organisation in sorted(organisations):
         role = Role.ADMIN if is_operator else login.role(organisation) or NO_ROLE
-        statement = Statement(
+        statement = RoleStatement(
             login.subject, organisation, source, int(role), login.issued, organisation in login.audits
         )
         if not known[organisation].knows(statement):
@@ -99,25 +99,25 @@ def note_invitation(ports: Ports, caller: Caller, invited: Caller, action: str) 
 def copy_decisions(source: sa.Connection, ports: Ports) -> None:
     """For a restore: adopt the admins' decisions in another catalogue."""
     for row in source.execute(sa.select(tables.roles).where(tables.roles.c.source == "admin")):
-        _journal(ports, Statement(*row))
+        _journal(ports, RoleStatement(*row))
     restore_decisions(ports)
 
 
 def restore_decisions(ports: Ports) -> None:
     """For a rebuild: read the admins' decisions from the journal."""
     for item in ports.store().list(Bucket.JOURNAL, _FOLDER):
-        decision = decoding.decode(ports.store().get(Bucket.JOURNAL, item.key), Statement)
+        decision = decoding.decode(ports.store().get(Bucket.JOURNAL, item.key), RoleStatement)
         with ports.catalogue.transaction() as connection:
             roles.save(connection, decision)
 
 
-def _journal(ports: Ports, decision: Statement) -> None:
+def _journal(ports: Ports, decision: RoleStatement) -> None:
     """Without this, a removed person's logins would work again after the loss of the database."""
     ports.store().put(Bucket.JOURNAL, _FOLDER + ports.new_id(), msgspec.json.encode(decision), if_absent=True)
     ports.store().flush(Bucket.JOURNAL)
 
 
-def _check_decision(members: dict[str, Member], decision: Statement, *, force: bool) -> None:
+def _check_decision(members: dict[str, Member], decision: RoleStatement, *, force: bool) -> None:
     person, organisation = decision.subject, decision.organisation
     if person not in members and not force:
         raise NotFound(
@@ -133,7 +133,7 @@ def _check_decision(members: dict[str, Member], decision: Statement, *, force: b
         raise Conflict(f"{person} is the only admin of {organisation}: another admin must log in first")
 
 
-def _note_login(ports: Ports, login: Caller, statement: Statement, *, is_lower: bool) -> None:
+def _note_login(ports: Ports, login: Caller, statement: RoleStatement, *, is_lower: bool) -> None:
     try:
         with ports.catalogue.transaction(flushed=is_lower) as connection:
             roles.lock_roles(connection, statement.organisation)
@@ -146,7 +146,7 @@ def _note_login(ports: Ports, login: Caller, statement: Statement, *, is_lower: 
             tokens.update_inbox_keys(ports)
 
 
-def _apply(connection: sa.Connection, ports: Ports, caller: Caller, statement: Statement) -> None:
+def _apply(connection: sa.Connection, ports: Ports, caller: Caller, statement: RoleStatement) -> None:
     """Store a statement, and withdraw what exceeds it. The organisation's roles must be locked."""
     person, organisation, now = statement.subject, statement.organisation, ports.clock.now()
     before = roles.memberships(connection, person)[organisation]
@@ -162,7 +162,7 @@ def _apply(connection: sa.Connection, ports: Ports, caller: Caller, statement: S
         subscribers.follow_leaver(connection, caller, statement, now)
 
 
-def _remaining_access(ports: Ports, caller: Caller, decision: Statement) -> list[str]:
+def _remaining_access(ports: Ports, caller: Caller, decision: RoleStatement) -> list[str]:
     """Warnings about the secrets that the person may have seen, and that stay valid."""
     warnings = [
         f"the organisation's token {token.name} stays valid: replace it if {token.by} may have kept a copy"

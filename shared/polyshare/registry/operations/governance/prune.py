@@ -35,7 +35,7 @@ from polyshare.registry.catalogue.tables import (
     requirements,
 )
 from polyshare.registry.context import Ports
-from polyshare.registry.operations.evaluations.evidence import rival_of
+from polyshare.registry.operations.evaluations.evidence import champion_of
 from polyshare.registry.operations.evaluations.requirements import HOLDS, requirements_of
 from polyshare.registry.operations.governance import prune_work
 from polyshare.registry.operations.governance.recall import begin_erasure, end_erasure
@@ -115,7 +115,7 @@ def _plan(
             _needed(connection, ids),
             _needed_by_jobs(connection, ids),
             _scoring_programs(connection),
-            _rivals(connection, get_asset(connection, versions[0].id), now),
+            _champions(connection, get_asset(connection, versions[0].id), now),
             _newest_for_some(connection, ids, versions, now),
         )
     reasons: dict[str, str] = {}
@@ -219,14 +219,14 @@ def _scoring_programs(connection: sa.Connection) -> Iterator[tuple[str, str]]:
                 yield asset, "a requirement or a grant has it as its scoring program"
 
 
-def _rivals(connection: sa.Connection, version: Asset, now: float) -> Iterator[tuple[str, str]]:
-    """The versions with which requirements compare the next holder of an alias. `version` is any of the name."""
+def _champions(connection: sa.Connection, version: Asset, now: float) -> Iterator[tuple[str, str]]:
+    """The versions with which requirements compare the next version of an alias. `version` is any of the name."""
     for requirement in requirements_of(connection, version):
         if not requirement.no_worse:
             continue
         for alias in (requirement.alias, STAGE_PREFIX + requirement.alias):
-            if rival := rival_of(connection, version, alias, now):
-                yield rival.model.id, f"the requirement of {requirement.alias} compares with it"
+            if champion := champion_of(connection, version, alias, now):
+                yield champion.model.id, f"the requirement of {requirement.alias} compares with it"
 
 
 def _newest_for_some(

@@ -10,7 +10,7 @@ import sqlalchemy as sa
 from polyshare.registry.catalogue.assets import Asset, find_assets
 from polyshare.registry.catalogue.stages import ERASURE_COMPLETE, PRUNED, PURGED, add_stage_once, has_stage
 from polyshare.registry.catalogue.tables import assets, inbox_drops, jobs, parents
-from polyshare.registry.operations.governance.work_copies import AWAITS_WORK, holder_ids
+from polyshare.registry.operations.governance.work_copies import AWAITS_WORK, consumer_ids
 
 _ERASED = sa.select(assets).where(assets.c.erased.is_not(None), ~has_stage(assets.c.id, PRUNED))
 _AWAITS_PURGE = assets.c.erase_again.is_not(None) & ~has_stage(assets.c.id, PURGED)
@@ -38,7 +38,7 @@ def inbox_folders_to_purge(connection: sa.Connection) -> set[str]:
 def jobs_with_data_of(connection: sa.Connection, asset: str) -> set[str]:
     """The ids of the jobs whose folders may contain an asset's data."""
     children = sa.select(parents.c.asset).where(parents.c.parent == asset)
-    derived = sa.union(children, holder_ids([asset]))
+    derived = sa.union(children, consumer_ids([asset]))
     translations = sa.select(parents.c.asset).where(parents.c.parent.in_(derived))
     has_read_it = sa.or_(jobs.c.asset == asset, jobs.c.asset.in_(derived), jobs.c.asset.in_(translations))
     return set(connection.scalars(sa.select(jobs.c.id).where(has_read_it)))

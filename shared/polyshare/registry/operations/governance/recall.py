@@ -9,8 +9,8 @@ import sqlalchemy as sa
 from polyshare.core import events
 from polyshare.core.api import Erase, Governed, Revoke, SameFiles
 from polyshare.core.domain.assets import UNACKNOWLEDGED, Access, Caller, Kind, Reference
-from polyshare.core.domain.migrated import is_address
 from polyshare.core.domain.scores import KEPT_SCORES
+from polyshare.core.earlier.format_1 import is_address
 from polyshare.errors import Conflict, Invalid, Unavailable
 from polyshare.registry.catalogue import outbox
 from polyshare.registry.catalogue.asset_transitions import extend_erasure, forget_kept_scores

@@ -27,22 +27,22 @@ _GUESSED_CHARSET = re.compile(r"is not UTF-8, and is read as ([\w-]+)")  # a not
 _TRANSLATE = "translate it again"
 
 
-class Problem(msgspec.Struct, frozen=True):
+class AnswerProblem(msgspec.Struct, frozen=True):
     found: str
     remedy: str
     refused: bool = False  # predictions are refused; otherwise they may be wrong
 
 
-class Suspect(msgspec.Struct, frozen=True):
+class SuspectModel(msgspec.Struct, frozen=True):
     """A model that needs its owner's attention, with the aliases that point to it."""
 
     model: str
     owner: str
     aliases: list[str]
-    problems: list[Problem]
+    problems: list[AnswerProblem]
 
 
-def suspects(ports: Ports) -> Iterator[Suspect]:
+def suspects(ports: Ports) -> Iterator[SuspectModel]:
     for model_id in model_ids(ports):
         with ports.catalogue.reading() as connection:
             model = get_asset(connection, model_id)
@@ -50,22 +50,26 @@ def suspects(ports: Ports) -> Iterator[Suspect]:
             translation = served_translation(connection, model, ports.clock.now())
             is_recalled = not is_usable(connection, model)
         if is_recalled:  # that is intended, unless it still has an alias
-            problems = [Problem("it or a source is revoked", "move its aliases", refused=True)] if aliases else []
+            problems = [AnswerProblem("it or a source is revoked", "move its aliases", refused=True)] if aliases else []
         else:
             problems = list(_problems(ports, model, translation))
         if problems:
-            yield Suspect(model.reference, model.owner, aliases, problems)
+            yield SuspectModel(model.reference, model.owner, aliases, problems)
 
 
-def _problems(ports: Ports, model: Asset, translation: Asset | None) -> Iterator[Problem]:
+def _problems(ports: Ports, model: Asset, translation: Asset | None) -> Iterator[AnswerProblem]:
     if guessed := _GUESSED_CHARSET.search(_reader_messages(ports, model)):
-        yield Problem(f"its training guessed the character set {guessed[1]}", "train it again with the right charset=")
+        yield AnswerProblem(
+            f"its training guessed the character set {guessed[1]}", "train it again with the right charset="
+        )
     if translation is None:
         return
     if found := why_other_answers(translation):
-        yield Problem(found, f"{_TRANSLATE}, if need be with --own-outputs", refused=True)
+        yield AnswerProblem(found, f"{_TRANSLATE}, if need be with --own-outputs", refused=True)
     if field_of(translation, "framework") == "XGBoost" and _had_earlier_observer(model):
-        yield Problem("its translation may ignore arguments, such as missing=", "train it again with model add --like")
+        yield AnswerProblem(
+            "its translation may ignore arguments, such as missing=", "train it again with model add --like"
+        )
     if not field_of(translation, "standalone"):  # each translation since format 9 has this field
         yield from _of_earlier_translation(ports, model, translation)
 
@@ -86,16 +90,16 @@ def _reader_messages(ports: Ports, model: Asset) -> str:
     return field_of(model, DATA_REPORT) + "".join(read_end(ports, file).decode(errors="replace") for file in files)
 
 
-def _of_earlier_translation(ports: Ports, model: Asset, translation: Asset) -> Iterator[Problem]:
+def _of_earlier_translation(ports: Ports, model: Asset, translation: Asset) -> Iterator[AnswerProblem]:
     if field_of(translation, "preprocessing") == "prepared":
-        yield Problem("it takes prepared values", "pass prepared=true with each prediction", refused=True)
+        yield AnswerProblem("it takes prepared values", "pass prepared=true with each prediction", refused=True)
     if model.training_request and trained_by(model.training_request) == "trainer":
         return
     framework = field_of(translation, "framework")
     if framework == "ONNX" and "certificate.json" in stored_paths(ports, model.id):
-        yield Problem("this copy of a translation takes its columns by position", _TRANSLATE)
+        yield AnswerProblem("this copy of a translation takes its columns by position", _TRANSLATE)
     if framework == "scikit-learn" and _may_refuse_rows(ports, model):
-        yield Problem("its translation may answer categories or gaps that the model refuses", _TRANSLATE)
+        yield AnswerProblem("its translation may answer categories or gaps that the model refuses", _TRANSLATE)
 
 
 def _may_refuse_rows(ports: Ports, model: Asset) -> bool:

@@ -19,12 +19,12 @@ from polyshare.core.domain.assets import AUDITOR, Caller, Role, Uploader, check_
 from polyshare.errors import Conflict, Forbidden, Invalid, NotFound, Unauthenticated
 from polyshare.registry.catalogue.locks import lock
 from polyshare.registry.catalogue.position import advance
-from polyshare.registry.catalogue.roles import NO_ROLE, Statement, limited, name_of
+from polyshare.registry.catalogue.roles import NO_ROLE, RoleStatement, limited, name_of
 from polyshare.registry.catalogue.tables import tokens
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.access import audited_organisation, check_role_again, organisation_of
 from polyshare.registry.operations.audit import note
-from polyshare.registry.operations.inbox.credentials import key_holders
+from polyshare.registry.operations.inbox.credentials import key_principals
 
 PREFIX = "polyshare_"  # recognised by tools that search for leaked secrets
 _LONGEST = 366 * 86_400.0
@@ -115,10 +115,10 @@ def caller_of(ports: Ports, token: str) -> Caller:
 
 def update_inbox_keys(ports: Ports) -> None:
     """Give the store the keys of uploaders, and withdraw all that have lost their right. Keys from STS expire."""
-    ports.keep_inbox_keys(partial(_uploaders, ports), partial(key_holders, ports))
+    ports.keep_inbox_keys(partial(_uploaders, ports), partial(key_principals, ports))
 
 
-def follow_creator(connection: sa.Connection, caller: Caller, creator: Statement, now: float) -> None:
+def follow_creator(connection: sa.Connection, caller: Caller, creator: RoleStatement, now: float) -> None:
     """Lower a person's earlier tokens to the stated role. Revoke those that can't work with it."""
     theirs = tokens.c.by == creator.subject, tokens.c.for_organisation.is_not(True), tokens.c.at < creator.reach
     for row in connection.execute(

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 
 from polyshare.core.api import Grants, SetVisibility
 from polyshare.core.domain.assets import Access, Caller, Reference, Visibility, alias_reference
-from polyshare.core.domain.migrated import is_address
 from polyshare.core.domain.selection import few
+from polyshare.core.earlier.format_1 import is_address
 from polyshare.errors import Conflict
 from polyshare.registry.catalogue.assets import Asset, find_assets, get_asset
 from polyshare.registry.catalogue.moves import current_aliases

@@ -41,7 +41,7 @@ _HAS_REPORT = (assets.c.kind == Kind.MODEL) & sa.or_(
 AWAITS_WORK = lacks_stage(assets.c.id, WORK_ERASED) & _FIRST_READER.scalar_subquery().is_not(None)
 
 
-class Holder(NamedTuple):
+class Consumer(NamedTuple):
     """A training or a translation that may have copied an asset into its work files."""
 
     id: str
@@ -55,19 +55,19 @@ class Holder(NamedTuple):
         return self.has_work or self.has_report
 
 
-def holder_ids(sources: Sequence[str]) -> sa.Select[str]:
+def consumer_ids(sources: Sequence[str]) -> sa.Select[str]:
     """A query for the assets whose jobs read these sources, or got work files from such a job, through any chain."""
     found = _READERS.where(_link.c.parent.in_(sources)).cte(recursive=True)
     found = found.union(_HEIRS.where(_link.c.parent == found.c.id))
     return sa.select(found.c.id)
 
 
-def holders_of(connection: sa.Connection, sources: Sequence[str]) -> list[Holder]:
-    """Those of `holder_ids` that are not erased themselves, the oldest first."""
+def consumers_of(connection: sa.Connection, sources: Sequence[str]) -> list[Consumer]:
+    """Those of `consumer_ids` that are not erased themselves, the oldest first."""
     has_work = sa.exists().where(files.c.asset == assets.c.id, files.c.part == WORK)
     query = sa.select(
         assets.c.id, has_work, _HAS_REPORT, jobs.c.state.in_(UNFINISHED), sa.func.coalesce(jobs.c.last_report, 0.0)
     )
     query = query.join(jobs, jobs.c.asset == assets.c.id).order_by(assets.c.id)
-    query = query.where(assets.c.id.in_(holder_ids(sources)), assets.c.erased.is_(None))
-    return [Holder(*row) for row in connection.execute(query)]
+    query = query.where(assets.c.id.in_(consumer_ids(sources)), assets.c.erased.is_(None))
+    return [Consumer(*row) for row in connection.execute(query)]

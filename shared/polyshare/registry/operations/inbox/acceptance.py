@@ -21,13 +21,13 @@ from polyshare.registry.operations.inbox import receipts
 from polyshare.registry.operations.inbox.earlier import is_still_usable
 from polyshare.registry.operations.inbox.fingerprints import Fingerprints
 from polyshare.registry.operations.inbox.known import is_superseded
-from polyshare.registry.operations.inbox.receipts import Receipt
+from polyshare.registry.operations.inbox.receipts import ArrivalReceipt
 from polyshare.registry.operations.inbox.sources import MARKER, MarkerVersion
 from polyshare.registry.operations.inbox.withdrawals import Withdrawn, follow_withdrawals, refusal_of_files
 from polyshare.registry.operations.same_files import revoked_with_files
 
 
-class Repetition(Exception):
+class RepeatedUpload(Exception):
     """An upload repeats the newest version."""
 
     def __init__(self, version: str) -> None:
@@ -41,13 +41,13 @@ def accept_version(connection: sa.Connection, ports: Ports, asset: str, files: I
         return
     drop = connection.execute(sa.select(inbox_drops).where(inbox_drops.c.asset == asset)).one()
     uploaded = MarkerVersion.parse(drop.etag).uploaded
-    receipt = Receipt.of(dataset, files.marker, files.document_digest)
+    receipt = ArrivalReceipt.of(dataset, files.marker, files.document_digest)
     same = receipts.with_same_content(connection, ports, drop.prefix, dataset)
     if same:
         newest, its_receipt = same[0]
         is_equal = _has_same_marker(dataset, receipt, newest, its_receipt)
         if is_equal and _was_current(connection, ports, newest, dataset, uploaded):
-            raise Repetition(newest.id)
+            raise RepeatedUpload(newest.id)
     _check_not_withdrawn(drop.prefix, receipt, same)
     _check_not_revoked_elsewhere(connection, dataset, {version.id for version, _ in same}, ports.clock.now())
     follow_withdrawals(connection, dataset, {version.id for version, _ in same}, ports.clock.now())
@@ -73,7 +73,7 @@ def delete_if_merged(connection: sa.Connection, dataset: Asset) -> None:
         delete_unregistered(connection, dataset.id)
 
 
-def _has_same_marker(dataset: Asset, receipt: Receipt, version: Asset, its_receipt: Receipt) -> bool:
+def _has_same_marker(dataset: Asset, receipt: ArrivalReceipt, version: Asset, its_receipt: ArrivalReceipt) -> bool:
     """For a version of an earlier release, only the marker's effects are known."""
     if its_receipt.marker:
         return receipt == its_receipt
@@ -90,7 +90,7 @@ def _was_current(connection: sa.Connection, ports: Ports, version: Asset, datase
     return is_still_usable(connection, version.organisation, version.id, ports.clock.now())  # else a new one repairs it
 
 
-def _check_not_withdrawn(source: str, receipt: Receipt, same: list[tuple[Asset, Receipt]]) -> None:
+def _check_not_withdrawn(source: str, receipt: ArrivalReceipt, same: list[tuple[Asset, ArrivalReceipt]]) -> None:
     for version, its_receipt in same:
         if version.erased is None and version.revoked is None:  # the files were registered again since
             return

@@ -22,7 +22,7 @@ from polyshare.registry.catalogue.assets import Asset
 from polyshare.registry.catalogue.tables import assets, inbox_drops
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.inbox.earlier import EarlierVersion, inbox_caller
-from polyshare.registry.operations.inbox.sources import MARKER, SUCCESS, Objects
+from polyshare.registry.operations.inbox.sources import MARKER, SUCCESS, SourceObjects
 from polyshare.registry.operations.inbox.status import LARGEST_DOCUMENT, OUTCOMES
 from polyshare.registry.operations.inbox.withdrawals import Limit, check_not_withdrawn, limit_of
 from polyshare.registry.operations.registration.declare import check_metadata
@@ -41,7 +41,7 @@ class Arrival:
     """A complete new source, and the name of its dataset."""
 
     marker: StoredObject
-    objects: Objects
+    objects: SourceObjects
     organisation: str
     name: str
     reserved: Asset | None  # the reserved dataset after which the folder is named
@@ -77,7 +77,7 @@ class _Commit(msgspec.Struct):
     removed: list[str] = []
 
 
-def read_document(ports: Ports, objects: Objects) -> bytes | None:
+def read_document(ports: Ports, objects: SourceObjects) -> bytes | None:
     """The bytes of a source's dataset.json, if it has one. Raises TooLarge."""
     return None if objects.document is None else ports.inbox().get(objects.document.key, limit=LARGEST_DOCUMENT)
 
@@ -173,7 +173,7 @@ def _parse(marker: StoredObject, body: bytes | None) -> Drop:
     return drop
 
 
-def _check_commits(ports: Ports, objects: Objects) -> None:
+def _check_commits(ports: Ports, objects: SourceObjects) -> None:
     """Databricks leaves the files of failed and overwritten jobs in the folder. They would be wrong rows."""
     if not objects.commits:
         return
@@ -192,7 +192,7 @@ def _check_commits(ports: Ports, objects: Objects) -> None:
             raise Invalid(f"{item.path} is from a failed or overwritten job: run VACUUM, and upload {SUCCESS} again")
 
 
-def _check_announced(announced: dict[str, Any], objects: Objects) -> None:
+def _check_announced(announced: dict[str, Any], objects: SourceObjects) -> None:
     """Raises Mismatch if the size or number of files differs from the announcement. The ingest compares the hash."""
     folder, size = objects.folder, objects.size
     if announced.get("size_bytes", size) != size:

@@ -1,7 +1,7 @@
 """The S3 key with which a caller uploads to the inbox.
 
 In the embedded store, each publisher has a key of their own, so that it can end with their role. The store derives it
-from the name of its *holder*: a machine's token, or a person since they last became a publisher.
+from the name of its *principal*: a machine's token, or a person since they last became a publisher.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from polyshare.registry.operations.access import organisation_of
 from polyshare.registry.operations.inbox.drops import start_time
 from polyshare.registry.operations.inbox.privacy import limit_inbox_keys, readable_sources
 
-_SHARED = ""  # the holder of the key that all publishers of an organisation got before format 9
+_SHARED = ""  # the principal of the key that all publishers of an organisation got before format 9
 
 
 def credentials(ports: Ports, caller: Caller, organisation: str | None) -> InboxCredentials:
@@ -29,24 +29,24 @@ def credentials(ports: Ports, caller: Caller, organisation: str | None) -> Inbox
         organisation = organisation_of(caller, organisation)
         limit_inbox_keys(ports)  # the next sweep would be too late
         readable = readable_sources(ports).get(organisation)
-        found = ports.inbox_credentials(organisation, None, readable, _holder(ports, caller, organisation))
+        found = ports.inbox_credentials(organisation, None, readable, _principal(ports, caller, organisation))
     start_time(ports)  # so that a new registry accepts a file that arrives before its first sweep
     return found
 
 
-def key_holders(ports: Ports, organisation: str) -> list[str]:
-    """The holders whose keys are still valid. The shared key ends when the first publisher leaves."""
+def key_principals(ports: Ports, organisation: str) -> list[str]:
+    """The principals whose keys are still valid. The shared key ends when the first publisher leaves."""
     valid = tokens.c.organisation == organisation, tokens.c.role != "reader", tokens.c.expires > ports.clock.now()
     with ports.catalogue.reading() as connection:
-        holders = [digest.hex() for digest in connection.scalars(sa.select(tokens.c.digest).where(*valid))]
+        principals = [digest.hex() for digest in connection.scalars(sa.select(tokens.c.digest).where(*valid))]
         members = roles.members(connection, organisation)
-    holders += [_person(name, member) for name, member in members.items() if member.role >= Role.PUBLISHER]
+    principals += [_person(name, member) for name, member in members.items() if member.role >= Role.PUBLISHER]
     if not any(member.has_lost_publishing for member in members.values()):
-        holders.append(_SHARED)
-    return holders
+        principals.append(_SHARED)
+    return principals
 
 
-def _holder(ports: Ports, caller: Caller, organisation: str) -> str:
+def _principal(ports: Ports, caller: Caller, organisation: str) -> str:
     if caller.token_digest:
         return caller.token_digest.hex()
     with ports.catalogue.reading() as connection:

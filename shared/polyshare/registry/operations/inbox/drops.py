@@ -29,7 +29,7 @@ from polyshare.registry.operations.inbox.sources import (
     SINCE,
     SUCCESS,
     MarkerVersion,
-    Objects,
+    SourceObjects,
     completed_by,
     is_temporary,
     sources,
@@ -135,14 +135,14 @@ def _await_markers(ports: Ports, source: str) -> float:
     return max(written, time.time() - 1)
 
 
-def _is_too_recent(marker: StoredObject | None, objects: Objects, settled: float) -> bool:
+def _is_too_recent(marker: StoredObject | None, objects: SourceObjects, settled: float) -> bool:
     """Whether a folder was listed within its marker's second. The uploads of a single file differ by their ETags."""
     if marker is None or objects.is_single:
         return False
     return math.floor(marker.modified) > settled
 
 
-def _look_at(ports: Ports, marker: StoredObject | None, objects: Objects, since: float) -> int:
+def _look_at(ports: Ports, marker: StoredObject | None, objects: SourceObjects, since: float) -> int:
     """Start the ingest of a source if it is complete and new, or else update its status. Returns 1 if it started."""
     if marker is None:
         marker = _look_at_unmarked(ports, objects)
@@ -172,7 +172,7 @@ def _look_at(ports: Ports, marker: StoredObject | None, objects: Objects, since:
     return 0
 
 
-def _look_at_unmarked(ports: Ports, objects: Objects) -> StoredObject | None:
+def _look_at_unmarked(ports: Ports, objects: SourceObjects) -> StoredObject | None:
     """Update the status of a source without a marker. Returns the object that serves as one, if there is any."""
     if not objects.count:
         if objects.is_single and objects.statuses:
@@ -185,7 +185,7 @@ def _look_at_unmarked(ports: Ports, objects: Objects) -> StoredObject | None:
     return implied
 
 
-def _implied_marker(ports: Ports, objects: Objects) -> StoredObject | str | None:
+def _implied_marker(ports: Ports, objects: SourceObjects) -> StoredObject | str | None:
     """For a folder without a marker: the newest object of a complete reserved dataset, or the reason to wait.
 
     None if a reserved dataset has its outcome.
@@ -208,7 +208,7 @@ def _implied_marker(ports: Ports, objects: Objects) -> StoredObject | str | None
     return objects.newest
 
 
-def _is_outdated(connection: sa.Connection, marker: StoredObject, objects: Objects, oldest: float) -> bool:
+def _is_outdated(connection: sa.Connection, marker: StoredObject, objects: SourceObjects, oldest: float) -> bool:
     """Whether a new marker that files have followed can't be meant for the files before it.
 
     For example, an old dataset.json is the only marker while Spark overwrites its folder.
@@ -221,7 +221,7 @@ def _is_outdated(connection: sa.Connection, marker: StoredObject, objects: Objec
     return any(MarkerVersion.parse(drop.etag).uploaded > marker.modified for drop in handled)
 
 
-def _has_later_files(ports: Ports, objects: Objects, known: sa.Row[Any]) -> bool:
+def _has_later_files(ports: Ports, objects: SourceObjects, known: sa.Row[Any]) -> bool:
     """Whether files appeared after a marker that was handled as the drop `known`.
 
     Their times are not enough: S3 dates a multipart upload by its start, which can be before the marker.
@@ -239,7 +239,7 @@ def _has_outcome(known: sa.Row[Any]) -> bool:
     return known.erased is None and bool(known.asset or known.problem)
 
 
-def _show_outcome(ports: Ports, marker: StoredObject, objects: Objects, known: sa.Row[Any]) -> None:
+def _show_outcome(ports: Ports, marker: StoredObject, objects: SourceObjects, known: sa.Row[Any]) -> None:
     reason = later_files_reason(marker) if _has_later_files(ports, objects, known) else None
     if not _has_outcome(known):
         if reason:
@@ -257,10 +257,10 @@ def _show_outcome(ports: Ports, marker: StoredObject, objects: Objects, known: s
     show(ports, objects, status, marker)
 
 
-def _wait(ports: Ports, objects: Objects, reason: str, marker: StoredObject | None) -> None:
+def _wait(ports: Ports, objects: SourceObjects, reason: str, marker: StoredObject | None) -> None:
     show(ports, objects, {"state": "waiting", "reason": reason}, marker)
 
 
-def _is_new_kind(marker: StoredObject, objects: Objects) -> bool:
+def _is_new_kind(marker: StoredObject, objects: SourceObjects) -> bool:
     """Whether earlier releases ignored this kind of marker."""
     return objects.is_single or (marker.key == objects.folder + SUCCESS and not objects.is_reserved)

@@ -26,7 +26,7 @@ from polyshare.registry.operations.inbox.earlier import find_earlier, inbox_call
 from polyshare.registry.operations.inbox.fingerprints import Fingerprints, key_of
 from polyshare.registry.operations.inbox.known import known_drop
 from polyshare.registry.operations.inbox.refusals import refuse, show_refusal
-from polyshare.registry.operations.inbox.sources import Objects, dropped, name_of
+from polyshare.registry.operations.inbox.sources import SourceObjects, dropped, name_of
 from polyshare.registry.operations.inbox.status import later_files_reason, note_later_files, show
 from polyshare.registry.operations.inbox.withdrawals import restrict
 from polyshare.registry.operations.registration.reserve import redeem, reserved_dataset
@@ -35,7 +35,7 @@ from polyshare.registry.operations.uploads.blobs import prefix as blobs_of
 from polyshare.registry.ports import Bucket, StoredObject
 
 
-def begin(ports: Ports, marker: StoredObject, objects: Objects) -> int:
+def begin(ports: Ports, marker: StoredObject, objects: SourceObjects) -> int:
     """Queue the ingest of a new source, or record its refusal. Returns 1 if this call queued it, else 0."""
     arrival = _arrival(ports, marker, objects)
     try:
@@ -61,7 +61,7 @@ def begin(ports: Ports, marker: StoredObject, objects: Objects) -> int:
     return 1
 
 
-def _arrival(ports: Ports, marker: StoredObject, objects: Objects) -> Arrival:
+def _arrival(ports: Ports, marker: StoredObject, objects: SourceObjects) -> Arrival:
     organisation, _, name = objects.source.rstrip("/").rpartition("/")
     now = ports.clock.now()
     if objects.is_single:

@@ -13,7 +13,7 @@ from polyshare.registry.catalogue.locks import lock
 from polyshare.registry.catalogue.tables import assets, inbox_drops
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.inbox.history import later_drops
-from polyshare.registry.operations.inbox.sources import MarkerVersion, Objects
+from polyshare.registry.operations.inbox.sources import MarkerVersion, SourceObjects
 from polyshare.registry.operations.inbox.status import OUTCOMES
 from polyshare.registry.ports import StoredObject
 
@@ -22,7 +22,7 @@ _EXACT = OUTCOMES.where(inbox_drops.c.prefix == sa.bindparam("prefix"), inbox_dr
 _MARKERS = sa.select(inbox_drops.c.etag).where(inbox_drops.c.asset == sa.bindparam("asset"))
 
 
-def known_drop(connection: sa.Connection, marker: StoredObject, objects: Objects) -> sa.Row[Any] | None:
+def known_drop(connection: sa.Connection, marker: StoredObject, objects: SourceObjects) -> sa.Row[Any] | None:
     """The outcome of this drop if it was handled. A marker that is uploaded again is new if its version is outdated."""
     if exact := _exact_drop(connection, marker, objects):
         return exact
@@ -35,7 +35,7 @@ def known_drop(connection: sa.Connection, marker: StoredObject, objects: Objects
     return None if is_revoked or is_superseded(connection, same.asset, marker.modified) else same
 
 
-def note_repetition(ports: Ports, marker: StoredObject, objects: Objects, known: sa.Row[Any]) -> None:
+def note_repetition(ports: Ports, marker: StoredObject, objects: SourceObjects, known: sa.Row[Any]) -> None:
     """Record that a marker which was uploaded again is handled. Otherwise a later version could make it look new."""
     drop = objects.identity(marker)
     if drop["etag"] == known.etag:
@@ -52,14 +52,14 @@ def is_repetition(connection: sa.Connection, marker: StoredObject, known: sa.Row
     return any(MarkerVersion.parse(version).uploaded < marker.modified for version in versions)
 
 
-def same_drop(connection: sa.Connection, marker: StoredObject, objects: Objects) -> sa.Row[Any] | None:
+def same_drop(connection: sa.Connection, marker: StoredObject, objects: SourceObjects) -> sa.Row[Any] | None:
     """The newest drop with the same marker and files that has not failed, and was not erased before this upload."""
     was_there = assets.c.erased.is_(None) | (assets.c.erased >= marker.modified)
     same = inbox_drops.c.listing == objects.identity(marker)["listing"], assets.c.state != State.FAILED, was_there
     return connection.execute(drops_of(objects).where(*same).order_by(assets.c.created.desc()).limit(1)).first()
 
 
-def drops_of(objects: Objects) -> sa.Select[Any]:
+def drops_of(objects: SourceObjects) -> sa.Select[Any]:
     return OUTCOMES.where(inbox_drops.c.prefix == objects.source)
 
 
@@ -80,6 +80,6 @@ def is_superseded(connection: sa.Connection, asset: str, uploaded: float, before
     return connection.scalar(sa.select(assets.c.id).where(*later, is_candidate, was_there).limit(1)) is not None
 
 
-def _exact_drop(connection: sa.Connection, marker: StoredObject, objects: Objects) -> sa.Row[Any] | None:
+def _exact_drop(connection: sa.Connection, marker: StoredObject, objects: SourceObjects) -> sa.Row[Any] | None:
     """The drop with this very upload of the marker."""
     return connection.execute(_EXACT, {"prefix": objects.source, "etag": objects.identity(marker)["etag"]}).first()

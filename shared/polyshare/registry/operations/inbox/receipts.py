@@ -23,7 +23,7 @@ from polyshare.registry.ports import Bucket
 _FOLDER = "0-inbox/"  # sorts before all ids, because `recovery.outdated` lists the keys after the newest id
 
 
-class Receipt(msgspec.Struct, frozen=True):
+class ArrivalReceipt(msgspec.Struct, frozen=True):
     """How a version's files arrived. Releases up to 0.6.0 recorded neither the marker nor the document."""
 
     metadata: str  # a digest of the version's own fields
@@ -31,19 +31,19 @@ class Receipt(msgspec.Struct, frozen=True):
     document: str = ""  # a digest of the bytes of dataset.json
 
     @classmethod
-    def of(cls, version: Asset, marker: str = "", document_digest: str = "") -> Receipt:
+    def of(cls, version: Asset, marker: str = "", document_digest: str = "") -> ArrivalReceipt:
         """The receipt of a version that is frozen and not erased."""
         fields = rfc8785.dumps(own_fields(version.sealed.metadata))
         return cls(_digest(version, fields), marker, _digest(version, document_digest.encode()))
 
-    def has_same_document(self, other: Receipt) -> bool:
+    def has_same_document(self, other: ArrivalReceipt) -> bool:
         """Whether dataset.json is unchanged. If its bytes are unknown, its metadata decide."""
         if self.marker and other.marker:
             return self.document == other.document
         return self.metadata == other.metadata
 
 
-def save(ports: Ports, source: str, version: Asset, receipt: Receipt) -> None:
+def save(ports: Ports, source: str, version: Asset, receipt: ArrivalReceipt) -> None:
     """Store a version's receipt, unless it has one. The version's next write to the journal flushes it."""
     key = _prefix(source, version) + version.id
     ports.store().put(Bucket.JOURNAL, key, msgspec.json.encode(receipt), if_absent=True)
@@ -53,27 +53,27 @@ def save_before_erasure(connection: sa.Connection, ports: Ports, asset: Asset) -
     """Give a version from an earlier release's inbox its receipt, while its content root is still known."""
     source = connection.scalar(sa.select(inbox_drops.c.prefix).where(inbox_drops.c.asset == asset.id).limit(1))
     if source is not None and asset.version is not None:
-        save(ports, source, asset, Receipt.of(asset))
+        save(ports, source, asset, ArrivalReceipt.of(asset))
 
 
 def with_same_content(
     connection: sa.Connection, ports: Ports, source: str, version: Asset
-) -> list[tuple[Asset, Receipt]]:
+) -> list[tuple[Asset, ArrivalReceipt]]:
     """The other versions from a source that have or had the same files as this one; the newest first."""
     of_source = assets.c.id.in_(sa.select(inbox_drops.c.asset).where(inbox_drops.c.prefix == source))
     others = sa.select(assets).where(of_source, assets.c.record.is_not(None), assets.c.id != version.id)
     # The catalogue comes first, because a concurrent erasure saves the receipt before it deletes the content root.
     not_erased = find_assets(connection, others.where(assets.c.content_root == version.sealed.content_root))
-    receipts = {other.id: Receipt.of(other) for other in not_erased}
+    receipts = {other.id: ArrivalReceipt.of(other) for other in not_erased}
     receipts.update(_load(ports, _prefix(source, version)))
     newest_first = others.where(assets.c.id.in_(receipts)).order_by(assets.c.created.desc())
     return [(other, receipts[other.id]) for other in find_assets(connection, newest_first)]
 
 
-def _load(ports: Ports, prefix: str) -> Iterator[tuple[str, Receipt]]:
+def _load(ports: Ports, prefix: str) -> Iterator[tuple[str, ArrivalReceipt]]:
     store = ports.store()
     for item in store.list(Bucket.JOURNAL, prefix):
-        yield item.key.removeprefix(prefix), decoding.decode(store.get(Bucket.JOURNAL, item.key), Receipt)
+        yield item.key.removeprefix(prefix), decoding.decode(store.get(Bucket.JOURNAL, item.key), ArrivalReceipt)
 
 
 def _prefix(source: str, version: Asset) -> str:

@@ -10,7 +10,7 @@ from pathlib import Path
 import sqlalchemy as sa
 from sqlalchemy.dialects.sqlite import insert  # noqa: TID251  # only for inbox_drops
 
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.tables import inbox_drops
 from polyshare.registry.operations.inbox.sources import MarkerVersion
 
@@ -28,7 +28,7 @@ class RestoredDrop:
 
 def mark_as_ingested(database: Path, drops: Sequence[RestoredDrop]) -> None:
     """Give the restored drops the assets that they were ingested as before the backup."""
-    with closing(Catalogue(f"sqlite:///{database}")) as catalogue, catalogue.transaction() as connection:
+    with closing(SqlCatalogue(f"sqlite:///{database}")) as catalogue, catalogue.transaction() as connection:
         for drop in drops:
             for asset in _assets_of(connection, drop):
                 row = {**drop.identity, "asset": asset, "problem": _REPORTED}

@@ -50,7 +50,7 @@ class MarkerVersion(NamedTuple):
         return cls(etag, float(uploaded))
 
 
-class Objects:
+class SourceObjects:
     """The files that a source had when its marker was written. They can be more than fit in memory."""
 
     def __init__(self, source: str) -> None:
@@ -128,7 +128,7 @@ class Objects:
         return sha256(f"{marker_key} {marker_etag} {self._listing.hexdigest()}".encode()).hexdigest()
 
 
-def sources(inbox: Inbox, only: str = "") -> Iterator[tuple[StoredObject | None, Objects]]:
+def sources(inbox: Inbox, only: str = "") -> Iterator[tuple[StoredObject | None, SourceObjects]]:
     """Each source, or only one, with its marker if it has one. A single file is its own marker.
 
     A status file whose single file is gone is a source without files.
@@ -156,13 +156,13 @@ def sources(inbox: Inbox, only: str = "") -> Iterator[tuple[StoredObject | None,
     yield from folder.close()
     statuses = {key: singles.pop(key) for key in list(singles) if key.endswith(f".{STATUS}")}
     for key, item in singles.items():
-        objects = Objects(key)
+        objects = SourceObjects(key)
         objects.add(item)
         if status := statuses.pop(status_key(key), None):
             objects.statuses.append(status)
         yield item, objects
     for key, item in statuses.items():
-        objects = Objects(key.removesuffix(f".{STATUS}"))
+        objects = SourceObjects(key.removesuffix(f".{STATUS}"))
         objects.statuses.append(item)
         yield None, objects
 
@@ -212,7 +212,7 @@ class _Folder:
     """Collects a folder's objects. Its marker decides which of them count, and can be listed last."""
 
     def __init__(self, prefix: str) -> None:
-        self.prefix, self._objects, self._items = prefix, Objects(prefix), _Spool(StoredObject)
+        self.prefix, self._objects, self._items = prefix, SourceObjects(prefix), _Spool(StoredObject)
         self._success: StoredObject | None = None
 
     def add(self, item: StoredObject) -> None:
@@ -226,7 +226,7 @@ class _Folder:
             if path == SUCCESS:
                 self._success = item
 
-    def close(self) -> Iterator[tuple[StoredObject | None, Objects]]:
+    def close(self) -> Iterator[tuple[StoredObject | None, SourceObjects]]:
         """With _SUCCESS, bookkeeping files are left out."""
         if not self.prefix:
             return

@@ -15,7 +15,7 @@ from polyshare.registry.catalogue.stages import add_stage, detail_of, has_stage
 from polyshare.registry.catalogue.tables import assets, inbox_drops
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.inbox.history import is_replaced
-from polyshare.registry.operations.inbox.sources import Objects, status_key, status_keys
+from polyshare.registry.operations.inbox.sources import SourceObjects, status_key, status_keys
 from polyshare.registry.operations.inbox.withdrawals import RESTRICTED
 from polyshare.registry.ports import StoredObject
 
@@ -67,7 +67,7 @@ def outcome(row: sa.Row[Any], *, waiting_reason: str | None = None) -> dict[str,
     return status
 
 
-def show(ports: Ports, objects: Objects, status: dict[str, Any], marker: StoredObject | None = None) -> bool:
+def show(ports: Ports, objects: SourceObjects, status: dict[str, Any], marker: StoredObject | None = None) -> bool:
     """Write a source's status unless it is there, and return whether it was written.
 
     The listing is usually enough, so a sweep reads few status files.
@@ -107,7 +107,7 @@ def _has_content(ports: Ports, status: StoredObject, data: bytes, changed: float
     return status.modified > changed or _read(ports, status.key) == data
 
 
-def _remarks_on(objects: Objects) -> dict[str, str]:
+def _remarks_on(objects: SourceObjects) -> dict[str, str]:
     """The fields about the files that a version lacks on purpose."""
     remarks = {}
     if objects.skipped:

@@ -14,7 +14,7 @@ from polyshare.registry.catalogue.asset_transitions import limit_visibility
 from polyshare.registry.catalogue.assets import Asset
 from polyshare.registry.catalogue.stages import add_stage, remove_stage
 from polyshare.registry.catalogue.tables import assets, inbox_drops
-from polyshare.registry.operations.inbox.sources import MARKER, Objects
+from polyshare.registry.operations.inbox.sources import MARKER, SourceObjects
 from polyshare.registry.operations.registration.lost_versions import lost_visibility
 from polyshare.registry.ports import StoredObject
 
@@ -33,7 +33,7 @@ class Limit:
     reason: str
 
 
-def check_not_withdrawn(connection: sa.Connection, marker: StoredObject, objects: Objects) -> None:
+def check_not_withdrawn(connection: sa.Connection, marker: StoredObject, objects: SourceObjects) -> None:
     """Raises Withdrawn for the ETags of an erased or revoked version, unless they come with another dataset.json."""
     listing = objects.identity(marker)["listing"]
     for drop in _with_same_files(connection, objects):
@@ -51,7 +51,7 @@ def refusal_of_files(*, is_erased: bool) -> Withdrawn:
 
 
 def limit_of(
-    connection: sa.Connection, organisation: str, name: str, wanted: Visibility, objects: Objects
+    connection: sa.Connection, organisation: str, name: str, wanted: Visibility, objects: SourceObjects
 ) -> Limit | None:
     """The limit that earlier versions set for a drop; None if it can have the wanted visibility. Raises Withdrawn."""
     same = {drop.asset for drop in _with_same_files(connection, objects)}
@@ -128,7 +128,7 @@ def _limit_among(versions: Sequence[sa.Row[Any]], wanted: Visibility) -> Limit |
     return limit
 
 
-def _with_same_files(connection: sa.Connection, objects: Objects) -> list[sa.Row[Any]]:
+def _with_same_files(connection: sa.Connection, objects: SourceObjects) -> list[sa.Row[Any]]:
     """The registered drops of a source that had its present ETags, with any marker; the newest first."""
     query = sa.select(inbox_drops, assets.c.erased, assets.c.revoked).join(assets, assets.c.id == inbox_drops.c.asset)
     registered = query.where(inbox_drops.c.prefix == objects.source, assets.c.record.is_not(None))

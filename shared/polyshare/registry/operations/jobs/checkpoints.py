@@ -17,7 +17,7 @@ from polyshare.registry.ports import Bucket
 from polyshare.runner.jobs import is_log_or_table
 
 
-class Saved(NamedTuple):
+class SavedWork(NamedTuple):
     """The files for a report, such as checkpoints, and those of the working folder."""
 
     checkpoints: list[Stored]
@@ -29,7 +29,7 @@ class Saved(NamedTuple):
         return {item.entry for item in (*self.checkpoints, *work)}
 
 
-def write(ports: Ports, organisation: str, upload: str, saved: Saved) -> None:
+def write(ports: Ports, organisation: str, upload: str, saved: SavedWork) -> None:
     """Note the stored files of an attempt."""
     for name, stored in saved._asdict().items():
         if stored:
@@ -38,10 +38,10 @@ def write(ports: Ports, organisation: str, upload: str, saved: Saved) -> None:
     ports.store().flush(Bucket.BLOBS)
 
 
-def newest(ports: Ports, organisation: str, uploads: Sequence[str]) -> Saved:
+def newest(ports: Ports, organisation: str, uploads: Sequence[str]) -> SavedWork:
     """The files of the last of these attempts that has any."""
     each = (_read(ports, organisation, upload) for upload in reversed(uploads))
-    return next(filter(any, each), Saved([], []))
+    return next(filter(any, each), SavedWork([], []))
 
 
 def count_advances(ports: Ports, organisation: str, uploads: Sequence[str]) -> int:
@@ -56,8 +56,8 @@ def count_advances(ports: Ports, organisation: str, uploads: Sequence[str]) -> i
     return count
 
 
-def _read(ports: Ports, organisation: str, upload: str) -> Saved:
-    return Saved(*(_read_list(ports, _key(organisation, upload, name)) for name in Saved._fields))
+def _read(ports: Ports, organisation: str, upload: str) -> SavedWork:
+    return SavedWork(*(_read_list(ports, _key(organisation, upload, name)) for name in SavedWork._fields))
 
 
 def _read_list(ports: Ports, key: str) -> list[Stored]:

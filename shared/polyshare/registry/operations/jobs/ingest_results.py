@@ -15,7 +15,7 @@ from polyshare.registry.catalogue.tables import jobs
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.inbox import fingerprints
 from polyshare.registry.operations.inbox.acceptance import (
-    Repetition,
+    RepeatedUpload,
     accept_version,
     delete_if_merged,
     merge_repetition,
@@ -60,7 +60,7 @@ def accept_ingest(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, di
     except _Replaced:  # as the newest version, it would hide the later one
         reason = "a later upload of this folder was registered first"
         accept_failed_ingest(ports, row, asset, body, digest, reason)
-    except Repetition as repetition:
+    except RepeatedUpload as repetition:
         with ports.catalogue.transaction() as connection:
             if _record_completion(connection, row, body, digest):
                 merge_repetition(connection, ports, asset, repetition.version)

@@ -53,7 +53,7 @@ from polyshare.registry.operations.registration import job_limits
 from polyshare.registry.operations.rule import READABLE, caller_values, standing
 from polyshare.registry.operations.signing import sign_each
 from polyshare.registry.operations.uploads.blobs import key_of, part_digests
-from polyshare.registry.operations.uploads.parts import Wanted, sign_parts
+from polyshare.registry.operations.uploads.parts import WantedPart, sign_parts
 from polyshare.registry.operations.usable import check_usable
 from polyshare.registry.ports import Bucket
 
@@ -208,14 +208,14 @@ def sign_outputs(ports: Ports, job: str, token: str, body: AskOutputUrls) -> lis
         row = authorised(connection, ports, job, token, None)
         asset = get_asset(connection, row.asset)
     upload = upload_of(row)
-    wanted: list[Wanted | None] = []
+    wanted: list[WantedPart | None] = []
     for part in body.parts:
         if not 1 <= part.part <= part_count(part.size):
             raise Invalid(f"a file of {part.size} bytes has {part_count(part.size)} parts, so no part {part.part}")
         key = key_of(asset.organisation, upload, part.path, part.size, part.files or part.sha256)
         if part.files:
             key += f"-{part.sha256}"
-        wanted.append(Wanted(key, part.size, part.part, bytes.fromhex(part.sha256)))
+        wanted.append(WantedPart(key, part.size, part.part, bytes.fromhex(part.sha256)))
     return sign_parts(ports, upload, wanted)
 
 

@@ -19,8 +19,8 @@ from polyshare.core.domain.assets import COMPLETED_STATE, Action, State
 from polyshare.core.domain.job_request import inputs_of
 from polyshare.core.domain.manifest import Manifest
 from polyshare.core.domain.metadata import Metadata
-from polyshare.core.domain.migrated import FORMER_ADDRESS
 from polyshare.core.domain.saved import SAVED, SAVED_CHECKPOINTS, SAVED_MODEL, with_fetch_advice
+from polyshare.core.earlier.format_1 import FORMER_ADDRESS
 from polyshare.errors import Conflict, Forbidden, Invalid
 from polyshare.registry.catalogue import outbox
 from polyshare.registry.catalogue.asset_transitions import move_asset
@@ -100,7 +100,7 @@ def keep_checkpoints(ports: Ports, job: str, token: str, body: KeepCheckpoints) 
         asset = get_asset(connection, row.asset)
     if row.action is not Action.TRAIN or not all(file.path.startswith(SAVED) for file in body.files):
         raise Invalid(f"only trainings have checkpoints, and their paths are like {SAVED_CHECKPOINTS}NAME")
-    saved = checkpoints.Saved(_collected(ports, row, asset, body.files), _collected_work(ports, row, asset, body))
+    saved = checkpoints.SavedWork(_collected(ports, row, asset, body.files), _collected_work(ports, row, asset, body))
     checkpoints.write(ports, asset.organisation, upload_of(row), saved)
     # Argo can't see how an evicted step has ended. Its repetition would wait for a volume that nobody needs any more.
     with ports.catalogue.transaction() as connection:

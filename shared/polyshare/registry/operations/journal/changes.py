@@ -72,7 +72,7 @@ class Shared(Change, frozen=True, kw_only=True, omit_defaults=True, tag="share")
     organisation: str
     by: str
     expires: float | None
-    aliases: list[str] | None = None  # the next holder of each of these gets the grant too
+    aliases: list[str] | None = None  # the next version of each of these gets the grant too
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
         _delete_grant(connection, asset, self.organisation)

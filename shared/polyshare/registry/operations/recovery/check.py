@@ -26,7 +26,7 @@ from polyshare.registry.operations import journal
 from polyshare.registry.operations.access import check_content
 from polyshare.registry.operations.governance.doubtful_imports import DoubtfulImport, doubtful_imports
 from polyshare.registry.operations.governance.exposure import Exposure, LeftReport, exposures, left_reports
-from polyshare.registry.operations.governance.suspect_answers import Suspect, suspects
+from polyshare.registry.operations.governance.suspect_answers import SuspectModel, suspects
 from polyshare.registry.operations.reading.fetch_asset import document_of
 from polyshare.registry.operations.rule import standing
 from polyshare.registry.operations.uploads import damage
@@ -67,7 +67,7 @@ class CheckTally(msgspec.Struct):
     exposed: list[Exposure] = []
     left_reports: list[LeftReport] = []
     doubtful_imports: list[DoubtfulImport] = []
-    suspect: list[Suspect] = []
+    suspect: list[SuspectModel] = []
 
 
 def check_registry(
@@ -117,7 +117,7 @@ def _check_blobs(
             checked.last_key, checked.damaged_keys = blob.key, list(problems)
             on_step()
     progress.end()
-    return [one for key, problem in problems.items() for one in _holders(ports, key, problem)]
+    return [one for key, problem in problems.items() for one in _referrers(ports, key, problem)]
 
 
 def _blobs(ports: Ports, condition: sa.ColumnElement[bool]) -> list[Blob]:
@@ -133,7 +133,7 @@ def _bytes_after(ports: Ports, key: str) -> int:
         return int(connection.scalar(sa.select(sa.func.sum(blobs.c.size))) or 0)
 
 
-def _holders(ports: Ports, key: str, problem: str) -> list[Damage]:
+def _referrers(ports: Ports, key: str, problem: str) -> list[Damage]:
     """The assets that have a damaged blob. One that was erased or repaired meanwhile no longer has it."""
     columns = assets.c.id, assets.c.organisation, assets.c.name, assets.c.version, damage.LABEL.label("file")
     query = _LIVE_FILES.with_only_columns(*columns).where(files.c.key == key).order_by(assets.c.id, files.c.path)

@@ -18,8 +18,8 @@ from polyshare.core.domain import decoding
 from polyshare.core.domain.assets import COMPLETED_STATE, Action, Kind, State, Visibility
 from polyshare.core.domain.manifest import commitment
 from polyshare.core.domain.metadata import Metadata
-from polyshare.core.domain.migrated import FORMER_ADDRESS
 from polyshare.core.domain.trust_root import AssetState
+from polyshare.core.earlier.format_1 import FORMER_ADDRESS
 from polyshare.errors import Conflict
 from polyshare.registry.catalogue import outbox, position, search
 from polyshare.registry.catalogue.asset_transitions import restore_asset

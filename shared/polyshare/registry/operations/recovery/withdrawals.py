@@ -116,25 +116,25 @@ def _ended_rules(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withd
 def _of_aliases(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdrawal]:
     """Removals, and rollbacks to versions that the earlier state has."""
     for move in earlier.execute(CURRENT_MOVES.order_by(tables.aliases.c.row)).all():
-        holder = get_asset(earlier, move.asset)
-        reference = alias_reference(holder, move.alias)
+        current = get_asset(earlier, move.asset)
+        reference = alias_reference(current, move.alias)
         since = sa.select(tables.aliases).filter_by(organisation=move.organisation, name=move.name, alias=move.alias)
         moves = later.execute(since.where(tables.aliases.c.at > move.at).order_by(tables.aliases.c.at.desc())).all()
         if moves and moves[0].removed:
-            yield _of(holder, ["alias", "remove", reference], partial(_remove_alias, reference=reference))
+            yield _of(current, ["alias", "remove", reference], partial(_remove_alias, reference=reference))
             continue
-        back = next((one for one in moves if _goes_back(earlier, one, holder)), None)
-        if back is not None and back.asset != holder.id:
+        back = next((one for one in moves if _goes_back(earlier, one, current)), None)
+        if back is not None and back.asset != current.id:
             version = get_asset(earlier, back.asset)
             yield _of(version, ["alias", "set", version.id, move.alias], partial(_roll_back, move=back))
 
 
-def _goes_back(earlier: sa.Connection, move: Move, holder: Asset) -> bool:
-    """Whether a later move points to the holder, to an older version, or to one that has had the alias."""
+def _goes_back(earlier: sa.Connection, move: Move, current: Asset) -> bool:
+    """Whether a later move points to the version, to an older version, or to one that has had the alias."""
     version = find_asset(earlier, sa.select(assets).where(assets.c.id == move.asset, assets.c.record.is_not(None)))
     if version is None or move.removed:
         return False
-    return (version.version or 0) <= (holder.version or 0) or bool(gains_of(earlier, version, move.alias))
+    return (version.version or 0) <= (current.version or 0) or bool(gains_of(earlier, version, move.alias))
 
 
 def _lost_privacy(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdrawal]:

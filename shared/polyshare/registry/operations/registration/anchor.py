@@ -28,7 +28,15 @@ from polyshare.registry.catalogue.writes import WriteState, make_pending, mark_d
 from polyshare.registry.context import Ports
 from polyshare.registry.ledger.gas import MOST_BYTES, MOST_GAS, TRANSACTION, gas_of, size_of
 from polyshare.registry.operations.webhooks.queue import announce_anchored
-from polyshare.registry.ports import AttestationEntry, Entry, Receipt, Register, Result, Revocation, SignedTransaction
+from polyshare.registry.ports import (
+    AttestationEntry,
+    Entry,
+    Receipt,
+    Register,
+    Result,
+    RevocationEntry,
+    SignedTransaction,
+)
 
 _LEASE, _LEASE_SECONDS = "anchor", 10.0
 _RENEW_SECONDS = 2.0  # between renewals of the lease while waiting for a receipt
@@ -330,7 +338,7 @@ def entry_of(write: Write) -> Entry:
                 bytes.fromhex(entry["provenance"]),
             )
         case _:
-            kind = AttestationEntry if write.action == "attest" else Revocation
+            kind = AttestationEntry if write.action == "attest" else RevocationEntry
             return kind(bytes.fromhex(entry["id"]), bytes.fromhex(entry["digest"]))
 
 

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from polyshare.core.api import Evaluate, EvaluationGrant, Registration, Scorer
 from polyshare.core.domain.assets import COMPLETE, Action, Caller, Kind, Role, State
-from polyshare.core.domain.channels import CODE, PACKAGES, RIVAL, RIVAL_TRAINED, TEST, TRAINED, TRANSLATION
+from polyshare.core.domain.channels import CHAMPION, CHAMPION_TRAINED, CODE, PACKAGES, TEST, TRAINED, TRANSLATION
 from polyshare.core.domain.evaluation import SCORER_OPTIONS
 from polyshare.core.domain.job_request import EVALUATION_SCHEMA, EvaluationRequest, ScorerRequest
 from polyshare.core.domain.manifest import Manifest
@@ -65,7 +65,7 @@ def evaluate(ports: Ports, caller: Caller, body: Evaluate) -> tuple[str, bool]:
             inputs |= _scorer_inputs(connection, scorer, is_of_grant=grant is not None)
         inputs |= {f"{TRAINED}{number}": one for number, one in enumerate(trained.compared, 1)}
         if body.against is not None:
-            inputs |= _rival_inputs(connection, caller, body.against, inputs, body.allow_revoked, now)
+            inputs |= _champion_inputs(connection, caller, body.against, inputs, body.allow_revoked, now)
         limits = job_limits.requested(connection, ports.settings, body, [one.id for one in inputs.values()])
         request = _request(body, inputs, grant, limits, scorer)
         pair = assets.c.kind == Kind.EVALUATION, has_input(translation.id), has_input(dataset.id)
@@ -128,15 +128,15 @@ def _translation(connection: sa.Connection, caller: Caller, model: str, allow_re
     return found
 
 
-def _rival_inputs(
+def _champion_inputs(
     connection: sa.Connection, caller: Caller, against: str, own: Mapping[str, Asset], allow_revoked: bool, now: float
 ) -> dict[str, Asset]:
     """The translation to compare with, and the datasets of its training, by role."""
-    rival = _translation(connection, caller, against, allow_revoked, now)
-    if rival.id == own[TRANSLATION].id:
+    champion = _translation(connection, caller, against, allow_revoked, now)
+    if champion.id == own[TRANSLATION].id:
         raise Invalid(f"{against} is the evaluated model itself: compare it with another one")
-    trained = training_data(connection, caller, rival, own[TEST], now, compares=True)
-    return {RIVAL: rival} | {f"{RIVAL_TRAINED}{number}": one for number, one in enumerate(trained.compared, 1)}
+    trained = training_data(connection, caller, champion, own[TEST], now, compares=True)
+    return {CHAMPION: champion} | {f"{CHAMPION_TRAINED}{number}": one for number, one in enumerate(trained.compared, 1)}
 
 
 def _dataset(

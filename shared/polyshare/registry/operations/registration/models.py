@@ -21,10 +21,10 @@ from polyshare.core.domain.job_request import (
     translation_choices,
 )
 from polyshare.core.domain.like import default_limits
-from polyshare.core.domain.migrated import is_address
 from polyshare.core.domain.program import check_arguments, check_program, check_seed
 from polyshare.core.domain.saved import RESUMED, SAVED_CHECKPOINTS, WORK_PRUNED, spare_checkpoints
 from polyshare.core.domain.values import checked_parameters
+from polyshare.core.earlier.format_1 import is_address
 from polyshare.errors import Conflict, Invalid
 from polyshare.registry.catalogue.assets import Asset
 from polyshare.registry.catalogue.files import PRUNABLE_WORK, file_rows

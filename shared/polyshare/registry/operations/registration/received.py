@@ -17,7 +17,7 @@ from polyshare.core.domain.job_request import inputs_of
 from polyshare.core.domain.listing import Contents
 from polyshare.core.domain.manifest import Manifest
 from polyshare.core.domain.metadata import Metadata
-from polyshare.core.domain.migrated import FIELDS as MIGRATED
+from polyshare.core.earlier.format_1 import FIELDS as MIGRATED
 from polyshare.errors import Conflict, Invalid, Mismatch
 from polyshare.registry.catalogue.assets import Asset, get_asset
 from polyshare.registry.catalogue.locks import lock, lock_asset
@@ -33,7 +33,7 @@ from polyshare.registry.operations.rule import models_of
 from polyshare.registry.operations.uploads.blobs import Stored
 from polyshare.registry.operations.withholding import withhold
 from polyshare.registry.ports import Bucket
-from polyshare.toolkit.model_files.onnx_operators import Refused, check_translation
+from polyshare.toolkit.model_files.onnx_operators import OperatorRefused, check_translation
 from polyshare.verify.ledger import COMPLETED
 
 
@@ -85,7 +85,7 @@ def check_operators(ports: Ports, stored: Sequence[Stored]) -> bool:
 
         try:
             check_translation(read, file.entry.size)
-        except Refused as error:
+        except OperatorRefused as error:
             raise Invalid(f"the delivery's {file.entry.path} is refused: {error}") from error
     return True
 

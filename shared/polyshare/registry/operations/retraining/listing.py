@@ -28,7 +28,7 @@ _MOST_ROUNDS = 30  # that are shown
 
 
 def with_rules(ports: Ports, caller: Caller, reference: str, at: float | None = None) -> Aliases:
-    """The alias history of a name, and its holders at a time. Members also get the rules. Raises NotFound."""
+    """The alias history of a name, and its versions at a time. Members also get the rules. Raises NotFound."""
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
         asset = find(connection, caller, reference, now)

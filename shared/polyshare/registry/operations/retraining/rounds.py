@@ -20,8 +20,8 @@ from polyshare.errors import Conflict, NotFound, PolyshareError, Unavailable
 from polyshare.registry.catalogue.assets import Asset, find_asset, get_asset
 from polyshare.registry.catalogue.retraining import (
     RULES,
-    Comparison,
     Round,
+    RoundComparison,
     Rule,
     dataset_versions,
     handled_version,
@@ -33,9 +33,9 @@ from polyshare.registry.context import Ports
 from polyshare.registry.operations.access import find
 from polyshare.registry.operations.evaluations import pins
 from polyshare.registry.operations.evaluations.admission import met_by
-from polyshare.registry.operations.evaluations.evidence import has_training_rows, is_live, rival_of
+from polyshare.registry.operations.evaluations.evidence import champion_of, has_training_rows, is_live
 from polyshare.registry.operations.evaluations.requirements import requirements_for
-from polyshare.registry.operations.governance.aliases import holder_of
+from polyshare.registry.operations.governance.aliases import version_with_alias
 from polyshare.registry.operations.registration.evaluations import evaluate
 from polyshare.registry.operations.registration.like import find_readable, with_defaults
 from polyshare.registry.operations.registration.models import register_model
@@ -100,8 +100,8 @@ def _new_round(ports: Ports, rule: Rule, last: Round | None) -> Round | None:
         if dataset.state not in COMPLETE or not _is_new(connection, rule, last, dataset):
             return None
         like = get_asset(connection, rule.like)
-        holder = holder_of(connection, get_asset(connection, rule.asset), rule.alias) or like
-    is_private = Visibility.PRIVATE in (like.visibility, holder.visibility)
+        current = version_with_alias(connection, get_asset(connection, rule.asset), rule.alias) or like
+    is_private = Visibility.PRIVATE in (like.visibility, current.visibility)
     return Round(dataset=dataset.id, version=dataset.version or 0, rule=rule.at, started=now, is_private=is_private)
 
 
@@ -158,15 +158,15 @@ def _continue(ports: Ports, admin: Caller, rule: Rule, state: Round, model_id: s
         translation = pins.newest_translation(connection, pins.registrant_of(model), model, ports.clock.now())
         evaluations = [job for one in state.comparisons for job in (one.evaluation, one.on_common_rows)]
         jobs = [model, *(get_asset(connection, job) for job in (translation, *evaluations) if job)]
-        of_rivals = [get_asset(connection, one.previous) for one in state.comparisons if one.previous]
+        of_champions = [get_asset(connection, one.previous) for one in state.comparisons if one.previous]
     if failed := next((job for job in jobs if job.state == State.FAILED), None):
         noun = "training" if failed is model else failed.kind.noun
         return replace(state, outcome="failed", reason=f"the {noun} failed", failed_job=failed.id)
-    if any(job.state not in (*COMPLETE, State.FAILED) for job in (*jobs, *of_rivals)):
+    if any(job.state not in (*COMPLETE, State.FAILED) for job in (*jobs, *of_champions)):
         return None
     if translation is None:
         return replace(state, outcome="failed", reason="the model has no ONNX translation", failed_job=model_id)
-    if all(job.state != State.FAILED for job in of_rivals):  # another request would repeat a failed evaluation
+    if all(job.state != State.FAILED for job in of_champions):  # another request would repeat a failed evaluation
         comparisons = list(_compare(ports, admin, model, translation, rule.alias))
         if comparisons != state.comparisons:
             return replace(state, comparisons=comparisons)
@@ -175,8 +175,8 @@ def _continue(ports: Ports, admin: Caller, rule: Rule, state: Round, model_id: s
 
 def _served_options(connection: sa.Connection, rule: Rule, now: float) -> dict[str, Any]:
     """Those of the translation that the alias serves, such as int8: its followers need the same kind of file."""
-    holder = holder_of(connection, get_asset(connection, rule.asset), rule.alias)
-    served = pins.served_translation(connection, holder, now) if holder else None
+    current = version_with_alias(connection, get_asset(connection, rule.asset), rule.alias)
+    served = pins.served_translation(connection, current, now) if current else None
     return chosen_options(served) if served else {}
 
 
@@ -188,7 +188,7 @@ def _check_inputs(connection: sa.Connection, model: Asset) -> None:
         raise Conflict(f"{model.reference} was made from {erased.reference}, which was erased: {_NEXT_VERSION}")
 
 
-def _compare(ports: Ports, admin: Caller, model: Asset, translation: str, alias: str) -> Iterator[Comparison]:
+def _compare(ports: Ports, admin: Caller, model: Asset, translation: str, alias: str) -> Iterator[RoundComparison]:
     """Request the evaluations for each requirement. Those that exist are not repeated."""
 
     def evaluation(scored: str, terms: Requirement, against: str | None = None) -> str:
@@ -200,39 +200,43 @@ def _compare(ports: Ports, admin: Caller, model: Asset, translation: str, alias:
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
         required = requirements_for(connection, model, alias)
-        unpinned = _awaited_by_holder(connection, model, alias, now) if any(one.no_worse for one in required) else None
-        rivals = [unpinned or _rival(connection, admin, model, terms, alias, now) for terms in required]
-    for terms, rival in zip(required, rivals, strict=True):
+        unpinned = (
+            _awaited_translation(connection, model, alias, now) if any(one.no_worse for one in required) else None
+        )
+        champions = [unpinned or _champion(connection, admin, model, terms, alias, now) for terms in required]
+    for terms, champion in zip(required, champions, strict=True):
         bounded = [bound.metric for text in terms.where for bound in read_bounds(text)]
         metrics = list(dict.fromkeys([*bounded, *terms.no_worse]))
-        found = Comparison(metrics, evaluation(translation, terms), evaluation(rival, terms) if rival else None)
-        if terms.no_worse and rival not in (None, translation) and _has_seen_rows(ports, found):
-            found = replace(found, on_common_rows=evaluation(translation, terms, against=rival))
+        found = RoundComparison(
+            metrics, evaluation(translation, terms), evaluation(champion, terms) if champion else None
+        )
+        if terms.no_worse and champion not in (None, translation) and _has_seen_rows(ports, found):
+            found = replace(found, on_common_rows=evaluation(translation, terms, against=champion))
         yield found
 
 
-def _has_seen_rows(ports: Ports, comparison: Comparison) -> bool:
+def _has_seen_rows(ports: Ports, comparison: RoundComparison) -> bool:
     """Whether both evaluations have succeeded, and one of their models was trained on scored rows."""
     with ports.catalogue.reading() as connection:
         both = [get_asset(connection, one) for one in (comparison.evaluation, comparison.previous) if one]
     return all(one.state == State.EVALUATED for one in both) and any(map(has_training_rows, both))
 
 
-def _awaited_by_holder(connection: sa.Connection, model: Asset, alias: str, now: float) -> str | None:
-    """The holder's translation, if it ended after the requirement was set. Its scores make it the rival."""
-    holder = holder_of(connection, model, alias)
-    if holder is None or not is_usable(connection, holder) or pins.served_translation(connection, holder, now):
+def _awaited_translation(connection: sa.Connection, model: Asset, alias: str, now: float) -> str | None:
+    """The version's translation, if it ended after the requirement was set. Its scores make it the champion."""
+    current = version_with_alias(connection, model, alias)
+    if current is None or not is_usable(connection, current) or pins.served_translation(connection, current, now):
         return None
-    newest = pins.newest_translation(connection, pins.registrant_of(holder), holder, now)
+    newest = pins.newest_translation(connection, pins.registrant_of(current), current, now)
     translation = get_asset(connection, newest) if newest else None
     return newest if translation and is_live(translation) and translation.state == State.TRANSLATED else None
 
 
-def _rival(
+def _champion(
     connection: sa.Connection, admin: Caller, model: Asset, terms: Requirement, alias: str, now: float
 ) -> str | None:
     """The translation whose scores a requirement needs for `no_worse`, or that has them already."""
-    rival = rival_of(connection, model, alias, now)
-    if rival is None or rival.translation is None:
+    champion = champion_of(connection, model, alias, now)
+    if champion is None or champion.translation is None:
         return None
-    return rival.translation.id if terms.no_worse or met_by(connection, admin, terms, rival.model, now) else None
+    return champion.translation.id if terms.no_worse or met_by(connection, admin, terms, champion.model, now) else None

@@ -22,7 +22,7 @@ from polyshare.registry.operations.audit import note
 from polyshare.registry.operations.evaluations.evidence import is_live
 from polyshare.registry.operations.evaluations.parameters import check_parameters
 from polyshare.registry.operations.evaluations.requirements import is_guarded
-from polyshare.registry.operations.governance.aliases import administered, holder_of
+from polyshare.registry.operations.governance.aliases import administered, version_with_alias
 from polyshare.registry.operations.governance.moves import lock_aliases
 from polyshare.registry.operations.journal.changes import RetrainingChanged
 from polyshare.registry.operations.registration.register import last_version
@@ -118,7 +118,7 @@ def _new_rule(connection: sa.Connection, caller: Caller, model: Asset, body: Ret
     dataset = find(connection, caller, data, now)
     if dataset.kind != Kind.DATASET or data != f"{dataset.organisation}/{dataset.name}":
         raise Invalid(f"{data} is not the name of a dataset: write org/name, without a version")
-    default = holder_of(connection, model, body.alias) or model
+    default = version_with_alias(connection, model, body.alias) or model
     like = find_content(connection, caller, body.like or default.id, now, allow_revoked=True)  # new data may be clean
     if like.state != State.TRAINED or not is_live(like):
         raise Conflict(f"{like.reference} was not trained here, or is revoked: name a finished training with `like`")

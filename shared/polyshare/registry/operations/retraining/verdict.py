@@ -15,12 +15,12 @@ from polyshare.registry.context import Ports
 from polyshare.registry.operations.access import hold_source
 from polyshare.registry.operations.evaluations import pins
 from polyshare.registry.operations.evaluations.admission import why_not_admitted
-from polyshare.registry.operations.evaluations.evidence import has_last_holder_as_rival
+from polyshare.registry.operations.evaluations.evidence import is_champion_last_version
 from polyshare.registry.operations.evaluations.requirements import demands_approval, requirements_for
-from polyshare.registry.operations.governance.aliases import holder_of, move_alias, usable_version
+from polyshare.registry.operations.governance.aliases import move_alias, usable_version, version_with_alias
 from polyshare.registry.operations.governance.certificates import certificate_of
 from polyshare.registry.operations.governance.leaks import row_values_of
-from polyshare.registry.operations.governance.succession import Succession
+from polyshare.registry.operations.governance.reader_transfer import ReaderTransfer
 from polyshare.registry.operations.retraining.rules import Outdated, acting_admin, lock_round, save_round
 from polyshare.runner.translation import breaking_changes
 
@@ -47,14 +47,18 @@ def judge(ports: Ports, rule: Rule, state: Round, model: Asset, translation: str
         admin = acting_admin(connection, ports, rule)
         mover = Caller(admin.subject + _MOVER, {rule.organisation: Role.ADMIN}, is_machine=True, is_rule=True)
         model = usable_version(connection, mover, model.id, SetAlias(alias=rule.alias), now)
-        holder = holder_of(connection, model, rule.alias)
-        if holder is None or holder.id != model.id:
+        current = version_with_alias(connection, model, rule.alias)
+        if current is None or current.id != model.id:
             problem = why_not_admitted(connection, model, rule.alias, now)
             if problem and problem.kind == "refuted":
                 return replace(state, outcome="not good enough", reason=problem.message)
             if _is_overruled(connection, rule, state, model):
                 return replace(state, outcome="superseded", reason="somebody moved the alias after these data came")
-            plan = Succession(connection, rule.alias, holder, model, findings, now).for_all_readers() if holder else []
+            plan = (
+                ReaderTransfer(connection, rule.alias, current, model, findings, now).for_all_readers()
+                if current
+                else []
+            )
             doubts = [problem.message] if problem else []
             doubts += _other_doubts(connection, model, rule.alias, now, breaks_callers=breaks is not None)
             if doubts:
@@ -67,10 +71,10 @@ def judge(ports: Ports, rule: Rule, state: Round, model: Asset, translation: str
 
 def _translation_in_use(connection: sa.Connection, model: Asset, alias: str, now: float) -> str | None:
     """The one for which the alias's callers were written, even if it is revoked."""
-    holder = holder_of(connection, model, alias)
-    if holder is None or holder.erased is not None:
+    current = version_with_alias(connection, model, alias)
+    if current is None or current.erased is not None:
         return None
-    served = pins.served_translation(connection, holder, now)
+    served = pins.served_translation(connection, current, now)
     return served.id if served and served.erased is None else None
 
 
@@ -80,7 +84,7 @@ def _other_doubts(
     """Why a person must decide, even if `alias set` would accept the model's scores."""
     doubts = []
     compares = any(requirement.no_worse for requirement in requirements_for(connection, model, alias))
-    if compares and not has_last_holder_as_rival(connection, model, alias, now):
+    if compares and not is_champion_last_version(connection, model, alias, now):
         doubts.append("nothing shows that it is no worse, because the alias's last version is recalled or missing")
     if demands_approval(connection, model, alias):
         doubts.append("the alias demands an approval")

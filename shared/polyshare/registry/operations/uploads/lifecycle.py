@@ -20,7 +20,7 @@ from polyshare.registry.operations.uploads.blobs import Stored, below, key_of, p
 from polyshare.registry.operations.uploads.checks import check_early
 from polyshare.registry.operations.uploads.earlier_parts import EarlierParts
 from polyshare.registry.operations.uploads.parts import (
-    Wanted,
+    WantedPart,
     complete_multipart,
     forget_parts,
     sign_parts,
@@ -94,7 +94,7 @@ def sign(ports: Ports, upload: str, wanted: Sequence[Part], earlier: EarlierPart
     with ports.catalogue.reading() as connection:
         row = _open(connection, upload)
     declared = {item["path"]: item for item in row.files}
-    unsigned: list[Wanted | None] = []
+    unsigned: list[WantedPart | None] = []
     for asked in wanted:
         path, part, digest = asked.path, asked.part, bytes.fromhex(asked.sha256)
         if path not in declared:
@@ -108,7 +108,7 @@ def sign(ports: Ports, upload: str, wanted: Sequence[Part], earlier: EarlierPart
         is_there = path in row.reused or (
             is_pack(path) and asked.patch is not None and earlier.assemble(key, entry.size, digest, asked.patch)
         )
-        unsigned.append(None if is_there else Wanted(key, entry.size, part, digest, path))
+        unsigned.append(None if is_there else WantedPart(key, entry.size, part, digest, path))
     if any(is_pack(asked.path) for asked in wanted):
         check_early(ports, row)
     _keep_open(ports, row)

@@ -24,7 +24,7 @@ _INTAKE_SECONDS = 10.0
 
 
 @dataclass(frozen=True, slots=True)
-class Wanted:
+class WantedPart:
     """A part to upload, of a file of `size` bytes."""
 
     key: str
@@ -40,7 +40,7 @@ def take_uploads(ports: Ports, prefix: str) -> Intake:
 
 
 def sign_parts(
-    ports: Ports, upload: str, wanted: Sequence[Wanted | None], earlier: EarlierParts | None = None
+    ports: Ports, upload: str, wanted: Sequence[WantedPart | None], earlier: EarlierParts | None = None
 ) -> list[SignedUrl | None]:
     """Signed PUT URLs; None for None and for parts that are already uploaded, or copied from `earlier`.
 
@@ -59,7 +59,7 @@ def sign_parts(
     fix_parts(ports, upload, multipart)
     sizes = {key: store.list_parts(Bucket.BLOBS, key, name) for key, name in started.items()}
 
-    def is_stored(w: Wanted) -> bool:
+    def is_stored(w: WantedPart) -> bool:
         """Whether the store has the part, if need be after copying it from an earlier upload."""
         if w.key in completed:
             return True
@@ -69,7 +69,7 @@ def sign_parts(
             return True
         return earlier is not None and earlier.copy(w.path, w.key, started[w.key], w.part, w.sha256)
 
-    def sign(w: Wanted) -> SignedUrl:
+    def sign(w: WantedPart) -> SignedUrl:
         if w.key in started:
             name, (_, size) = started[w.key], part_range(w.size, w.part)
             request = store.sign_part(Bucket.BLOBS, w.key, name, w.part, sha256=w.sha256, size=size, seconds=seconds)
@@ -108,7 +108,7 @@ def start_multiparts(ports: Ports, upload: str, keys: set[str], *, checked: bool
     return names
 
 
-def fix_parts(ports: Ports, upload: str, wanted: Iterable[Wanted]) -> None:
+def fix_parts(ports: Ports, upload: str, wanted: Iterable[WantedPart]) -> None:
     """Record the digest of each part. Raises Conflict if a part already has another one."""
     rows = [{"key": w.key, "number": w.part, "sha256": w.sha256} for w in wanted]
     if not rows:

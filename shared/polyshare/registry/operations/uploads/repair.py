@@ -42,13 +42,13 @@ def _replace(ports: Ports, donor: str, damaged: str, intact: str) -> bool:
         is_marked = connection.scalar(sa.select(files.c.key).where(files.c.key == intact, IS_MARKED).limit(1))
         if row is None or row.erased is not None or is_marked:
             return False
-        holders = sa.select(files.c.asset, LABEL).join(assets, assets.c.id == files.c.asset)
-        repaired = holders.where(files.c.key == damaged, assets.c.erased.is_(None)).order_by(files.c.asset)
+        referrers = sa.select(files.c.asset, LABEL).join(assets, assets.c.id == files.c.asset)
+        repaired = referrers.where(files.c.key == damaged, assets.c.erased.is_(None)).order_by(files.c.asset)
         change = Repaired(at=ports.clock.now(), damaged=damaged, intact=intact)
         unmark(connection, damaged)
         for asset, label in connection.execute(repaired).all():
-            holder = lock_asset(connection, asset)
-            assert holder is not None
-            journal.record(connection, ports, holder, change)
+            referrer = lock_asset(connection, asset)
+            assert referrer is not None
+            journal.record(connection, ports, referrer, change)
             add_stage(connection, asset, "repaired", change.at, label)
     return True

@@ -9,7 +9,7 @@ import sqlalchemy as sa
 
 from polyshare.core.domain.assets import Caller, Role
 from polyshare.errors import Unavailable
-from polyshare.registry.catalogue.roles import Statement
+from polyshare.registry.catalogue.roles import RoleStatement
 from polyshare.registry.catalogue.tables import deliveries, tokens, webhooks
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.audit import note
@@ -47,7 +47,7 @@ def follow_login(ports: Ports, login: Caller) -> None:
                 _renew(ports, webhook, login)
 
 
-def follow_leaver(connection: sa.Connection, caller: Caller, left: Statement, now: float) -> None:
+def follow_leaver(connection: sa.Connection, caller: Caller, left: RoleStatement, now: float) -> None:
     """Disable the webhooks that a person added before leaving an organisation."""
     earlier = _enabled_of(left.subject).where(webhooks.c.organisation == left.organisation, webhooks.c.at < left.reach)
     for webhook in connection.execute(earlier).all():

@@ -77,7 +77,7 @@ def _files_in(part: FormPart) -> Iterator[tuple[str, Iterator[bytes]]]:
     name = path_of(part)
     if part.name == "file":
         return iter([(name, part.content)])
-    limits = archives.Limits(files=MOST_PARTS, size=LARGEST_STREAM)
+    limits = archives.ArchiveLimits(files=MOST_PARTS, size=LARGEST_STREAM)
     return archives.files_in(name, part.content, limits, lambda path: True, is_compressed=archives.is_archive(name))
 
 

@@ -66,7 +66,7 @@ class FormFiles:
         if self._has_archive:  # each would have the limits anew
             raise Invalid(f"the field {part.name} has a second archive, {name}: put all files into one")
         self._has_archive = True
-        limits = archives.Limits(files=MOST_PARTS, size=LARGEST_STREAM)
+        limits = archives.ArchiveLimits(files=MOST_PARTS, size=LARGEST_STREAM)
         return archives.files_in(name, part.content, limits, Selection().takes)
 
     def add(self, path: str, content: Iterator[bytes]) -> None:

@@ -44,7 +44,9 @@ _DRAIN_SECONDS = 12.0  # after the step's SIGTERM, within which it sees that the
 class ClosedTraining:
     """`own` is a folder of the step's pod, which the run can't fill."""
 
-    def __init__(self, job: Job, client: httpx.Client, place: steps.Place, sandbox: ClusterSandbox, own: Path) -> None:
+    def __init__(
+        self, job: Job, client: httpx.Client, place: steps.Workspace, sandbox: ClusterSandbox, own: Path
+    ) -> None:
         self._job, self._client, self._place, self._own = job, client, place, own
         self._api, self._name = sandbox.api(), sandbox.prefix
         self._cluster, self._volume, self._room = sandbox.cluster, sandbox.volume, sandbox.room

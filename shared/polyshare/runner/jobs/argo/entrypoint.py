@@ -20,7 +20,7 @@ from polyshare.runner.jobs import steps
 from polyshare.runner.jobs.argo import step_process
 from polyshare.runner.jobs.argo.closed_training import ClosedTraining
 from polyshare.runner.jobs.argo.placement import find_node, make_claim
-from polyshare.runner.jobs.argo.pod import Volume
+from polyshare.runner.jobs.argo.pod import JobVolume
 from polyshare.runner.jobs.argo.sandbox import ClusterSandbox
 from polyshare.runner.jobs.reporter import Reporter
 from polyshare.runner.sandbox.limits import Limits
@@ -30,11 +30,11 @@ from polyshare.runner.sandbox.supervision import scratch
 def main() -> None:
     parser = argparse.ArgumentParser(description="One step of a job's workflow.")
     parser.add_argument("step", choices=("place", "perform"))
-    action = {"place": Step.place, "perform": Step.perform}[parser.parse_args().step]
-    step_process.run(lambda client: action(Step(os.environ, client)))
+    action = {"place": WorkflowStep.place, "perform": WorkflowStep.perform}[parser.parse_args().step]
+    step_process.run(lambda client: action(WorkflowStep(os.environ, client)))
 
 
-class Step:
+class WorkflowStep:
     """A step of a workflow, set up from its pod's environment. Argo reads output parameters from the folder `out`."""
 
     def __init__(
@@ -57,7 +57,7 @@ class Step:
             "controller": True,
         }
         labels = {"polyshare.job": self._job.id}
-        volume = Volume(root, f"{workflow}-work", owner, labels, environ.get("POLYSHARE_NODE", ""))
+        volume = JobVolume(root, f"{workflow}-work", owner, labels, environ.get("POLYSHARE_NODE", ""))
         self._sandbox = ClusterSandbox(api, f"{workflow}-run", cluster, volume)
 
     def place(self) -> None:
@@ -86,10 +86,10 @@ class Step:
         work.mkdir()
         steps.perform(self._job, self._client, place)
 
-    def _place(self, work: Path) -> steps.Place:
+    def _place(self, work: Path) -> steps.Workspace:
         """One run at a time: runs that wait for each other could all have only a part of a full node, for good."""
         sandbox = self._sandbox
-        return steps.Place(
+        return steps.Workspace(
             work,
             work,
             sandbox=lambda _: sandbox,

@@ -25,7 +25,9 @@ def perform(environ: Mapping[str, str], client: httpx.Client, root: Path = step_
     sandbox = CellSandbox(root / CELLS)
     work = root / "work"
     work.mkdir()
-    place = steps.Place(work, work, sandbox=lambda _: sandbox, prepare=cluster.prepare, builder=step_process.BUILDER)
+    place = steps.Workspace(
+        work, work, sandbox=lambda _: sandbox, prepare=cluster.prepare, builder=step_process.BUILDER
+    )
     steps.perform(job, client, place)
 
 

@@ -14,7 +14,7 @@ from polyshare.core.transport.kubernetes import CLAIMS, JOBS, KubernetesApi
 from polyshare.core.waiting import wait_until
 from polyshare.errors import Conflict
 from polyshare.runner.jobs.argo.follow import follow, pod_of
-from polyshare.runner.jobs.argo.pod import Cluster, Volume, claim_spec, in_queue, manifest
+from polyshare.runner.jobs.argo.pod import Cluster, JobVolume, claim_spec, in_queue, manifest
 from polyshare.runner.jobs.reporter import Reporter
 from polyshare.runner.jobs.steps import Stopped
 from polyshare.runner.sandbox.limits import Limits
@@ -27,7 +27,7 @@ _HOLDS = f"import signal, sys, time; signal.signal(signal.SIGTERM, lambda *_: sy
 _POD_SECONDS = 10.0  # for a Job to get its pod
 
 
-def make_claim(api: KubernetesApi, volume: Volume, job: Job, limits: Limits) -> None:
+def make_claim(api: KubernetesApi, volume: JobVolume, job: Job, limits: Limits) -> None:
     """Kubernetes deletes it with the workflow."""
     metadata = {"name": volume.claim, "labels": dict(volume.labels), "ownerReferences": [dict(volume.owner)]}
     spec = claim_spec(int(job.requires.get("volume", 0)), limits, job.requires.get("volume_class", ""))
@@ -36,7 +36,7 @@ def make_claim(api: KubernetesApi, volume: Volume, job: Job, limits: Limits) -> 
 
 
 def find_node(
-    api: KubernetesApi, room: str, job: Job, limits: Limits, cluster: Cluster, volume: Volume, reporter: Reporter
+    api: KubernetesApi, room: str, job: Job, limits: Limits, cluster: Cluster, volume: JobVolume, reporter: Reporter
 ) -> str:
     """Wait until a node has room for the job's run and its step, and return its name. Raises Stopped if none has."""
     described = manifest(

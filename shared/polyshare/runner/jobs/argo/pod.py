@@ -68,7 +68,7 @@ class Cluster:
 
 
 @dataclass(frozen=True, slots=True)
-class Volume:
+class JobVolume:
     """The location of a run's folders: a workflow's claim, which this pod mounts at `root`."""
 
     root: Path
@@ -94,7 +94,7 @@ class Volume:
         scratch.remove_scratch(self.temporary)
 
 
-def manifest(run: Run, name: str, cluster: Cluster, volume: Volume) -> dict[str, Any]:
+def manifest(run: Run, name: str, cluster: Cluster, volume: JobVolume) -> dict[str, Any]:
     """The Job. It sees only `run.mounts`."""
     limits = run.limits
     labels = {**volume.labels, RUNS: "closed", "polyshare.network": "none"}  # see infra/workflows/network.yaml
@@ -177,7 +177,7 @@ def _offline(cluster: Cluster, limits: Limits) -> dict[str, Any]:
     }
 
 
-def _container(run: Run, cluster: Cluster, volume: Volume) -> dict[str, Any]:
+def _container(run: Run, cluster: Cluster, volume: JobVolume) -> dict[str, Any]:
     limits = run.limits
     environ = {"HOME": HOME, **run.environ}
     environ.pop("PATH", None)  # the image sets its own

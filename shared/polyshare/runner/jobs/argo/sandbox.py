@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from polyshare.core.transport.kubernetes import JOBS, KubernetesApi
 from polyshare.errors import Invalid
 from polyshare.runner.jobs.argo.follow import follow, keep_log, last_lines, with_last_lines
-from polyshare.runner.jobs.argo.pod import GAPS, Cluster, Volume, manifest
+from polyshare.runner.jobs.argo.pod import GAPS, Cluster, JobVolume, manifest
 from polyshare.runner.sandbox.run import Finished, Run, ignore_log, never
 
 
@@ -20,7 +20,7 @@ class ClusterSandbox:
     api: Callable[[], KubernetesApi]
     prefix: str  # of the Jobs' names
     cluster: Cluster
-    volume: Volume
+    volume: JobVolume
 
     @property
     def room(self) -> str:

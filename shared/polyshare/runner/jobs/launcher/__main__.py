@@ -23,8 +23,8 @@ from polyshare.toolkit import import_hook
 
 from . import arguments, child, install, notices, package, repeatable, uncompiled
 from .observation import Observation, Uses, observed_models
-from .plan import Plan
-from .restored import Restored
+from .plan import LaunchPlan
+from .restored import RestoredFiles
 from .working_folder import WorkingFolder
 
 # These copies have names of their own, because the job's requirements can install another polyshare.
@@ -47,7 +47,7 @@ def main(mode: str, *command: str) -> None:
     installed = Path.home() / ".polyshare"
     install.set_up(installed, last=mode == install.PACKAGES_LAST)
     if mode == "plan":
-        _train(Plan.read(Path(command[0])), installed, started)
+        _train(LaunchPlan.read(Path(command[0])), installed, started)
         return
     line = [sys.executable, *command]
     if mode in _SOURCE_REVISIONS:
@@ -56,8 +56,8 @@ def main(mode: str, *command: str) -> None:
         os.execv(line[0], line)  # noqa: S606
 
 
-def _train(plan: Plan, installed: Path, started: float) -> None:
-    model, restored = Path(os.environ["SM_MODEL_DIR"]), Restored(plan.restored, installed)
+def _train(plan: LaunchPlan, installed: Path, started: float) -> None:
+    model, restored = Path(os.environ["SM_MODEL_DIR"]), RestoredFiles(plan.restored, installed)
     line = _source_command(plan.program, installed, plan.arguments, revision=plan.revision)
     _make_repeatable(installed, plan.revision)
     shutil.copyfile(uncompiled.__file__, installed / "_polyshare_uncompiled.py")

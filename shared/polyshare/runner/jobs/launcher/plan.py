@@ -17,7 +17,7 @@ TAKEN = "polyshare-taken.json"  # likewise, if it took the model from the workin
 UNRECOGNISED = "polyshare-unrecognised.json"  # and the files that it took, only because none is a known model
 
 
-class Registered(TypedDict):
+class RegisteredResult(TypedDict):
     """The result of the training that a run repeats: by path, each file's digest as sha256:HEX."""
 
     model: dict[str, str]
@@ -25,7 +25,7 @@ class Registered(TypedDict):
 
 
 @dataclass(frozen=True)
-class Plan:
+class LaunchPlan:
     program: str
     arguments: list[str]  # the user's literal ones
     library: str | None  # the environment's package `polyshare`; None if the training is not observed
@@ -33,12 +33,12 @@ class Plan:
     memory_bytes: int
     revision: int
     restored: list[str] = field(default_factory=list)  # the working folder's state, the oldest file first
-    registered: Registered | None = None  # only in a repetition
+    registered: RegisteredResult | None = None  # only in a repetition
 
     def write(self, file: Path) -> None:
         file.write_text(json.dumps(asdict(self)))
 
     @classmethod
-    def read(cls, file: Path) -> Plan:
+    def read(cls, file: Path) -> LaunchPlan:
         """In a sandbox without mounts, the plan gets the real paths."""
         return cls(**json.loads(_SANDBOX_PATH.sub(lambda found: install.ROOT + found[0], file.read_text())))

@@ -25,7 +25,7 @@ sys.excepthook = _note_conflict
 """
 
 
-class Restored:
+class RestoredFiles:
     """`paths` has the oldest first."""
 
     def __init__(self, paths: Sequence[str], installed: Path) -> None:

@@ -23,7 +23,7 @@ from . import notices, observation, pairing
 from .file_kinds import is_log_or_table
 from .listing import regular_files
 from .observation import Uses, observed_networks
-from .plan import TAKEN, UNRECOGNISED, WORK_LIST, Registered
+from .plan import TAKEN, UNRECOGNISED, WORK_LIST, RegisteredResult
 from .selection import checkpoints, choice, format_parts, input_files
 
 _MOST_FILES = 9_900  # below jobs.outputs.MOST_FILES, because the observer adds files
@@ -44,7 +44,7 @@ class WorkingFolder:
     """
 
     def __init__(
-        self, folder: Path, inputs: Path, restored: Collection[str] = (), registered: Registered | None = None
+        self, folder: Path, inputs: Path, restored: Collection[str] = (), registered: RegisteredResult | None = None
     ) -> None:
         self._folder = folder
         self._inputs = inputs
@@ -122,7 +122,7 @@ class WorkingFolder:
             notices.warn(f"only the newest {room} of {len(paths)} files fit in the model; the others are work files")
         return paths[:room]
 
-    def _find_again(self, model: Path, present: list[PurePath], registered: Registered) -> list[PurePath]:
+    def _find_again(self, model: Path, present: list[PurePath], registered: RegisteredResult) -> list[PurePath]:
         """The working folder's counterparts of the registered files, and of the spare checkpoints."""
         recorded = registered["spare"] | registered["model"]
         wanted = [path for path in recorded if PurePath(path).parts[0] != observation.FOLDER]

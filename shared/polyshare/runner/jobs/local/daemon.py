@@ -29,10 +29,10 @@ from polyshare.errors import Conflict, Invalid, Unavailable
 from polyshare.runner.jobs import working_state
 from polyshare.runner.jobs.folders import JobFolders
 from polyshare.runner.jobs.local import preparation
-from polyshare.runner.jobs.local.schedule import Allocation, Schedule
+from polyshare.runner.jobs.local.schedule import Allocation, JobSlots
 from polyshare.runner.jobs.local.spool import SpooledJob, make_spool, read_entries
 from polyshare.runner.jobs.sizing import Capacity
-from polyshare.runner.jobs.steps import Place, give_up, perform
+from polyshare.runner.jobs.steps import Workspace, give_up, perform
 from polyshare.runner.sandbox import cuda, environment, machine
 from polyshare.runner.sandbox.choose import choose_sandbox
 from polyshare.runner.sandbox.gpus import GraphicsCard, gpu_cards, gpus
@@ -83,7 +83,7 @@ class Daemon:
     ) -> None:
         """`gpus` are the device files that jobs can use; `cards` describe those of NVIDIA."""
         self._spool, self._cache, self._gpus, self._cards = spool, cache, gpus, cards
-        self._schedule = Schedule(os.sched_getaffinity(0), slots, gpus, cuda.old_devices(cards))
+        self._schedule = JobSlots(os.sched_getaffinity(0), slots, gpus, cuda.old_devices(cards))
         self._idle_ticks = machine.idle_ticks()  # at the last reading of the spool
         self._changed = self._next_reading = 0.0  # the spool's time of modification; a monotonic time
         self._owner = hashlib.sha256(str(spool.resolve()).encode()).hexdigest()[:16]
@@ -270,7 +270,7 @@ class Daemon:
             if work.exists():  # left by a killed process
                 scratch.remove_scratch(work)
             work.mkdir(mode=0o700)
-            place = Place(
+            place = Workspace(
                 work,
                 self._cache,
                 grant.cores,

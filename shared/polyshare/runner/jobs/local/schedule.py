@@ -27,7 +27,7 @@ class Allocation:
     gpus: tuple[Path, ...]
 
 
-class Schedule:
+class JobSlots:
     """Up to `slots` jobs run at a time. They share cores only if there are more slots than cores.
 
     Jobs can take days, and are never interrupted. So an organisation that runs nothing and has waited too long starts

@@ -14,16 +14,16 @@ import sys
 from collections.abc import Mapping
 from pathlib import Path
 
-from polyshare.core.domain.row_values import Finding, Reveal, from_field
+from polyshare.core.domain.row_values import Reveal, RowValueFinding, from_field
 
 _TIMEOUT = 600  # seconds, on a busy machine
 _SMALL_ARROW = {"OMP_NUM_THREADS": "1", "OPENBLAS_NUM_THREADS": "1", "ARROW_DEFAULT_MEMORY_POOL": "system"}
-_NOT_SEARCHED = Finding(Reveal.ROWS, "any values in the model's files, which polyshare could not search")
+_NOT_SEARCHED = RowValueFinding(Reveal.ROWS, "any values in the model's files, which polyshare could not search")
 
 
 def find_row_values(
     model: Path, channels: Path, metrics: Path | None, parameters: Mapping[str, str] | None = None
-) -> list[Finding]:
+) -> list[RowValueFinding]:
     """`channels` has a folder for each input. The model's readers get the names in the file `metrics`, if it exists.
 
     The data are read with the training's `parameters`. If the search fails, that is a finding too.

@@ -12,10 +12,10 @@ from collections import defaultdict
 from collections.abc import Mapping
 from pathlib import Path
 
-from polyshare.core.domain.row_values import Finding, Reveal, as_field, in_files
+from polyshare.core.domain.row_values import Reveal, RowValueFinding, as_field, in_files
 from polyshare.runner.jobs.row_search.data import Data
-from polyshare.runner.jobs.row_search.suspects import Origin, Suspect, suspects_in, suspects_in_metrics
-from polyshare.runner.jobs.row_search.tables import Table, tables_in
+from polyshare.runner.jobs.row_search.suspects import SuspectValues, ValueOrigin, suspects_in, suspects_in_metrics
+from polyshare.runner.jobs.row_search.tables import TableHead, tables_in
 from polyshare.toolkit.model_files import content
 
 _LIMITS = {resource.RLIMIT_CPU: 120, resource.RLIMIT_DATA: 1024**3, resource.RLIMIT_CORE: 0}
@@ -23,14 +23,14 @@ _TABLE = "a table"
 _UNCOMPARED = "values that polyshare could not compare with all the data"
 
 
-def search(model: Path, channels: Path, metrics: Path | None, parameters: Mapping[str, str]) -> list[Finding]:
+def search(model: Path, channels: Path, metrics: Path | None, parameters: Mapping[str, str]) -> list[RowValueFinding]:
     data = Data(channels, parameters)
     files = {file: file.relative_to(model).as_posix() for file in sorted(model.rglob("*")) if content.is_file(file)}
     suspects, tables = _candidates(files, parameters.get("charset"))
     if metrics:
         suspects += [("the names of its metrics", suspect) for suspect in suspects_in_metrics(metrics)]
     values = {value for _, suspect in suspects for value in suspect.values}
-    needed = {value for _, suspect in suspects if suspect.origin is not Origin.UNKNOWN for value in suspect.values}
+    needed = {value for _, suspect in suspects if suspect.origin is not ValueOrigin.UNKNOWN for value in suspect.values}
     data.count(values.union(*(table.values for _, table in tables)), needed)
 
     with_rows = dict.fromkeys(path for path, table in tables if table.has_rows(data))
@@ -46,13 +46,13 @@ def search(model: Path, channels: Path, metrics: Path | None, parameters: Mappin
 
 def _candidates(
     files: Mapping[Path, str], charset: str | None
-) -> tuple[list[tuple[str, Suspect]], list[tuple[str, Table]]]:
+) -> tuple[list[tuple[str, SuspectValues]], list[tuple[str, TableHead]]]:
     """The suspects and the tables of the model's files, each with the path of its file."""
     suspects, tables = [], []
     for file, path in files.items():
         suspects += [(path, suspect) for suspect in suspects_in(file, path)]
         for found in tables_in(file, path, charset):
-            if isinstance(found, Table):
+            if isinstance(found, TableHead):
                 tables.append((path, found))
                 suspects += [(path, suspect) for suspect in found.suspects()]
             else:
@@ -60,27 +60,27 @@ def _candidates(
     return suspects, tables
 
 
-def _reveals(suspect: Suspect, data: Data) -> bool:
+def _reveals(suspect: SuspectValues, data: Data) -> bool:
     match suspect.origin:
-        case Origin.CERTAIN:
+        case ValueOrigin.CERTAIN:
             return True
-        case Origin.EXTREMES:  # the data lack them if an earlier step has changed the column
+        case ValueOrigin.EXTREMES:  # the data lack them if an earlier step has changed the column
             return not data.are_common(suspect.values)
-        case Origin.LEARNT:
+        case ValueOrigin.LEARNT:
             return data.has_rare(suspect.values) if data.is_complete else not data.are_common(suspect.values)
-        case Origin.UNKNOWN:
+        case ValueOrigin.UNKNOWN:
             return data.may_have_given(suspect.values)
 
 
-def _kind(suspect: Suspect, data: Data) -> Reveal:
+def _kind(suspect: SuspectValues, data: Data) -> Reveal:
     """A few numbers of the data, such as one for each column, are usually its extremes."""
-    is_short = suspect.origin is Origin.UNKNOWN and len(suspect.values) <= data.width
+    is_short = suspect.origin is ValueOrigin.UNKNOWN and len(suspect.values) <= data.width
     are_numbers = all(isinstance(value, float) for value in suspect.values)
     return Reveal.EXTREMES if suspect.kind is Reveal.ROWS and is_short and are_numbers else suspect.kind
 
 
-def _text(suspect: Suspect, data: Data) -> str:
-    is_unproven = suspect.origin is Origin.UNKNOWN and not data.has_given(suspect.values)
+def _text(suspect: SuspectValues, data: Data) -> str:
+    is_unproven = suspect.origin is ValueOrigin.UNKNOWN and not data.has_given(suspect.values)
     return _UNCOMPARED if is_unproven else suspect.text
 
 

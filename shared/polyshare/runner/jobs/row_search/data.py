@@ -20,7 +20,7 @@ from polyshare.toolkit.reports import Unreadable
 from polyshare.toolkit.tables import Source, is_about_data, is_clutter
 
 if TYPE_CHECKING:
-    from polyshare.toolkit.tables import Arrays, Part
+    from polyshare.toolkit.tables import Arrays, TablePart
 
 _CPU_SECONDS = 60  # after which the rest of the data stays unread
 _LEAST_FOUND = 0.9  # the share of a collection's values that the data must have, if its origin is unknown
@@ -96,18 +96,18 @@ class Data:
     def _uncommon(self, values: set[Value]) -> set[Value]:
         return {value for value in values if self.rows[value] < COMMON_ROWS}
 
-    def _add(self, part: Part | Arrays, values: set[Value]) -> None:
-        from polyshare.toolkit.tables import Wanted
+    def _add(self, part: TablePart | Arrays, values: set[Value]) -> None:
+        from polyshare.toolkit.tables import WantedValues
 
         texts = [value for value in values if isinstance(value, str)]
         numbers = [value for value in values if isinstance(value, float) and not math.isnan(value)]
         words = [value.text for value in values if isinstance(value, Word)]
-        found = part.count(Wanted(texts, numbers, words, folded))
+        found = part.count(WantedValues(texts, numbers, words, folded))
         self.rows.update(found.texts)
         self.rows.update(found.numbers)
         self.rows.update({Word(word): count for word, count in found.words.items()})
 
-    def _parts(self) -> Iterator[Part | Arrays]:
+    def _parts(self) -> Iterator[TablePart | Arrays]:
         """A file that can't be read leaves the data incomplete, unless it is a README or the like."""
         documents: list[bytes] = []
         for source in filter(files.has_cells, self._files):
@@ -121,7 +121,7 @@ class Data:
         if documents:
             yield from self._of_documents(documents)
 
-    def _of_file(self, source: Source, documents: list[bytes]) -> Iterator[Part | Arrays]:
+    def _of_file(self, source: Source, documents: list[bytes]) -> Iterator[TablePart | Arrays]:
         """Adds to the `documents` a short .txt file that is one line, or that lies in a folder and is no table."""
         from polyshare.toolkit.tables import read_text_rows  # late: it is slow, and an image can lack Arrow
 
@@ -136,7 +136,7 @@ class Data:
                 raise
             documents.append(text)
 
-    def _of_documents(self, documents: list[bytes]) -> Iterator[Part]:
+    def _of_documents(self, documents: list[bytes]) -> Iterator[TablePart]:
         from polyshare.toolkit.tables import OtherCharset, rows_of_documents
 
         try:

@@ -45,7 +45,7 @@ _DECIMALS = 9  # so that the rounding error of a sum doesn't hide a zero
 _SAMPLED = 1000  # items from all over a longer collection
 
 
-class Origin(enum.Enum):
+class ValueOrigin(enum.Enum):
     """What is known of some values before they are counted in the data."""
 
     CERTAIN = enum.auto()  # they count, whatever the data have
@@ -54,25 +54,25 @@ class Origin(enum.Enum):
     UNKNOWN = enum.auto()
 
 
-class Suspect(NamedTuple):
+class SuspectValues(NamedTuple):
     kind: Reveal
     text: str
-    origin: Origin = Origin.CERTAIN
+    origin: ValueOrigin = ValueOrigin.CERTAIN
     values: frozenset[Value] = frozenset()
 
 
-UNREAD = Suspect(Reveal.ROWS, "any values that polyshare could not read")
+UNREAD = SuspectValues(Reveal.ROWS, "any values that polyshare could not read")
 
 
-def suspects_in(file: Path, path: str) -> set[Suspect]:
+def suspects_in(file: Path, path: str) -> set[SuspectValues]:
     """`path` is the file's place in the model."""
     try:
-        return {one for one in _of_file(file, path) if one.values or one.origin is Origin.CERTAIN}
+        return {one for one in _of_file(file, path) if one.values or one.origin is ValueOrigin.CERTAIN}
     except Exception:  # a file can have any structure
         return {UNREAD}
 
 
-def suspects_in_metrics(file: Path) -> Iterator[Suspect]:
+def suspects_in_metrics(file: Path) -> Iterator[SuspectValues]:
     """A program can report a score for each person. Only the names in nested objects are published, and no list."""
     waiting = [outline(file)] if content.is_file(file) else []
     while waiting:
@@ -81,11 +81,11 @@ def suspects_in_metrics(file: Path) -> Iterator[Suspect]:
             waiting += members.values()
 
 
-def _of_file(file: Path, path: str) -> Iterator[Suspect]:
+def _of_file(file: Path, path: str) -> Iterator[SuspectValues]:
     saved_as = format_of(file)
     is_text = saved_as is None and file.suffix in (".json", ".txt")
     if saved_as is Format.TORCH_EXPORT and _has_example(file):
-        yield Suspect(Reveal.ROWS, "the example input, which may be rows,")
+        yield SuspectValues(Reveal.ROWS, "the example input, which may be rows,")
     if saved_as is Format.KERAS:
         yield from _of_keras(file)
     if saved_as is Format.XGBOOST:
@@ -108,7 +108,7 @@ def _of_file(file: Path, path: str) -> Iterator[Suspect]:
             yield from _Walk().through(outlined)
 
 
-def _of_keras(file: Path) -> Iterator[Suspect]:
+def _of_keras(file: Path) -> Iterator[SuspectValues]:
     """A vocabulary that the program has stated is in the configuration, and an adapted one has a file."""
     with zipfile.ZipFile(file) as archive:
         for name in archive.namelist():
@@ -131,14 +131,16 @@ def _has_example(file: Path) -> bool:
     return False
 
 
-def _of_signature(signature: dict[str, Any], scalers: Sequence[str]) -> Iterator[Suspect]:
+def _of_signature(signature: dict[str, Any], scalers: Sequence[str]) -> Iterator[SuspectValues]:
     """`scalers` are those of its steps that have exact extremes, according to the observer."""
     features = signature.get("encoding") or ()
     yield _categories(feature["equals"] for feature in features if "equals" in feature)
     yield _words(feature["word"] for feature in features if "word" in feature)
     for column in signature.get("columns") or ():
         if isinstance(column, dict) and column.get("categories") == []:  # the observer has withheld them
-            yield Suspect(Reveal.CATEGORIES, f"the hashes of rare categories in {signature.get('model')}, as noted")
+            yield SuspectValues(
+                Reveal.CATEGORIES, f"the hashes of rare categories in {signature.get('model')}, as noted"
+            )
         elif isinstance(column, dict):
             yield _categories(column.get("categories", ()))
     for name in ("classes", "labels"):
@@ -171,14 +173,14 @@ class _Walk:
         self._weights: set[tuple[int, ...]] = set()
         self._loose: set[tuple[int, ...]] = set()
 
-    def through(self, outlined: Any) -> Iterator[Suspect]:
+    def through(self, outlined: Any) -> Iterator[SuspectValues]:
         yield from self._visit(outlined, is_loose=True)
         for shape in self._loose - self._weights:  # an optimiser's state has the shapes of the weights
             has_rows = len(set(shape)) > 1 and shape[0] > 1  # a square one is usually a confusion matrix
             if has_rows and self._widths & {shape[1], shape[-1]}:
-                yield Suspect(Reveal.ROWS, "a table beside the model")
+                yield SuspectValues(Reveal.ROWS, "a table beside the model")
 
-    def _visit(self, value: Any, *, is_loose: bool) -> Iterator[Suspect]:
+    def _visit(self, value: Any, *, is_loose: bool) -> Iterator[SuspectValues]:
         value = _plain(value)
         if isinstance(value, int | float | None) or id(value) in self._seen:
             return
@@ -188,7 +190,7 @@ class _Walk:
             case str() if value.startswith("tree\nversion="):
                 yield from _of_lightgbm(value)
             case Instance() if _TABLE.match(value.name) or (is_loose and value.name.startswith("scipy.sparse.")):
-                yield Suspect(Reveal.ROWS, "a table")
+                yield SuspectValues(Reveal.ROWS, "a table")
             case Instance():
                 yield from self._of_instance(value)
                 is_loose = value.name.startswith("__main__.") or (is_loose and not _LIBRARY.match(value.name))
@@ -211,14 +213,14 @@ class _Walk:
         for part in parts:
             yield from self._visit(part, is_loose=is_loose)
 
-    def _of_instance(self, instance: Instance) -> Iterator[Suspect]:
+    def _of_instance(self, instance: Instance) -> Iterator[SuspectValues]:
         if _SEARCH_TREE.match(instance.name):
-            yield Suspect(Reveal.ROWS, "the training rows")
+            yield SuspectValues(Reveal.ROWS, "the training rows")
         if not isinstance(instance.state, dict):
             return
         state = {name: value for name, value in instance.state.items() if value is not None}
         self._widths.update(state[name] for name in ("n_features_in_", "_n_features") if name in state)
-        yield from (Suspect(Reveal.ROWS, _ROWS[name]) for name in _ROWS if name in state)
+        yield from (SuspectValues(Reveal.ROWS, _ROWS[name]) for name in _ROWS if name in state)
         ends = set(_leaves([state.get(name) for name in _EXTREMES])) - set(_leaves(state.get("feature_range")))
         yield _extremes(instance.name.rpartition(".")[2], ends)
         yield _categories(_leaves([state.get(name) for name in _CATEGORIES]))
@@ -227,11 +229,11 @@ class _Walk:
         if instance.name.startswith("xgboost.") and "handle" in state:
             yield _categories(categories_in(_bytes_of(state["handle"])))
         if "bsplines_" in state:
-            yield Suspect(Reveal.EXTREMES, "the exact extremes, as knots of splines,")
+            yield SuspectValues(Reveal.EXTREMES, "the exact extremes, as knots of splines,")
         yield _classes(_leaves(state.get("classes_")))
         yield from _of_dummy_columns(_leaves(state.get("feature_names_in_")))
 
-    def _of_weights(self, weights: dict[Any, Any]) -> Iterator[Suspect]:
+    def _of_weights(self, weights: dict[Any, Any]) -> Iterator[SuspectValues]:
         """For a slice such as X[:6], torch.save writes all of X."""
         tensors = [tensor for tensor in map(_plain, weights.values()) if isinstance(tensor, Array)]
         if not self._weights:
@@ -241,65 +243,71 @@ class _Walk:
         for tensor in tensors:
             used[tensor.storage or ("", 0)] += math.prod(tensor.shape)
         if any(count < length for (_, length), count in used.items()):
-            yield Suspect(Reveal.ROWS, "the whole tensor that a weight was sliced from")
+            yield SuspectValues(Reveal.ROWS, "the whole tensor that a weight was sliced from")
 
 
-def _of_lightgbm(text: str) -> Iterator[Suspect]:
+def _of_lightgbm(text: str) -> Iterator[SuspectValues]:
     ranges = text.partition("\nfeature_infos=")[2].partition("\n")[0]
     yield _extremes("LightGBM", (end for pair in re.findall(r"\[(\S+):(\S+)\]", ranges) for end in pair))
     yield _categories(_leaves(json.loads(text.partition("\npandas_categorical:")[2] or "null")))
     yield from _of_dummy_columns(text.partition("\nfeature_names=")[2].partition("\n")[0].split())
 
 
-def _of_dummy_columns(names: Iterable[Any]) -> Iterator[Suspect]:
+def _of_dummy_columns(names: Iterable[Any]) -> Iterator[SuspectValues]:
     """A name such as `owner_Ada`, from get_dummies, contains a category."""
     by_column = defaultdict(list)
     for column, _, category in (str(name).rpartition("_") for name in names):
         by_column[column].append(category)
     for categories in (found for column, found in by_column.items() if column and len(found) > 1):
-        yield Suspect(Reveal.CATEGORIES, "rare categories as names of columns", Origin.UNKNOWN, _telling(categories))
+        yield SuspectValues(
+            Reveal.CATEGORIES, "rare categories as names of columns", ValueOrigin.UNKNOWN, _telling(categories)
+        )
 
 
-def _of_columns(columns: Sequence[Sequence[Any]]) -> Iterator[Suspect]:
+def _of_columns(columns: Sequence[Sequence[Any]]) -> Iterator[SuspectValues]:
     """A rare text with several further fields is a person's record."""
     for suspect in itertools.chain.from_iterable(map(of_collection, columns)):
         is_record = len(columns) >= _LEAST_FIELDS and suspect.kind is Reveal.CATEGORIES
         yield suspect._replace(kind=Reveal.ROWS, text="records of the data") if is_record else suspect
 
 
-def of_collection(cells: Sequence[Any]) -> Iterator[Suspect]:
+def of_collection(cells: Sequence[Any]) -> Iterator[SuspectValues]:
     """The program's own list or array. Only the data can show where their values come from."""
     texts = {cell for cell in cells if isinstance(cell, str)}
     numbers: list[float] = [cell for cell in cells if isinstance(cell, float) and _has_many_digits(cell)]
     if len(texts) > 1:
-        yield Suspect(Reveal.CATEGORIES, "rare texts of the data", Origin.UNKNOWN, _telling(texts))
+        yield SuspectValues(Reveal.CATEGORIES, "rare texts of the data", ValueOrigin.UNKNOWN, _telling(texts))
         yield from _of_dummy_columns(texts)
     if len(texts) >= MANY:
         words = frozenset(Word(text.casefold()) for text in texts)
-        yield Suspect(Reveal.CATEGORIES, "rare texts of the data", Origin.UNKNOWN, words)
+        yield SuspectValues(Reveal.CATEGORIES, "rare texts of the data", ValueOrigin.UNKNOWN, words)
     whole = {cell for cell in cells if isinstance(cell, int) and abs(cell) >= _LEAST_CODE}
     if len(whole) >= MANY:  # a few can be sizes, which equal the numbers of some rows by chance
         numbers += whole
     if len(set(numbers)) > 1:
-        yield Suspect(Reveal.ROWS, "exact numbers of single rows", Origin.UNKNOWN, frozenset(map(value_of, numbers)))
+        yield SuspectValues(
+            Reveal.ROWS, "exact numbers of single rows", ValueOrigin.UNKNOWN, frozenset(map(value_of, numbers))
+        )
 
 
-def _extremes(owner: str, numbers: Iterable[Any]) -> Suspect:
+def _extremes(owner: str, numbers: Iterable[Any]) -> SuspectValues:
     values = frozenset(map(value_of, numbers)) - {0.0}
-    return Suspect(Reveal.EXTREMES, f"the exact extremes or quantiles that {owner[:60]} keeps", Origin.EXTREMES, values)
+    return SuspectValues(
+        Reveal.EXTREMES, f"the exact extremes or quantiles that {owner[:60]} keeps", ValueOrigin.EXTREMES, values
+    )
 
 
-def _categories(categories: Iterable[Any]) -> Suspect:
-    return Suspect(Reveal.CATEGORIES, "categories that may be rare", Origin.LEARNT, _telling(categories))
+def _categories(categories: Iterable[Any]) -> SuspectValues:
+    return SuspectValues(Reveal.CATEGORIES, "categories that may be rare", ValueOrigin.LEARNT, _telling(categories))
 
 
-def _classes(classes: Iterable[Any]) -> Suspect:
-    return Suspect(Reveal.CATEGORIES, "rare classes", Origin.UNKNOWN, _telling(classes))
+def _classes(classes: Iterable[Any]) -> SuspectValues:
+    return SuspectValues(Reveal.CATEGORIES, "rare classes", ValueOrigin.UNKNOWN, _telling(classes))
 
 
-def _words(terms: Iterable[Any]) -> Suspect:
+def _words(terms: Iterable[Any]) -> SuspectValues:
     words = words_of(map(str, terms))
-    return Suspect(Reveal.CATEGORIES, "words that may be rare", Origin.LEARNT, frozenset(map(Word, words)))
+    return SuspectValues(Reveal.CATEGORIES, "words that may be rare", ValueOrigin.LEARNT, frozenset(map(Word, words)))
 
 
 def telling_cells(cells: Iterable[str | float]) -> frozenset[Value]:

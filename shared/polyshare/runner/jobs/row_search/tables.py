@@ -15,7 +15,14 @@ from polyshare.core.domain.row_values import is_named_as_table
 from polyshare.core.domain.saved import OBSERVED
 from polyshare.runner.jobs.row_search import files
 from polyshare.runner.jobs.row_search.data import Data
-from polyshare.runner.jobs.row_search.suspects import MANY, UNREAD, Suspect, are_codes, of_collection, telling_cells
+from polyshare.runner.jobs.row_search.suspects import (
+    MANY,
+    UNREAD,
+    SuspectValues,
+    are_codes,
+    of_collection,
+    telling_cells,
+)
 from polyshare.runner.jobs.row_search.values import COMMON_ROWS, Value, Word, value_of
 from polyshare.toolkit.model_files import content
 from polyshare.toolkit.model_files.formats import format_of
@@ -33,7 +40,7 @@ _SEVERAL_CELLS = re.compile(rb"\S[\s,;|]+\S")
 
 
 @dataclass(frozen=True)
-class Table:
+class TableHead:
     """The first rows of a table. A file that is not `named_as_table`, such as a .txt file, can be anything."""
 
     names: Sequence[str]
@@ -47,7 +54,7 @@ class Table:
         words = {Word(value) for key in self._keys for value in key if isinstance(value, str) and value.isalnum()}
         return words.union(*self._telling, *self._keys)
 
-    def suspects(self) -> Iterator[Suspect]:
+    def suspects(self) -> Iterator[SuspectValues]:
         """The values that count if the table has no rows of the data, such as the rare words of a vocabulary."""
         for column in self.columns:
             if not are_codes(column):
@@ -91,7 +98,7 @@ class Table:
         return are_codes(column) and len(set(column)) == self.rows
 
 
-def tables_in(file: Path, path: str, charset: str | None) -> Iterator[Table | Suspect]:
+def tables_in(file: Path, path: str, charset: str | None) -> Iterator[TableHead | SuspectValues]:
     """The tables in a model's file, or a suspect for one that can't be read. `charset` is that of the data."""
     is_description = file.name == "signature.json" or f"/{OBSERVED}/" in f"/{path}"
     is_example = f"/{EXAMPLES}" in f"/{path}"  # its path is a finding already
@@ -104,7 +111,7 @@ def tables_in(file: Path, path: str, charset: str | None) -> Iterator[Table | Su
             yield UNREAD
 
 
-def _of_source(packed: Source, charset: str | None) -> Iterator[Table | Suspect]:
+def _of_source(packed: Source, charset: str | None) -> Iterator[TableHead | SuspectValues]:
     named_as_table = is_named_as_table(packed.name)
     source = files.unpacked(packed)
     with source.unpacked() as file:
@@ -132,7 +139,7 @@ def _of_source(packed: Source, charset: str | None) -> Iterator[Table | Suspect]
             yield UNREAD
         is_object = len(part) == 1 and head.lstrip().startswith(b"{")  # the reader takes any object of JSON for a row
         if named_as_table or not is_object:
-            yield Table(part.names, part.first_rows(_ROWS), min(len(part), _ROWS), named_as_table)
+            yield TableHead(part.names, part.first_rows(_ROWS), min(len(part), _ROWS), named_as_table)
 
 
 def _is_summary(key: set[Value], data: Data) -> bool:

@@ -6,11 +6,11 @@ and `attempt` has the steps that they share.
 
 from polyshare.runner.jobs.steps.attempt import Stopped
 from polyshare.runner.jobs.steps.lifecycle import fetch, give_up, keep_checkpoints, perform, publish, wait
-from polyshare.runner.jobs.steps.place import TRANSLATION_RUNS, Place, log_path
+from polyshare.runner.jobs.steps.place import TRANSLATION_RUNS, Workspace, log_path
 
 __all__ = [
     "TRANSLATION_RUNS",
-    "Place",
+    "Workspace",
     "Stopped",
     "fetch",
     "give_up",

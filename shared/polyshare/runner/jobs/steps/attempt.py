@@ -24,7 +24,7 @@ from polyshare.runner.jobs.launcher.plan import TAKEN, UNRECOGNISED
 from polyshare.runner.jobs.record import RunRecord
 from polyshare.runner.jobs.remote import Fenced, Remote
 from polyshare.runner.jobs.reporter import Reporter
-from polyshare.runner.jobs.steps.place import Place, log_path
+from polyshare.runner.jobs.steps.place import Workspace, log_path
 from polyshare.runner.sandbox import environment
 from polyshare.runner.sandbox.choose import NEEDS_ISOLATION, trusts_all
 from polyshare.runner.sandbox.isolation.remedy import remedy
@@ -48,7 +48,7 @@ class Attempt:
         job: Job,
         document: JobDocument,
         remote: Remote,
-        place: Place,
+        place: Workspace,
         reporter: Reporter,
         cancelled: Callable[[], bool],
     ) -> None:

@@ -21,7 +21,7 @@ from polyshare.runner.jobs.remote import Fenced, Remote
 from polyshare.runner.jobs.reporter import Reporter
 from polyshare.runner.jobs.steps import evaluate, train
 from polyshare.runner.jobs.steps.attempt import Attempt
-from polyshare.runner.jobs.steps.place import Place
+from polyshare.runner.jobs.steps.place import Workspace
 from polyshare.runner.sandbox.limits import Limits
 from polyshare.runner.sandbox.run import Finished, never
 
@@ -30,7 +30,7 @@ _T = TypeVar("_T")
 _log = logging.getLogger("polyshare.runner")
 
 
-def perform(job: Job, client: httpx.Client, place: Place, *, cancelled: Callable[[], bool] = never) -> bool:
+def perform(job: Job, client: httpx.Client, place: Workspace, *, cancelled: Callable[[], bool] = never) -> bool:
     """Run a job and report its outcome. A permanent error is reported as the job's failure.
 
     Raises errors.Unavailable if the job should be retried later. Returns False if this attempt is fenced.
@@ -39,12 +39,12 @@ def perform(job: Job, client: httpx.Client, place: Place, *, cancelled: Callable
     return completion is not None
 
 
-def give_up(job: Job, client: httpx.Client, place: Place, reason: str) -> None:
+def give_up(job: Job, client: httpx.Client, place: Workspace, reason: str) -> None:
     """Report a job as failed without running it."""
     _run_step(job, client, place, lambda attempt: attempt.abort(reason))
 
 
-def wait(job: Job, client: httpx.Client, place: Place, for_room: Callable[[Limits, Reporter], None]) -> bool:
+def wait(job: Job, client: httpx.Client, place: Workspace, for_room: Callable[[Limits, Reporter], None]) -> bool:
     """Wait for room for a job's limits. Returns False if that failed, or if the attempt is fenced."""
 
     def find_room(attempt: Attempt) -> bool:
@@ -54,7 +54,7 @@ def wait(job: Job, client: httpx.Client, place: Place, for_room: Callable[[Limit
     return _run_step(job, client, place, find_room) is True
 
 
-def fetch(job: Job, client: httpx.Client, place: Place) -> train.PreparedTraining | None:
+def fetch(job: Job, client: httpx.Client, place: Workspace) -> train.PreparedTraining | None:
     """Prepare a training that runs elsewhere. Returns None if it failed or was fenced."""
     result = _run_step(job, client, place, train.prepare)
     return result if isinstance(result, train.PreparedTraining) else None
@@ -63,7 +63,7 @@ def fetch(job: Job, client: httpx.Client, place: Place) -> train.PreparedTrainin
 def publish(
     job: Job,
     client: httpx.Client,
-    place: Place,
+    place: Workspace,
     document: JobDocument,
     begun: Mapping[str, Any],
     finished: Finished,
@@ -75,7 +75,7 @@ def publish(
     return completion is not None
 
 
-def keep_checkpoints(job: Job, client: httpx.Client, place: Place, document: JobDocument) -> None:
+def keep_checkpoints(job: Job, client: httpx.Client, place: Workspace, document: JobDocument) -> None:
     """Upload the checkpoints of a training whose run was lost, for its next attempt."""
     _run_step(job, client, place, train.keep_checkpoints, document=document)
 
@@ -83,7 +83,7 @@ def keep_checkpoints(job: Job, client: httpx.Client, place: Place, document: Job
 def _run_step(
     job: Job,
     client: httpx.Client,
-    place: Place,
+    place: Workspace,
     step: Callable[[Attempt], _T],
     *,
     cancelled: Callable[[], bool] = never,

@@ -17,7 +17,7 @@ BUILDER = "urn:polyshare:runner:local:1"
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class Workspace:
     """The folders, cores and tools of a job. `work` is an empty folder for this attempt; the caller removes it."""
 
     work: Path

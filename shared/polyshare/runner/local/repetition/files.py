@@ -17,7 +17,7 @@ from polyshare.toolkit.model_files.formats import format_of
 _EVENTS = re.compile(rb".{21}\x1a\rbrain\.Event:2", re.DOTALL)  # the first record of TensorBoard's files
 
 
-class Difference(enum.StrEnum):
+class FileDifference(enum.StrEnum):
     MOVED = "the same bytes under another path"
     STAMPS = "differs only in times and random ids"
     LOG = "a log of TensorBoard, which was not compared"
@@ -42,7 +42,7 @@ class Pair:
 
     registered: str
     repeated: str
-    difference: Difference | None  # None for the same bytes under the same path
+    difference: FileDifference | None  # None for the same bytes under the same path
 
     @property
     def path(self) -> str:
@@ -50,7 +50,7 @@ class Pair:
 
     @property
     def is_unexplained(self) -> bool:
-        return self.difference in (Difference.BYTES, Difference.ONLY_REGISTERED, Difference.ONLY_REPEATED)
+        return self.difference in (FileDifference.BYTES, FileDifference.ONLY_REGISTERED, FileDifference.ONLY_REPEATED)
 
     @property
     def is_unpaired(self) -> bool:
@@ -58,26 +58,26 @@ class Pair:
 
     @property
     def is_in_doubt(self) -> bool:
-        return self.is_unexplained or self.difference is Difference.PART
+        return self.is_unexplained or self.difference is FileDifference.PART
 
 
 def compare(registered: Folder, repeated: Folder, stamps: Stamps) -> list[Pair]:
     """All files of both folders. Only its content can excuse a file's other bytes."""
     pairs = []
     for theirs, ours in _paired(registered, repeated):
-        difference: Difference | None
+        difference: FileDifference | None
         if not ours:
-            difference = Difference.ONLY_REGISTERED
+            difference = FileDifference.ONLY_REGISTERED
         elif not theirs:
-            difference = Difference.ONLY_REPEATED
+            difference = FileDifference.ONLY_REPEATED
         elif registered.digests[theirs] == repeated.digests[ours]:
-            difference = None if theirs == ours else Difference.MOVED
+            difference = None if theirs == ours else FileDifference.MOVED
         elif stamps.are_only_difference(registered.root / theirs, repeated.root / ours):
-            difference = Difference.STAMPS
+            difference = FileDifference.STAMPS
         elif all(_EVENTS.match(content.head(path)) for path in (registered.root / theirs, repeated.root / ours)):
-            difference = Difference.LOG
+            difference = FileDifference.LOG
         else:
-            difference = Difference.BYTES
+            difference = FileDifference.BYTES
         pairs.append(Pair(theirs, ours, difference))
     return sorted(pairs, key=lambda pair: pair.path)
 

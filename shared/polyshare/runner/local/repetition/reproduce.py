@@ -31,8 +31,8 @@ from polyshare.runner.jobs.record import CONTRACT, MACHINE_CORES, SANDBOX, START
 from polyshare.runner.local import translation
 from polyshare.runner.local.registry import RegistryClient
 from polyshare.runner.local.repetition import causes, environments, files
-from polyshare.runner.local.repetition.run import RECORDED_START, Recorded, Repeated
-from polyshare.runner.local.repetition.same_model import Comparison
+from polyshare.runner.local.repetition.run import RECORDED_START, RecordedJob, Repeated
+from polyshare.runner.local.repetition.same_model import ModelComparison
 from polyshare.runner.sandbox.environment import machine_class
 from polyshare.runner.translation.options import ConversionOptions
 from polyshare.verify.checks import DIFFERENT, MATCH, MISMATCH, SAME_MODEL
@@ -96,7 +96,7 @@ def reproduce(
     if not allow_revoked:
         document.refuse_revoked(reference_of(document), USE_ANYWAY)
     build = document.result.run["predicate"]["buildDefinition"]["internalParameters"]
-    recorded = Recorded(client, document, request, build, cache, say, allow_revoked)
+    recorded = RecordedJob(client, document, request, build, cache, say, allow_revoked)
     recorded.check_gpus()
     stored = partial(definitions, document.id)
     for reference in filter(None, (request["environment"], request.get("scorer_environment"))):
@@ -109,11 +109,11 @@ def reproduce(
         return _by_models(recorded, request, repeated, found)
 
 
-def _by_bytes(recorded: Recorded, repeated: Repeated) -> Repetition:
+def _by_bytes(recorded: RecordedJob, repeated: Repeated) -> Repetition:
     theirs = _digests(recorded.document)
     ours = repeated.folder.digests
     are_same = {path: ours.get(path) == theirs.get(path) for path in sorted({*ours, *theirs})}
-    differences = {path: str(files.Difference.BYTES) for path, is_same in are_same.items() if not is_same}
+    differences = {path: str(files.FileDifference.BYTES) for path, is_same in are_same.items() if not is_same}
     machine = machine_class(recorded.limits.cpus, recorded.cores, with_gpus=bool(recorded.limits.gpus))
     if repeated.job.sandbox_name == PLAIN_PROCESS:
         machine[SANDBOX] = PLAIN_PROCESS
@@ -132,7 +132,7 @@ def _digests(document: AssetDocument) -> dict[str, str]:
     return {file.path: file.digest for file in files_of(document)}
 
 
-def _other_conditions(recorded: Recorded, repeated: Repeated, machine: Mapping[str, str]) -> dict[str, str]:
+def _other_conditions(recorded: RecordedJob, repeated: Repeated, machine: Mapping[str, str]) -> dict[str, str]:
     """By property, how the first run's conditions differ from the repetition's."""
     first = {START: RECORDED_START, **class_of(recorded.build["class"])}
     ours = {**machine, "cores": str(recorded.cores), START: repeated.start}
@@ -154,7 +154,7 @@ def _as_set(value: str) -> set[str]:
     return set(value.split(", "))
 
 
-def _by_models(recorded: Recorded, request: TrainingRequest, repeated: Repeated, found: Repetition) -> Repetition:
+def _by_models(recorded: RecordedJob, request: TrainingRequest, repeated: Repeated, found: Repetition) -> Repetition:
     comparison = _comparison(recorded, request, repeated)
     finding = comparison.decide()
     pairs = comparison.pairs
@@ -175,7 +175,7 @@ def _by_models(recorded: Recorded, request: TrainingRequest, repeated: Repeated,
     )
 
 
-def _excuse(recorded: Recorded, repeated: Repeated, pairs: list[files.Pair]) -> str:
+def _excuse(recorded: RecordedJob, repeated: Repeated, pairs: list[files.Pair]) -> str:
     """Why the files that no translation covers are no evidence against the training. Empty if they are."""
     doubted = [pair for pair in pairs if pair.is_in_doubt and not pair.is_unpaired]
     if any(pair.is_unpaired for pair in pairs):  # the observer's descriptions then have other paths, or are missing
@@ -189,7 +189,7 @@ def _excuse(recorded: Recorded, repeated: Repeated, pairs: list[files.Pair]) -> 
     return ""
 
 
-def _comparison(recorded: Recorded, request: TrainingRequest, repeated: Repeated) -> Comparison:
+def _comparison(recorded: RecordedJob, request: TrainingRequest, repeated: Repeated) -> ModelComparison:
     job = repeated.job
     registered = files.Folder(job.download(recorded.document, "registered"), _digests(recorded.document))
 
@@ -204,10 +204,10 @@ def _comparison(recorded: Recorded, request: TrainingRequest, repeated: Repeated
     chosen = _request_of_translation(recorded)
     pairs = files.compare(registered, repeated.folder, repeated.stamps)
     file, signature = chosen.get("file"), chosen.get("signature")
-    return Comparison(registered, repeated.folder, pairs, translate, distance, file, signature)
+    return ModelComparison(registered, repeated.folder, pairs, translate, distance, file, signature)
 
 
-def _request_of_translation(recorded: Recorded) -> Mapping[str, Any]:
+def _request_of_translation(recorded: RecordedJob) -> Mapping[str, Any]:
     """Empty if the model has no translation that the user can read."""
     with suppress(Erased, NotFound):
         if translated := recorded.client.translation(recorded.document):
@@ -215,7 +215,7 @@ def _request_of_translation(recorded: Recorded) -> Mapping[str, Any]:
     return {}
 
 
-def _varies_here(recorded: Recorded, repeated: Repeated, doubted: list[files.Pair]) -> bool:
+def _varies_here(recorded: RecordedJob, repeated: Repeated, doubted: list[files.Pair]) -> bool:
     """Whether all files in doubt get other bytes in each run. Then their bytes are no evidence against anybody."""
     recorded.say("the training runs once more, to see whether these files differ each time")
     with recorded.repeated() as again:

@@ -17,7 +17,7 @@ from polyshare.core.domain.log_tail import with_cause
 from polyshare.core.domain.saved import RESUMED, spare_checkpoints
 from polyshare.errors import Conflict
 from polyshare.runner.jobs import contract, evaluation, outputs
-from polyshare.runner.jobs.launcher.plan import Registered
+from polyshare.runner.jobs.launcher.plan import RegisteredResult
 from polyshare.runner.jobs.scorer import ScorerRuns, ScoringFailed
 from polyshare.runner.local.job import LocalJob, first_gpus, local_job, some_cores
 from polyshare.runner.local.registry import RegistryClient
@@ -40,7 +40,7 @@ class Repeated:
 
 
 @dataclass(frozen=True, slots=True)
-class Recorded:
+class RecordedJob:
     """A finished job. `build` has the internal parameters of its run record."""
 
     client: RegistryClient
@@ -135,10 +135,10 @@ class Recorded:
         except ScoringFailed as failure:
             raise Conflict(f"the evaluation fails here: {with_cause(failure.message, failure.cause)}") from failure
 
-    def _registered(self) -> Registered:
+    def _registered(self) -> RegisteredResult:
         """The launcher takes these files from the working folder, so it needs no rules of earlier releases."""
         spare = spare_checkpoints(self.document.result.run if self.document.result else None) or {}
-        return Registered(model={file.path: file.digest for file in files_of(self.document)}, spare=spare)
+        return RegisteredResult(model={file.path: file.digest for file in files_of(self.document)}, spare=spare)
 
     def _result(self, job: LocalJob) -> Folder:
         model = job.layout.model

@@ -15,7 +15,7 @@ from typing import Any
 
 from polyshare.errors import Invalid
 from polyshare.runner.hardware.model_folder import read_certificate
-from polyshare.runner.local.repetition.files import Difference, Folder, Pair
+from polyshare.runner.local.repetition.files import FileDifference, Folder, Pair
 from polyshare.runner.translation import isolated_find, observed
 from polyshare.runner.translation.certificate import Certificate
 from polyshare.runner.translation.model_search import NativeModel
@@ -31,14 +31,14 @@ _IN_FOLDER = re.compile(
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
+class ModelVerdict:
     is_same: bool
     shown: list[str]  # sentences
     is_open: bool = False  # some bytes differ that no translation covers
 
 
 @dataclass(frozen=True, slots=True)
-class Comparison:
+class ModelComparison:
     """`file` and `signature` are those of the model's registered translation, if it needed any."""
 
     registered: Folder
@@ -49,36 +49,36 @@ class Comparison:
     file: str | None = None
     signature: Mapping[str, Any] | None = None
 
-    def decide(self) -> Finding:
+    def decide(self) -> ModelVerdict:
         """Also updates the differences of the pairs. Raises Unavailable or LimitExceeded if this machine can't tell."""
         if not any(pair.is_unexplained for pair in self.pairs):
-            return Finding(True, ["the model's files are equal, apart from times and random ids"])
+            return ModelVerdict(True, ["the model's files are equal, apart from times and random ids"])
         try:
             return self._by_translations()
         except LimitExceeded:
             raise
         except (Invalid, TranslationFailed) as error:
             problem = f"the answers can't be compared without a translation: {error.message[:300]}"
-            return Finding(False, [problem], is_open=True)
+            return ModelVerdict(False, [problem], is_open=True)
 
-    def _by_translations(self) -> Finding:
+    def _by_translations(self) -> ModelVerdict:
         shown = []
         file, signature = self.file, self.signature
         while True:
             finding = self._compare(file, signature)
             shown += finding.shown
             if not finding.is_same:
-                return Finding(False, shown)
+                return ModelVerdict(False, shown)
             further = next((pair for pair in self.pairs if pair.is_unexplained), None)
             if further is None:
                 is_open = any(pair.is_in_doubt for pair in self.pairs)
-                return Finding(not is_open, shown, is_open)
+                return ModelVerdict(not is_open, shown, is_open)
             file, signature = self._model_with(further), None
             if file is None:
                 shown.append(f"{further.path} differs too, and is part of no translation")
-                return Finding(False, shown, is_open=True)
+                return ModelVerdict(False, shown, is_open=True)
 
-    def _compare(self, file: str | None, signature: Mapping[str, Any] | None) -> Finding:
+    def _compare(self, file: str | None, signature: Mapping[str, Any] | None) -> ModelVerdict:
         """Translate one registered model, and its counterpart."""
         ours = self.translate(self.repeated.root, self._with_own_paths(file), self._with_own_paths(signature))
         try:
@@ -86,18 +86,20 @@ class Comparison:
         except LimitExceeded:
             raise
         except (Invalid, TranslationFailed) as error:
-            return Finding(False, [f"only the repeated model translates: {error.message[:300]}"])
+            return ModelVerdict(False, [f"only the repeated model translates: {error.message[:300]}"])
         native = isolated_find.find_model_isolated(self.registered.root, file, signature)
         their_result, our_result = (read_certificate(one / "certificate.json") for one in (theirs, ours))
         name = "the model" if native.file == "." else native.file
         if (their_result.onnx.digest, their_result.onnx.data) != (our_result.onnx.digest, our_result.onnx.data):
-            return Finding(False, [f"{name} translates to another ONNX file", self.distance(theirs, ours)])
+            return ModelVerdict(False, [f"{name} translates to another ONNX file", self.distance(theirs, ours)])
         if _rules(their_result) != _rules(our_result):
-            return Finding(False, [f"{name} translates to the same ONNX file, but with other preprocessing or classes"])
+            return ModelVerdict(
+                False, [f"{name} translates to the same ONNX file, but with other preprocessing or classes"]
+            )
         takes_prepared = is_prepared(our_result.rules())
         self._explain(native, their_result)
         steps = "which takes prepared values" if takes_prepared else "with the same preprocessing"
-        return Finding(True, [f"{name} translates to the same ONNX file ({our_result.onnx.digest}), {steps}"])
+        return ModelVerdict(True, [f"{name} translates to the same ONNX file ({our_result.onnx.digest}), {steps}"])
 
     def _explain(self, native: NativeModel, certificate: Certificate) -> None:
         """Mark the files that an equal translation accounts for."""
@@ -105,16 +107,16 @@ class Comparison:
         is_whole = not has_keys and not certificate.model.left_out
         is_only_model = len(observed.read(self.repeated.root)) == 1
         for pair in self.pairs:
-            if pair.difference is not Difference.BYTES:
+            if pair.difference is not FileDifference.BYTES:
                 continue
             if _is_part(pair.registered, native):
-                pair.difference = Difference.TRANSLATED if is_whole else Difference.PART
+                pair.difference = FileDifference.TRANSLATED if is_whole else FileDifference.PART
             elif pair.registered == observed.FILE and is_only_model:
-                pair.difference = Difference.TRANSLATED
+                pair.difference = FileDifference.TRANSLATED
 
     def _model_with(self, pair: Pair) -> str | None:
         """The file or folder of the model that a differing file belongs to."""
-        if pair.difference is not Difference.BYTES:
+        if pair.difference is not FileDifference.BYTES:
             return None
         for place in (pair.registered, str(PurePosixPath(pair.registered).parent)):
             with suppress(Invalid):

@@ -22,8 +22,8 @@ from typing import Literal
 
 from polyshare.errors import PolyshareError, Unavailable
 from polyshare.runner.sandbox.isolation import host, rlimits, seccomp
+from polyshare.runner.sandbox.isolation.probe import try_out
 from polyshare.runner.sandbox.isolation.remedy import remedy
-from polyshare.runner.sandbox.isolation.trial import try_out
 from polyshare.runner.sandbox.isolation.uids import hand_over, nobodys_uid
 from polyshare.runner.sandbox.run import HOME, Finished, Mount, Overloaded, Run, ignore_log, never
 from polyshare.runner.sandbox.supervision import scratch

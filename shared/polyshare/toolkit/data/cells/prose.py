@@ -42,7 +42,7 @@ _SPELLING = _Spelling()
 
 
 @dataclass(slots=True)
-class Weights:
+class SparseWeights:
     """The entries of a matrix that are not 0, row by row."""
 
     rows: np.ndarray
@@ -50,9 +50,9 @@ class Weights:
     values: np.ndarray
     empty_rows: bytes = b""  # for each row, whether it has no entry
 
-    def part(self, start: int, stop: int) -> Weights:
+    def part(self, start: int, stop: int) -> SparseWeights:
         inside = slice(*self.rows.searchsorted((start, stop)))
-        return Weights(self.rows[inside] - start, self.columns[inside], self.values[inside])
+        return SparseWeights(self.rows[inside] - start, self.columns[inside], self.values[inside])
 
 
 class Vocabulary:
@@ -62,7 +62,7 @@ class Vocabulary:
         self._positions = {word: position for position, word in enumerate(known)}
         self._idf = idf
 
-    def weights(self, cells: Iterable[str]) -> Weights:
+    def weights(self, cells: Iterable[str]) -> SparseWeights:
         """(1 + the logarithm of its count) × `idf` for each word of a row, scaled so that the row has the length 1."""
         rows, columns, values, empty_rows = array("q"), array("q"), array("d"), bytearray()
         for row, text in enumerate(cells):
@@ -80,7 +80,7 @@ class Vocabulary:
             values.extend([weight / length for weight in weights])
             empty_rows.append(not counts)
         in_rows, in_columns = np.frombuffer(rows, np.int64), np.frombuffer(columns, np.int64)
-        return Weights(in_rows, in_columns, np.frombuffer(values), bytes(empty_rows))
+        return SparseWeights(in_rows, in_columns, np.frombuffer(values), bytes(empty_rows))
 
 
 @functools.lru_cache(1024)

@@ -76,7 +76,7 @@ def position(days: np.ndarray, cycle: str) -> np.ndarray:
     return dates.part(np.floor(days), "weekday")
 
 
-class Features:
+class TimeFeatures:
     """Computes the features of a column of dates or times, which polyshare.toolkit.data.encoding describes."""
 
     def __init__(self, features: Sequence[Mapping[str, Any]]) -> None:

@@ -16,7 +16,7 @@ _MAX_DEPTH = 8  # keys above the rows
 _SHOWN_FIELDS = 4
 
 
-class Found(NamedTuple):
+class DocumentRows(NamedTuple):
     """Rows, which should be objects; their number; and their labels, if the document has some."""
 
     rows: Iterable[Any]
@@ -36,7 +36,7 @@ def no_column(_: str) -> bool:
     return False
 
 
-def of_any_form(document: Any, is_column: IsColumn = no_column) -> Found:
+def of_any_form(document: Any, is_column: IsColumn = no_column) -> DocumentRows:
     """The rows of a document that is not one row of a model. `is_column` tells the known names. Raises ValueError."""
     if not isinstance(document, dict):
         rows = document if isinstance(document, list) else [document]
@@ -91,7 +91,7 @@ def fields(row: Document, is_column: IsColumn = no_column, prefix: str = "") -> 
         yield from inner
 
 
-def with_columns(document: Document, is_column: IsColumn) -> Found:
+def with_columns(document: Document, is_column: IsColumn) -> DocumentRows:
     """The rows of an object that has some of a model's columns. Other fields decide nothing. Raises ValueError."""
     kinds = {name: type(value) for name, value in document.items() if is_column(name)}
     if kinds and set(kinds.values()) == {list}:
@@ -124,7 +124,7 @@ def is_split(document: Document) -> bool:
     return isinstance(document.get("columns"), list) and is_list_of(document.get("data"), list)
 
 
-def of_split(document: Document) -> Found:
+def of_split(document: Document) -> DocumentRows:
     """Raises ValueError."""
     names, data, index = list(map(str, document["columns"])), document["data"], document.get("index")
     if len(set(names)) < len(names):
@@ -133,27 +133,29 @@ def of_split(document: Document) -> Found:
         if len(row) != len(names):
             raise ValueError(f"row {number} has {len(row)} cells for {len(names)} columns")
     rows = (dict(zip(names, row, strict=True)) for row in data)
-    return Found(rows, len(data), index if isinstance(index, list) else None)
+    return DocumentRows(rows, len(data), index if isinstance(index, list) else None)
 
 
-def of_lists(columns: dict[str, list[Any]]) -> Found:
+def of_lists(columns: dict[str, list[Any]]) -> DocumentRows:
     """Raises ValueError."""
     sizes = set(map(len, columns.values()))
     if len(sizes) > 1:
         raise ValueError("its columns have different lengths")
-    return Found((dict(zip(columns, row, strict=True)) for row in zip(*columns.values(), strict=True)), sizes.pop())
+    return DocumentRows(
+        (dict(zip(columns, row, strict=True)) for row in zip(*columns.values(), strict=True)), sizes.pop()
+    )
 
 
-def of_labelled_rows(document: Document) -> Found:
-    return Found(document.values(), len(document), list(document))
+def of_labelled_rows(document: Document) -> DocumentRows:
+    return DocumentRows(document.values(), len(document), list(document))
 
 
 def is_list_of(value: Any, kind: type) -> bool:
     return isinstance(value, list) and bool(value) and all(isinstance(item, kind) for item in value)
 
 
-def _listed(rows: list[Any]) -> Found:
-    return Found(rows, len(rows))
+def _listed(rows: list[Any]) -> DocumentRows:
+    return DocumentRows(rows, len(rows))
 
 
 def _tables_in(document: Document, path: tuple[str, ...] = ()) -> Iterator[_Inner]:
@@ -202,14 +204,14 @@ def _are_labelled_cells(columns: Document) -> bool:
     return len(labels) == 1 or _label_rows(labels)
 
 
-def _of_labelled_cells(columns: dict[str, Document]) -> Found:
+def _of_labelled_cells(columns: dict[str, Document]) -> DocumentRows:
     labels = _inner_keys(columns)
     check_density(len(labels) * len(columns), sum(map(len, columns.values())))
     rows = ({name: cells.get(label) for name, cells in columns.items()} for label in labels)
-    return Found(rows, len(labels), labels)
+    return DocumentRows(rows, len(labels), labels)
 
 
-def _of_objects(document: dict[str, Document], is_column: IsColumn) -> Found | None:
+def _of_objects(document: dict[str, Document], is_column: IsColumn) -> DocumentRows | None:
     """The rows of an object whose objects are columns or rows; None if they are the nested fields of something else."""
     inner_keys = _inner_keys(document)
     if _are_values(inner_keys) or (any(map(is_column, document)) and _are_labelled_cells(document)):

@@ -12,7 +12,7 @@ import numpy as np
 import pyarrow as pa
 
 from polyshare.toolkit.data import encoding, layout, repeats
-from polyshare.toolkit.data.cells.prose import Weights
+from polyshare.toolkit.data.cells.prose import SparseWeights
 from polyshare.toolkit.data.encoding import Encoding
 from polyshare.toolkit.data.files import sources
 from polyshare.toolkit.data.files.sources import Source
@@ -203,7 +203,7 @@ class Dataset:
                 parts.x.clear()  # so that X is not in memory twice
         return rows
 
-    def _check_splits(self, rows: dict[str, Rows], words: dict[str, Weights], *, classifies: bool) -> None:
+    def _check_splits(self, rows: dict[str, Rows], words: dict[str, SparseWeights], *, classifies: bool) -> None:
         classes = np.unique(rows["train"].y) if classifies else None
         self._check_task(classes)
         for split in SPLITS[1:]:

@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.toolkit.data.cells.prose import Weights
+from polyshare.toolkit.data.cells.prose import SparseWeights
 from polyshare.toolkit.data.positive import positive_class
 from polyshare.toolkit.data.report import ReadingReport
 from polyshare.toolkit.data.training.folds import Split
@@ -54,14 +54,14 @@ class Encoded:
         return [at for at, one in enumerate(self.rules.get("encoding", [])) if "word" in one]
 
 
-def fingerprints(x: np.ndarray, words: Weights | None) -> np.ndarray:
+def fingerprints(x: np.ndarray, words: SparseWeights | None) -> np.ndarray:
     """A number for each row, which is the same for equal rows."""
     if words:
         x = np.column_stack([x, np.bincount(words.rows, words.values * np.sqrt(words.columns + 2), len(x))])
     return np.fromiter((hash(row.tobytes()) for row in x), np.int64, len(x))
 
 
-def with_words(rows: Rows, words: Weights, width: int, *, sparse: bool) -> Rows:
+def with_words(rows: Rows, words: SparseWeights, width: int, *, sparse: bool) -> Rows:
     """The rows with the weights of their words after the other features."""
     count, first_word = rows.x.shape
     if sparse:

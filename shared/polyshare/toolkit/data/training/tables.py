@@ -10,7 +10,7 @@ import numpy as np
 
 from polyshare.toolkit.data import encoding, layout, totals
 from polyshare.toolkit.data.cells import moments
-from polyshare.toolkit.data.cells.prose import Weights
+from polyshare.toolkit.data.cells.prose import SparseWeights
 from polyshare.toolkit.data.decisions import Decisions
 from polyshare.toolkit.data.encoding import Encoding, Feature
 from polyshare.toolkit.data.files import formats, unit_rows
@@ -48,7 +48,7 @@ class Features:
 
     encoding: Encoding
     x: dict[str, np.ndarray]
-    words: dict[str, Weights]
+    words: dict[str, SparseWeights]
 
 
 class Tables:

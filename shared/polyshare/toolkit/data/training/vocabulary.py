@@ -66,7 +66,7 @@ def infer(tables: Sequence[Table], names: Sequence[str], report: ReadingReport, 
     return found
 
 
-def weights(tables: Sequence[Table], features: Encoding, report: ReadingReport) -> prose.Weights:
+def weights(tables: Sequence[Table], features: Encoding, report: ReadingReport) -> prose.SparseWeights:
     """The values of these features, which are words, in the tables one below the other."""
     rows, columns, values = [], [], []
     first_row = 0
@@ -74,12 +74,12 @@ def weights(tables: Sequence[Table], features: Encoding, report: ReadingReport) 
         for name in encoding.columns_of(features):
             places = [at for at, one in enumerate(features) if one["column"] == name]
             column = converters.Words([features[at] for at in places], [0], Options())
-            found = column.read(converters.Reading(table, [table.need(name)], report))
+            found = column.read(converters.ConvertedRows(table, [table.need(name)], report))
             rows.append(first_row + found.rows)
             columns.append(np.array(places)[found.columns])
             values.append(found.values)
         first_row += len(table)
-    return prose.Weights(np.concatenate(rows), np.concatenate(columns), np.concatenate(values))
+    return prose.SparseWeights(np.concatenate(rows), np.concatenate(columns), np.concatenate(values))
 
 
 def _rows_by_word(tables: Sequence[Table], name: str) -> Counter[str]:

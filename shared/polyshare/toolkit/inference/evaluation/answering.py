@@ -14,7 +14,7 @@ from polyshare.toolkit.data import layout, sounds
 from polyshare.toolkit.data.files import sources
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.report import Line, Totals, counted
-from polyshare.toolkit.inference.answers import Batch, joined, unused_name
+from polyshare.toolkit.inference.answers import AnswerBatch, joined, unused_name
 from polyshare.toolkit.inference.evaluation import seen
 from polyshare.toolkit.inference.evaluation.failure import Failure, reported_as
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest
@@ -56,7 +56,7 @@ def answer(model: Path, data: Path, request: ScoringRequest, trained: Sequence[P
     }
 
 
-def save_answers(file: Source, batches: Sequence[Batch], out: Path) -> int:
+def save_answers(file: Source, batches: Sequence[AnswerBatch], out: Path) -> int:
     """Write the outputs for one input file to an .npz file. Returns the number of its rows. Raises Failure."""
     if ".." in file.folders:
         raise Failure("data", f"{file.name} is outside its archive: register the files unpacked")

@@ -13,7 +13,7 @@ from polyshare.toolkit.inference.evaluation.output import OutputBatch
 
 
 @dataclass(frozen=True)
-class Comparison:
+class LabelComparison:
     """Classes are positions in `answers`. `classes` has the model's names for them, and `labels` those of the data."""
 
     answers: LabelledAnswers
@@ -27,7 +27,7 @@ class Collector(Protocol):
 
     def add(self, batch: OutputBatch) -> None: ...
 
-    def compare(self) -> Comparison: ...
+    def compare(self) -> LabelComparison: ...
 
 
 def of_quantities(true: np.ndarray, predicted: np.ndarray) -> LabelledAnswers:

@@ -13,7 +13,7 @@ import numpy as np
 from polyshare.toolkit.data.report import Line, ReadingReport, Topic, Totals, counted
 from polyshare.toolkit.data.scores import LabelledAnswers, Previous
 from polyshare.toolkit.inference.evaluation import dataset, groups, result, seen, targets
-from polyshare.toolkit.inference.evaluation.comparison import Comparison
+from polyshare.toolkit.inference.evaluation.comparison import LabelComparison
 from polyshare.toolkit.inference.evaluation.failure import Failure, reported_as
 from polyshare.toolkit.inference.evaluation.output import OutputBatch, ScoredOutput
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest
@@ -27,7 +27,7 @@ _MAX_LINE = 1000  # characters; the limit keeps the result below 1 MiB
 
 
 @dataclass(frozen=True)
-class Rival:
+class Champion:
     """Another translation to compare with: its folder, its options, and the datasets of its training."""
 
     model: Path
@@ -36,13 +36,13 @@ class Rival:
 
 
 def evaluate(
-    model: Path, data: Path, request: ScoringRequest, trained: Sequence[Path] = (), rival: Rival | None = None
+    model: Path, data: Path, request: ScoringRequest, trained: Sequence[Path] = (), champion: Champion | None = None
 ) -> dict[str, Any]:
     """The content of evaluation.json for a translation's folder and a dataset's folder. Raises Failure.
 
     With the folders of the datasets that the model was `trained` on, the further key SEEN counts the rows in both.
     UNSEEN then has the metrics of the other rows, if there are enough. EQUAL counts rows that chance may have put in
-    both. With a `rival`, COMMON has the metrics of both models on the rows that are new to both.
+    both. With a `champion`, COMMON has the metrics of both models on the rows that are new to both.
     """
     report = Totals()
     findings = ReadingReport()  # apart, so that many warnings about single rows can't crowd them out
@@ -66,8 +66,8 @@ def evaluate(
             details[UNSEEN] = result.on_rows(answers, new)
         if not details[SEEN] and len(new) < len(rows):
             details[EQUAL] = len(rows) - len(new)
-    if rival:
-        details[COMMON] = _on_common_rows(rival, data, rows, comparisons, new)
+    if champion:
+        details[COMMON] = _on_common_rows(champion, data, rows, comparisons, new)
     if report.unscored:
         details["unscored_files"] = report.unscored
 
@@ -99,25 +99,25 @@ def _load(
 
 
 def _on_common_rows(
-    rival: Rival, data: Path, rows: LabelledRows, own: Sequence[Comparison], new: np.ndarray
+    champion: Champion, data: Path, rows: LabelledRows, own: Sequence[LabelComparison], new: np.ndarray
 ) -> dict[str, Any]:
     """`new` has the positions of the rows that the evaluated model has not seen. Too few rows get no scores."""
-    predictor, output, its_rows = _load(rival.model, data, rival.request, Totals())
+    predictor, output, its_rows = _load(champion.model, data, champion.request, Totals())
     if (its_rows.target, its_rows.files, len(its_rows)) != (rows.target, rows.files, len(rows)):
         raise Failure("labels", "the two models have different labels or rows: choose them with --param target=COLUMN")
     rival_seen = 0
-    if rival.trained:
-        rival_seen, its_new = seen.find(its_rows, data, rival.trained, list(predictor.columns), rival.request)
+    if champion.trained:
+        rival_seen, its_new = seen.find(its_rows, data, champion.trained, list(predictor.columns), champion.request)
         new = np.intersect1d(new, its_new)
     found = {"rows": len(new), "rival_seen": rival_seen, "scores": {}}
     if len(new) < seen.MIN_UNSEEN:
         return found
     own_scores = _on_rows(own, new)
-    its_scores = _on_rows(_compare(its_rows, output, rival.request, ReadingReport()), new)
+    its_scores = _on_rows(_compare(its_rows, output, champion.request, ReadingReport()), new)
     return found | {"scores": {name: [own_scores[name], its_scores[name]] for name in own_scores if name in its_scores}}
 
 
-def _on_rows(comparisons: Sequence[Comparison], rows: np.ndarray) -> dict[str, float]:
+def _on_rows(comparisons: Sequence[LabelComparison], rows: np.ndarray) -> dict[str, float]:
     found = result.on_rows([one.answers for one in comparisons], rows)
     if len(comparisons) == 1 and comparisons[0].answers.classifies:
         found |= result.of_classes_on_rows(comparisons[0], rows)
@@ -136,7 +136,7 @@ def _check_count(rows: LabelledRows, least: int) -> None:
 
 def _compare(
     rows: LabelledRows, output: ScoredOutput, request: ScoringRequest, findings: ReadingReport
-) -> list[Comparison]:
+) -> list[LabelComparison]:
     """Run the model, and put its answers beside the labels of each target."""
     with reported_as("inputs"), reported_as("model", RunFailed):
         batches = _batches(rows, output)

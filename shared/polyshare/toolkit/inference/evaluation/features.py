@@ -9,7 +9,7 @@ from polyshare.toolkit.data.inputs import Reader
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport
 from polyshare.toolkit.data.table import Table
-from polyshare.toolkit.data.windows import Window
+from polyshare.toolkit.data.windows import WindowRule
 from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest
 from polyshare.toolkit.inference.predictor import Predictor
@@ -48,7 +48,7 @@ class FeatureReader:
             raise Failure("inputs", f"{table.file} has only the column of the labels: add the model's inputs")
         return replace(table, columns=columns, originals={}, margin=0)
 
-    def _check_readings(self, table: Table, labels: Collection[str], window: Window) -> None:
+    def _check_readings(self, table: Table, labels: Collection[str], window: WindowRule) -> None:
         """A forecast may take earlier labels."""
         if self.request.blind:
             raise Failure("inputs", "a model of windows chooses the rows that are scored, so it needs readable data")

@@ -13,7 +13,7 @@ from polyshare.toolkit.data.cells import words
 from polyshare.toolkit.data.report import ReadingReport, as_typed, listed
 from polyshare.toolkit.data.scores import ClassScores
 from polyshare.toolkit.inference.evaluation import classes, comparison
-from polyshare.toolkit.inference.evaluation.comparison import Comparison
+from polyshare.toolkit.inference.evaluation.comparison import LabelComparison
 from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.toolkit.inference.evaluation.labels import Labels
 from polyshare.toolkit.inference.evaluation.output import OutputBatch, ScoredOutput
@@ -72,12 +72,12 @@ class Detections:
             raise Failure("task", "the model answers its first rows as an outlier detector does, but not all rows")
         self._batches.append(batch)
 
-    def compare(self) -> Comparison:
+    def compare(self) -> LabelComparison:
         is_flagged = np.concatenate([batch.answers.ravel() for batch in self._batches]) == self._convention.outlier
         scores = np.concatenate([batch.scores for batch in self._batches if batch.scores is not None])
         ranked = ClassScores.of(np.arange(2), self._convention.sign * scores.astype(np.float64))
         answers = comparison.of_classes(self._true, is_flagged.astype(int), ranked, positive=1)
-        return Comparison(answers, self._classes, {at: self._classes[at] for at in np.unique(self._true).tolist()})
+        return LabelComparison(answers, self._classes, {at: self._classes[at] for at in np.unique(self._true).tolist()})
 
 
 def _stated(stated: Sequence[str], rows: Mapping[str, int], origin: str) -> list[str]:

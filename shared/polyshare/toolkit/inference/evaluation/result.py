@@ -12,7 +12,7 @@ import numpy as np
 from polyshare.toolkit.data import intervals, scores
 from polyshare.toolkit.data.report import ReadingReport
 from polyshare.toolkit.data.scores import Finds, LabelledAnswers
-from polyshare.toolkit.inference.evaluation.comparison import Comparison
+from polyshare.toolkit.inference.evaluation.comparison import LabelComparison
 from polyshare.toolkit.inference.evaluation.failure import Failure
 
 MAX_CLASSES = 100  # that get scores of their own; each is a field of the result's metadata
@@ -43,7 +43,7 @@ def on_rows(targets: Sequence[LabelledAnswers], rows: np.ndarray) -> dict[str, f
     return {name: score["value"] for name, score in of_group("", targets, rows)["scores"].items()}
 
 
-def of_classes_on_rows(comparison: Comparison, rows: np.ndarray) -> dict[str, float]:
+def of_classes_on_rows(comparison: LabelComparison, rows: np.ndarray) -> dict[str, float]:
     """As `on_rows`, for metrics such as recall:fault. Only the classes that occur in these rows have them."""
     part = comparison.answers.take(rows)
     found: dict[str, float] = {}
@@ -63,7 +63,7 @@ def of_each_target(
     return [_entry(name, len(answers.true), _scores(answers)) for name, answers in pairs]
 
 
-def details(comparison: Comparison, report: ReadingReport) -> dict[str, Any]:
+def details(comparison: LabelComparison, report: ReadingReport) -> dict[str, Any]:
     """The fields that only a single target has: its residuals, or its confusion matrix and its classes."""
     answers = comparison.answers
     counts = answers.counts(np.arange(len(comparison.classes)))
@@ -78,7 +78,7 @@ def details(comparison: Comparison, report: ReadingReport) -> dict[str, Any]:
     }
 
 
-def _of_each_class(comparison: Comparison, report: ReadingReport) -> list[dict[str, Any]]:
+def _of_each_class(comparison: LabelComparison, report: ReadingReport) -> list[dict[str, Any]]:
     rows = np.bincount(comparison.answers.true)
     kept = sorted(comparison.labels, key=lambda at: (-rows[at], comparison.labels[at]))[:MAX_CLASSES]
     if len(kept) < len(comparison.labels):

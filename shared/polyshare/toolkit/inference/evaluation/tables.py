@@ -19,7 +19,7 @@ from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Unreadable, as_typed, listed
 from polyshare.toolkit.data.table import Cells, Table, texts
 from polyshare.toolkit.data.training import codes, target_column
-from polyshare.toolkit.data.windows import Window
+from polyshare.toolkit.data.windows import WindowRule
 from polyshare.toolkit.inference.evaluation import labels, windows
 from polyshare.toolkit.inference.evaluation.failure import Failure, reported_as
 from polyshare.toolkit.inference.evaluation.features import FeatureReader
@@ -55,7 +55,7 @@ class EvaluationTables:
         self._features = FeatureReader(predictor, self._model, request)
         self._series = SeriesColumns.of(request, predictor.columns)
         self._stated_keys = {name: value for name in ("time", "group") if (value := request.parameters.get(name))}
-        self._window = Window.of(request.rules, Options.of(request.reading | self._stated_keys))
+        self._window = WindowRule.of(request.rules, Options.of(request.reading | self._stated_keys))
         self._targets = [] if self._options.target is None else [self._options.target]
         self._trained: list[str] = []  # the columns of the training data, if they locate the target
         if not request.blind and self._model.encoding:
@@ -100,7 +100,7 @@ class EvaluationTables:
             previous=self._previous(files, found[0]),
         )
 
-    def _by_window(self, files: Sequence[_File], window: Window) -> list[_File]:
+    def _by_window(self, files: Sequence[_File], window: WindowRule) -> list[_File]:
         needed = f"the model needs {window.rows + max(window.ahead):,} consecutive rows for an answer with its label"
         found = []
         for file in files:

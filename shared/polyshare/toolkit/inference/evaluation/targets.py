@@ -10,14 +10,14 @@ from typing import Any
 from polyshare.toolkit.data.names import key
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, counted, listed
-from polyshare.toolkit.data.windows import Window
+from polyshare.toolkit.data.windows import WindowRule
 from polyshare.toolkit.inference.evaluation import outliers, windows
-from polyshare.toolkit.inference.evaluation.comparison import Collector, Comparison
+from polyshare.toolkit.inference.evaluation.comparison import Collector, LabelComparison
 from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.toolkit.inference.evaluation.labels import Labels
 from polyshare.toolkit.inference.evaluation.output import SUPPORTED, OutputBatch, ScoredOutput
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest
-from polyshare.toolkit.inference.evaluation.task import Task
+from polyshare.toolkit.inference.evaluation.task import ScoringTask
 
 
 def collectors(
@@ -30,12 +30,12 @@ def collectors(
     if len(labels) == 1 and not request.model_targets:
         if request.parameters.get("task") != "regression" and outliers.is_detector(output, first, known):
             return [outliers.Detections(labels[0], request.positive, report, outliers.SCIKIT_LEARN)]
-        return [Task(output, first, known, labels[0], request, report)]
+        return [ScoringTask(output, first, known, labels[0], request, report)]
     if known:
         raise Failure("task", f"the model chooses one class for a row, but there are {len(labels)} columns of labels")
     width = math.prod(first.answers.shape[1:])
     predicted = request.model_targets
-    if window := Window.of(request.rules, Options()):
+    if window := WindowRule.of(request.rules, Options()):
         predicted = list(windows.labels_of(predicted, window))
     places = _places([one.name for one in labels], predicted, width, output.name, report)
     if output.name == "label" or first.answers.dtype.kind == "b":
@@ -43,7 +43,7 @@ def collectors(
     found: list[Collector] = []
     for own, at in zip(labels, places, strict=True):
         part = _part(first, at, width)
-        found.append(_OfTarget(Task(output, part, _classes_of(part), own, request, report), at, width))
+        found.append(_OfTarget(ScoringTask(output, part, _classes_of(part), own, request, report), at, width))
     return found
 
 
@@ -51,14 +51,14 @@ def collectors(
 class _OfTarget:
     """Collects one of the `width` answers of each row."""
 
-    task: Task
+    task: ScoringTask
     at: int
     width: int
 
     def add(self, batch: OutputBatch) -> None:
         self.task.add(_part(batch, self.at, self.width))
 
-    def compare(self) -> Comparison:
+    def compare(self) -> LabelComparison:
         return self.task.compare()
 
 

@@ -12,7 +12,7 @@ from polyshare.toolkit.data.report import ReadingReport
 from polyshare.toolkit.data.scores import MAX_CLASS_SCORES, ClassScores
 from polyshare.toolkit.inference.evaluation import classes, comparison
 from polyshare.toolkit.inference.evaluation.classes import Classes
-from polyshare.toolkit.inference.evaluation.comparison import Comparison
+from polyshare.toolkit.inference.evaluation.comparison import LabelComparison
 from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.toolkit.inference.evaluation.labels import Labels
 from polyshare.toolkit.inference.evaluation.output import SUPPORTED, OutputBatch, ScoredOutput
@@ -23,7 +23,7 @@ _SEVERAL = "If the model has several targets, name their columns in its order wi
 _LARGEST = 1e100  # of a quantity: the sum of its squares must be finite
 
 
-class Task:
+class ScoringTask:
     """Collects a model's answers for one target. All methods raise Failure.
 
     `first` has the outputs for the first rows, which show their sizes. `known` are the model's classes.
@@ -68,11 +68,11 @@ class Task:
         if scores is not None and self._are_class_scores(scores) and not self._has_too_many_scores():
             self._scores.append(scores)
 
-    def compare(self) -> Comparison:
+    def compare(self) -> LabelComparison:
         answers = np.concatenate(self._answers)
         return self._of_classes(answers) if self.classifies else self._of_quantities(answers)
 
-    def _of_quantities(self, answers: np.ndarray) -> Comparison:
+    def _of_quantities(self, answers: np.ndarray) -> LabelComparison:
         true = self._labels.quantities(self._report)
         unit = (self._request.rules.get("reading") or {}).get("target_unit", "")
         factor = self._labels.factor_of_answers(unit, Options.of(self._request.reading), self._report)
@@ -83,9 +83,9 @@ class Task:
             raise Failure("model", f"the model answers with infinity, or a number above {_LARGEST:g}: check its inputs")
         if not self._request.is_task_decided and np.array_equal(np.unique(true), (0, 1)):
             self._report.warn("all labels are 0 or 1, and are scored as quantities (--param task=classification)")
-        return Comparison(comparison.of_quantities(true, predicted))
+        return LabelComparison(comparison.of_quantities(true, predicted))
 
-    def _of_classes(self, answers: np.ndarray) -> Comparison:
+    def _of_classes(self, answers: np.ndarray) -> LabelComparison:
         known = self._classes
         if self._output.is_label or known is None:
             known, answers = self._positions(answers)
@@ -97,7 +97,7 @@ class Task:
         names = self._labels.names(true)
         positive, inherited = self._positive(true, names, known)
         compared = comparison.of_classes(true, answers, self._class_scores(), positive)
-        return Comparison(compared, known.names, names, inherited)
+        return LabelComparison(compared, known.names, names, inherited)
 
     def _positive(self, true: np.ndarray, names: dict[int, str], known: Classes) -> tuple[int | None, dict[str, str]]:
         """The positive class, and the inherited parameter if the training chose another class than the labels would."""

@@ -9,8 +9,8 @@ import numpy as np
 
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.table import Table
-from polyshare.toolkit.data.windows import Ordered, Window, series_of, times_of
-from polyshare.toolkit.inference.answers import Batch
+from polyshare.toolkit.data.windows import Ordered, WindowRule, series_of, times_of
+from polyshare.toolkit.inference.answers import AnswerBatch
 from polyshare.toolkit.inference.evaluation.rows import Piece
 
 
@@ -22,7 +22,7 @@ class Paired:
     columns: dict[str, Table]  # tables of one column, with a row for each window
 
     @classmethod
-    def of(cls, columns: Mapping[str, Table], targets: Sequence[str], window: Window, options: Options) -> Paired:
+    def of(cls, columns: Mapping[str, Table], targets: Sequence[str], window: WindowRule, options: Options) -> Paired:
         """`columns` has the labels, the groups and the time of each row. Raises Unreadable."""
         cells = {name: next(iter(table.columns.values())) for name, table in columns.items()}
         table = replace(columns[targets[0]], columns=cells)
@@ -38,14 +38,14 @@ class Paired:
         return cls(ends, paired)
 
 
-def labels_of(targets: Sequence[str], window: Window) -> dict[str, tuple[str, int]]:
+def labels_of(targets: Sequence[str], window: WindowRule) -> dict[str, tuple[str, int]]:
     """By name and in the order of the model's answers: each label's column, and its distance from the window."""
     if len(window.ahead) == 1:
         return {target: (target, window.ahead[0]) for target in targets}
     return {f"{target}+{steps}": (target, steps) for steps in window.ahead for target in targets}
 
 
-def scored(batches: Iterable[Batch], ends: np.ndarray) -> Iterator[Piece]:
+def scored(batches: Iterable[AnswerBatch], ends: np.ndarray) -> Iterator[Piece]:
     """The answers to the windows with these last rows."""
     for batch in batches:
         assert batch.ends is not None

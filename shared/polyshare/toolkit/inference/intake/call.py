@@ -37,7 +37,7 @@ class Taken(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Signature:
+class ExpectedInputs:
     """What a model takes, according to its certificate."""
 
     takes: str  # "rows", "tensors", "texts", "images" or "sounds"
@@ -82,10 +82,10 @@ class Signature:
 
 
 @dataclass(slots=True)
-class Call:
+class PredictionCall:
     """`conversion` is that of the call's parameters. All methods raise Refused."""
 
-    model: Signature
+    model: ExpectedInputs
     conversion: Conversion
     report: ReadingReport
     most_rows: int | None = None

@@ -17,13 +17,13 @@ from polyshare.toolkit.data.files.sources import naming
 from polyshare.toolkit.data.report import Refused, Topic, listed
 from polyshare.toolkit.inference.files import Given
 from polyshare.toolkit.inference.intake import arrays, objects, unnamed
-from polyshare.toolkit.inference.intake.call import Call, Taken, Tensors
+from polyshare.toolkit.inference.intake.call import PredictionCall, Taken, Tensors
 from polyshare.toolkit.inference.tensors import Tensor
 
 _WRAPPERS = ("dataframe_records", "dataframe_split", "instances", "inputs")  # of MLflow and TensorFlow Serving
 
 
-def take(call: Call, data: object) -> Taken:
+def take(call: PredictionCall, data: object) -> Taken:
     """Raises Refused."""
     if type(data) is list:  # the most frequent types come first
         return _of_items(call, data)
@@ -49,7 +49,7 @@ def take(call: Call, data: object) -> Taken:
     return _of_items(call, [data] if items is None else items)
 
 
-def _of_frame(call: Call, frame: Any) -> Taken:
+def _of_frame(call: PredictionCall, frame: Any) -> Taken:
     call.check_count(len(frame))
     if any(wanted.name in frame.columns and (wanted.width or 1) > 1 for wanted in call.model.inputs):
         return _of_fields(call, dict(frame.items()))
@@ -67,14 +67,14 @@ def _of_frame(call: Call, frame: Any) -> Taken:
     return Taken(replace(table, has_header=has_header), labels)
 
 
-def _of_arrow(call: Call, data: object) -> Taken:
+def _of_arrow(call: PredictionCall, data: object) -> Taken:
     with naming(call.file):
         found = pa.table(data)
         call.check_count(len(found))
         return Taken(records.of_arrow(call.file, found, call.report))
 
 
-def _of_series(call: Call, series: Any) -> Taken:
+def _of_series(call: PredictionCall, series: Any) -> Taken:
     """A series is a row if its index has the model's names, or if the model takes several columns."""
     has_names = any(isinstance(label, str) and call.model.is_column(label) for label in series.index)
     takes_several = call.model.takes == "rows" and len(call.model.columns) > 1
@@ -92,7 +92,7 @@ def _of_series(call: Call, series: Any) -> Taken:
     return Taken(_of_items(call, objects.items(series) or []).value, series.index)
 
 
-def _of_fields(call: Call, fields: Mapping[Any, Any]) -> Taken:
+def _of_fields(call: PredictionCall, fields: Mapping[Any, Any]) -> Taken:
     """A row, columns, the model's inputs, or a wrapper around one of these."""
     if type(fields) is dict and objects.are_plain_rows([fields]) and "inputs" not in fields:
         return Taken(call.rows([fields]))
@@ -119,7 +119,7 @@ def _of_fields(call: Call, fields: Mapping[Any, Any]) -> Taken:
     return Taken(_of_items(call, list(found.rows)).value, labels)
 
 
-def _of_wrapped(call: Call, named: dict[str, Any], wrappers: list[str]) -> Taken:
+def _of_wrapped(call: PredictionCall, named: dict[str, Any], wrappers: list[str]) -> Taken:
     if len(wrappers) > 1:
         raise Refused(f"{call.file} has rows in each of {listed(wrappers)}: send only one of these fields")
     if isinstance(named.get("params"), Mapping) and named["params"]:
@@ -135,7 +135,7 @@ def _of_wrapped(call: Call, named: dict[str, Any], wrappers: list[str]) -> Taken
     return take(call, inner)
 
 
-def _inner(call: Call, document: documents.Document) -> documents.Found:
+def _inner(call: PredictionCall, document: documents.Document) -> documents.DocumentRows:
     """The rows of an object that has none of the model's columns itself. Raises ValueError."""
     values = list(document.values())
     if documents.is_split(document):
@@ -145,10 +145,10 @@ def _inner(call: Call, document: documents.Document) -> documents.Found:
     has_one_kind = documents.is_list_of(values, list) or documents.is_list_of(values, dict)
     if has_one_kind or call.model.takes == "rows":  # else a row's list could be answered instead of the row
         return documents.of_any_form(document, call.model.is_column)
-    return documents.Found([document], 1)
+    return documents.DocumentRows([document], 1)
 
 
-def _with_repeated_texts(call: Call, document: documents.Document) -> documents.Document:
+def _with_repeated_texts(call: PredictionCall, document: documents.Document) -> documents.Document:
     """One query with a list of passages stands for a pair with each of them."""
     own = {name: value for name, value in document.items() if call.model.is_column(name)}
     count = next((len(value) for value in own.values() if isinstance(value, list)), None)
@@ -167,7 +167,7 @@ def _common_index(columns: Mapping[str, Any]) -> Any:
     return indexes.get(first)
 
 
-def _named_tensors(call: Call, named: Mapping[str, Any]) -> Tensors | None:
+def _named_tensors(call: PredictionCall, named: Mapping[str, Any]) -> Tensors | None:
     """The arrays of a dict that names the model's inputs; None if it has columns of a table instead."""
     given = [wanted for wanted in call.model.inputs if wanted.name in named]
     for wanted in given:
@@ -177,7 +177,7 @@ def _named_tensors(call: Call, named: Mapping[str, Any]) -> Tensors | None:
     return None
 
 
-def _wraps_array(call: Call, named: Mapping[str, Any]) -> bool:
+def _wraps_array(call: PredictionCall, named: Mapping[str, Any]) -> bool:
     """Whether the only field has rows without names, or the flat numbers of a tensor."""
     if len(named) != 1:
         return False
@@ -195,7 +195,7 @@ def _are_typed_columns(named: Mapping[str, Any]) -> bool:
     return all(are_typed) and len(set(map(len, named.values()))) == 1
 
 
-def _of_items(call: Call, items: list[Any]) -> Taken:
+def _of_items(call: PredictionCall, items: list[Any]) -> Taken:
     """Rows with names, images or sounds, or cells without names."""
     if not items:
         raise call.no_rows()
@@ -208,11 +208,11 @@ def _of_items(call: Call, items: list[Any]) -> Taken:
     return unnamed.of_items(call, items)
 
 
-def _is_column_of_frame(call: Call, item: Any) -> bool:
+def _is_column_of_frame(call: PredictionCall, item: Any) -> bool:
     return objects.is_pandas(item, "Series") and isinstance(item.name, str) and call.model.is_column(item.name)
 
 
-def _of_named_rows(call: Call, items: list[Any]) -> Taken:
+def _of_named_rows(call: PredictionCall, items: list[Any]) -> Taken:
     call.check_count(len(items))
     rows = []
     for number, item in enumerate(items, 1):
@@ -235,7 +235,7 @@ def _of_named_rows(call: Call, items: list[Any]) -> Taken:
     return Taken(found, labels)
 
 
-def _tensors_of_rows(call: Call, rows: Sequence[Mapping[str, Any]], given: Sequence[Tensor]) -> Tensors:
+def _tensors_of_rows(call: PredictionCall, rows: Sequence[Mapping[str, Any]], given: Sequence[Tensor]) -> Tensors:
     for number, row in enumerate(rows, 1):
         if lacking := [wanted.name for wanted in given if wanted.name not in row]:
             raise Refused(f"{call.file}, row {number} has nothing for input {listed(lacking)}")

@@ -18,7 +18,7 @@ from polyshare.toolkit.data.object_rows import CELLS, ObjectRows
 from polyshare.toolkit.data.report import Refused
 from polyshare.toolkit.inference.files import Given, require
 from polyshare.toolkit.inference.intake import arrays, objects
-from polyshare.toolkit.inference.intake.call import Call, Taken
+from polyshare.toolkit.inference.intake.call import PredictionCall, Taken
 from polyshare.toolkit.inference.tensors import describe
 
 _SAMPLES = {
@@ -28,7 +28,7 @@ _SAMPLES = {
 }
 
 
-def of_items(call: Call, items: list[Any]) -> Taken:
+def of_items(call: PredictionCall, items: list[Any]) -> Taken:
     """Images or sounds, the numbers of a tensor, or cells."""
     model, first = call.model, items[0]
     has_pixels = bool(model.samples) and isinstance(first, np.ndarray) and arrays.is_picture(first)
@@ -45,14 +45,14 @@ def of_items(call: Call, items: list[Any]) -> Taken:
     return _of_cells(call, objects.plain(items))
 
 
-def _of_samples(call: Call, samples: Sequence[object]) -> Taken:
+def _of_samples(call: PredictionCall, samples: Sequence[object]) -> Taken:
     if not call.model.takes_media:
         raise Refused(f"the model takes {call.model.takes}, not images or bytes")
     call.check_count(len(samples))
     return Taken(_files(call, samples, ".png" if "image" in call.model.sample_kinds else ".wav"))
 
 
-def of_array(call: Call, array: np.ndarray) -> Taken:
+def of_array(call: PredictionCall, array: np.ndarray) -> Taken:
     """An array without a name."""
     if not len(array):
         raise call.no_rows()
@@ -75,7 +75,7 @@ def of_array(call: Call, array: np.ndarray) -> Taken:
     return Taken(replace(table, has_header=not isinstance(names, range)))
 
 
-def _past_preprocessor(call: Call, array: np.ndarray) -> Taken:
+def _past_preprocessor(call: PredictionCall, array: np.ndarray) -> Taken:
     """Bytes are pixels. Other numbers are the preprocessor's output, but only in exactly its shape."""
     if "image" in call.model.samples and array.dtype == np.uint8:
         return _of_samples(call, arrays.pictures(array))
@@ -93,7 +93,7 @@ def _past_preprocessor(call: Call, array: np.ndarray) -> Taken:
     return Taken(call.tensors({wanted.name: array}))
 
 
-def _of_cells(call: Call, items: list[Any]) -> Taken:
+def _of_cells(call: PredictionCall, items: list[Any]) -> Taken:
     """Cells without names: several rows, the model's only column, or one row."""
     is_flat = not isinstance(items[0], list)
     _check_cells(call, items[:1] if is_flat else items[0])
@@ -116,7 +116,7 @@ def _of_cells(call: Call, items: list[Any]) -> Taken:
     return Taken(ObjectRows(call.file, names, [dict(zip(names, row, strict=True)) for row in items], False))
 
 
-def _check_cells(call: Call, cells: list[Any]) -> None:
+def _check_cells(call: PredictionCall, cells: list[Any]) -> None:
     """Refuse a first row that is no row, before its width gets the blame."""
     if not cells:
         raise Refused(f"{call.file}, row 1 has no cells")
@@ -128,7 +128,7 @@ def _check_cells(call: Call, cells: list[Any]) -> None:
             )
 
 
-def is_pair(call: Call, data: tuple[object, ...]) -> bool:
+def is_pair(call: PredictionCall, data: tuple[object, ...]) -> bool:
     """Whether a tuple is one pair of texts. Raises Refused if it can be two single texts as well."""
     if len(data) != 2 or not all(isinstance(text, str) for text in data) or "text" not in call.model.samples:
         return False
@@ -140,7 +140,7 @@ def is_pair(call: Call, data: tuple[object, ...]) -> bool:
     return call.model.task == "question-answering"
 
 
-def _files(call: Call, samples: Sequence[Any], suffix: str) -> Given:
+def _files(call: PredictionCall, samples: Sequence[Any], suffix: str) -> Given:
     """Paths, images, pixels and bytes, as files with this suffix. Their readers detect the true format."""
     files = []
     for number, sample in enumerate(samples, 1):

@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.toolkit.inference.pretrained.media import Sample
+from polyshare.toolkit.inference.pretrained.media import MediaSample
 from polyshare.toolkit.inference.pretrained.preprocessing import Preprocessor, Row
 
 _LONGEST_ANSWER = 30  # tokens
@@ -28,7 +28,7 @@ def outputs(model: Preprocessor) -> dict[str, str]:
     return _OUTPUTS.get(task, {}) if model.has_tokenizer or task in ("classification", "multi-label") else {}
 
 
-def decoded(model: Preprocessor, classes: list[Any], sample: Sample, inputs: Row, outputs: Row) -> dict[str, Any]:
+def decoded(model: Preprocessor, classes: list[Any], sample: MediaSample, inputs: Row, outputs: Row) -> dict[str, Any]:
     """The decoded texts and numbers by name. It is empty if the outputs need no decoding, like embeddings."""
     task, logits = model.about["task"], outputs.get("logits", np.zeros(0))
     if task == "classification":

@@ -15,7 +15,7 @@ from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Topic, Unreadable, listed
 from polyshare.toolkit.data.table import Table, texts
 from polyshare.toolkit.inference.pretrained import synthetic, text_tables
-from polyshare.toolkit.inference.pretrained.preprocessing import Preprocessor, Row, Unusable
+from polyshare.toolkit.inference.pretrained.preprocessing import NoPreprocessor, Preprocessor, Row
 
 SUFFIXES = {
     "image": (*layout.IMAGES, ".webp", ".bmp", ".gif"),
@@ -29,7 +29,7 @@ _TAKES = {
 
 
 @dataclass(frozen=True)
-class Sample:
+class MediaSample:
     """A text, a pair of texts, an image or a sound. `read` raises Unreadable."""
 
     kind: str
@@ -53,7 +53,7 @@ def stream(
     most: int | None = None,
     *,
     originals: bool = False,
-) -> Iterator[Sample]:
+) -> Iterator[MediaSample]:
     """The samples in these files, with at most `most` rows of each table. Raises Unreadable."""
     options, stated = replace(_options(parameters), originals=originals), parameters.get("text")
     chosen, takes = layout.chosen(files, options), model.about["takes"]
@@ -75,7 +75,7 @@ def stream(
 
 def of_table(
     table: Table, model: Preprocessor, report: ReadingReport, parameters: Mapping[str, str]
-) -> Iterator[Sample]:
+) -> Iterator[MediaSample]:
     """The texts in a table. Raises Unreadable."""
     _options(parameters)  # refuses unknown ones
     if "text" not in model.about["takes"]:
@@ -84,18 +84,18 @@ def of_table(
     return _texts(table, columns, model, report, has_siblings=False)
 
 
-def row_of(sample: Sample, model: Preprocessor, inputs: Sequence[dict[str, object]]) -> Row:
+def row_of(sample: MediaSample, model: Preprocessor, inputs: Sequence[dict[str, object]]) -> Row:
     """All inputs of a sample. A model of texts and images gets a generated one of the other kind."""
     try:
         other = synthetic.row(model, 8, np.random.default_rng(0)) if len(model.about["takes"]) > 1 else {}
         return model.complete(other | sample.read(), inputs)
-    except Unusable as error:
+    except NoPreprocessor as error:
         raise Unreadable(str(error)) from error
 
 
-def _images_and_sounds(files: Sequence[Source], model: Preprocessor, report: ReadingReport) -> list[Sample]:
+def _images_and_sounds(files: Sequence[Source], model: Preprocessor, report: ReadingReport) -> list[MediaSample]:
     return [
-        Sample(kind, one.name, partial(read, one, model, report))
+        MediaSample(kind, one.name, partial(read, one, model, report))
         for kind, read in (("image", _image), ("sound", _sound))
         for one in files
         if kind in model.about["takes"] and one.suffix in SUFFIXES[kind]
@@ -120,11 +120,11 @@ def _usage(model: Preprocessor) -> str:
 
 def _texts(
     table: Table, columns: list[str], model: Preprocessor, report: ReadingReport, *, has_siblings: bool
-) -> Iterator[Sample]:
+) -> Iterator[MediaSample]:
     rows = zip(*(texts(table.columns[table.need(name)]).to_pylist() for name in columns), strict=True)
     for at, cells in enumerate(rows):
         read = partial(_text, table.where(at), cells, model, report)
-        yield Sample("text", table.file, read, cells, table, at, has_siblings)
+        yield MediaSample("text", table.file, read, cells, table, at, has_siblings)
 
 
 def _text(name: str, cells: Sequence[str], model: Preprocessor, report: ReadingReport) -> Row:

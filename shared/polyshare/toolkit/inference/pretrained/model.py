@@ -16,12 +16,12 @@ from polyshare.toolkit.data.ahead import map_ahead, usable_cores
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.report import ReadingReport, Refused
 from polyshare.toolkit.data.rules import ProcessingRules, Rules
-from polyshare.toolkit.inference.answers import Batch
+from polyshare.toolkit.inference.answers import AnswerBatch
 from polyshare.toolkit.inference.files import Given, require
 from polyshare.toolkit.inference.pretrained import decoding, media, synthetic
 from polyshare.toolkit.inference.pretrained.batches import alike, stacked
-from polyshare.toolkit.inference.pretrained.preprocessing import Preprocessor, Row, Unusable
-from polyshare.toolkit.inference.session import RunFailed, Session
+from polyshare.toolkit.inference.pretrained.preprocessing import NoPreprocessor, Preprocessor, Row
+from polyshare.toolkit.inference.session import RunFailed, RuntimeSession
 from polyshare.toolkit.inference.tensors import Tensor
 
 _TEXTS, _FILES = 4096, 32  # read at once
@@ -31,13 +31,13 @@ _PACKAGES = {
     "image": ("transformers", "PIL"),
     "sound": ("transformers", "soundfile", "soxr"),
 }
-_TRIAL_TOKENS = 8
+_WARM_UP_TOKENS = 8
 
 
 class Pretrained:
     """A session with its preprocessor. All methods raise Refused."""
 
-    def __init__(self, session: Session, rules: Rules, processing: ProcessingRules) -> None:
+    def __init__(self, session: RuntimeSession, rules: Rules, processing: ProcessingRules) -> None:
         self._session, self._rules = session, rules
         self.preprocessor = Preprocessor(session.path.parent, processing)
         self.takes: Sequence[str] = processing["takes"]
@@ -65,8 +65,8 @@ class Pretrained:
         return bool(files) and all(map(has_tensors, files))
 
     def answer(
-        self, samples: Iterable[media.Sample], report: ReadingReport, *, by_token: bool = False
-    ) -> Iterator[Batch]:
+        self, samples: Iterable[media.MediaSample], report: ReadingReport, *, by_token: bool = False
+    ) -> Iterator[AnswerBatch]:
         """Answer the samples. `by_token` keeps the outputs for each token too."""
         self._check_packages()
         size = _TEXTS if self.takes == ["text"] else _FILES
@@ -84,9 +84,9 @@ class Pretrained:
         self._check_packages()
         try:
             with self._lock:
-                row = synthetic.row(self.preprocessor, _TRIAL_TOKENS, np.random.default_rng(0))
+                row = synthetic.row(self.preprocessor, _WARM_UP_TOKENS, np.random.default_rng(0))
             return stacked([self.preprocessor.complete(row, self._inputs)])
-        except Unusable as error:
+        except NoPreprocessor as error:
             raise Refused(str(error)) from error
 
     @property
@@ -96,7 +96,7 @@ class Pretrained:
     def _check_packages(self) -> None:
         require(package for kind in self.takes for package in _PACKAGES[kind])
 
-    def _batch(self, samples: Sequence[media.Sample], *, by_token: bool) -> Batch:
+    def _batch(self, samples: Sequence[media.MediaSample], *, by_token: bool) -> AnswerBatch:
         row_of = partial(media.row_of, model=self.preprocessor, inputs=self._inputs)
         with self._lock:
             rows = list(map_ahead(row_of, samples, usable_cores()) if self.takes == ["image"] else map(row_of, samples))
@@ -116,9 +116,11 @@ class Pretrained:
         outputs = stacked([results[at] for at in range(len(samples))])
         texts = [" | ".join(one.texts).strip() or one.name for one in samples]
         if (table := samples[0].table) is None:
-            return Batch(outputs, seconds, texts=texts, files=[one.file for one in samples])
+            return AnswerBatch(outputs, seconds, texts=texts, files=[one.file for one in samples])
         table = table.rows(samples[0].row, samples[-1].row + 1)
-        return Batch(outputs, seconds, file=table.file if samples[0].has_siblings else "", table=table, texts=texts)
+        return AnswerBatch(
+            outputs, seconds, file=table.file if samples[0].has_siblings else "", table=table, texts=texts
+        )
 
     def _output_names(self, kind: str) -> list[str]:
         """The outputs for samples of this kind. Those named after another kind answer a generated input."""
@@ -131,7 +133,7 @@ class Pretrained:
             return [[at] for at in range(len(rows))]
         return alike(rows)
 
-    def _result(self, sample: media.Sample, inputs: Row, outputs: Row, *, by_token: bool) -> Row:
+    def _result(self, sample: media.MediaSample, inputs: Row, outputs: Row, *, by_token: bool) -> Row:
         """The decoded answer to a sample, and its raw outputs."""
         if any(np.isnan(array).any() for array in outputs.values()):
             raise RunFailed(f"the model answers {sample.name} with NaN")

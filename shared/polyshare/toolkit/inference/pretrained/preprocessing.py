@@ -19,7 +19,7 @@ Row = dict[str, np.ndarray]  # by input, without the axis of the batch
 _VOCABULARIES = ("tokenizer.json", "vocab.*", "*.model", "*.spm")
 
 
-class Unusable(ValueError):
+class NoPreprocessor(ValueError):
     """The tokenizer or preprocessor is missing, or can't be loaded."""
 
 
@@ -38,7 +38,7 @@ class Preprocessor:
     @cached_property
     def tokenizer(self) -> Any:
         if not self.has_tokenizer:
-            raise Unusable("the model has no tokenizer: save it beside the model with tokenizer.save_pretrained")
+            raise NoPreprocessor("the model has no tokenizer: save it beside the model with tokenizer.save_pretrained")
         return self._load("AutoTokenizer")
 
     @cached_property
@@ -74,7 +74,7 @@ class Preprocessor:
             usual |= {"attention_mask": places >= 0, "token_type_ids": places * 0, "position_ids": places}
         row = usual | row
         if lacking := [one["name"] for one in inputs if one["name"] not in row]:
-            raise Unusable(f"there is nothing for the model's input {', '.join(lacking)}")
+            raise NoPreprocessor(f"there is nothing for the model's input {', '.join(lacking)}")
         return {one["name"]: np.asarray(row[one["name"]], one["dtype"]) for one in inputs}
 
     def _load(self, kind: str, **options: Any) -> Any:
@@ -86,7 +86,7 @@ class Preprocessor:
             return loader.from_pretrained(self.folder, trust_remote_code=False, local_files_only=True, **options)
         except Exception as error:  # transformers raises many kinds
             cause = " ".join(str(error).replace(str(self.folder), ".").split())[:400]
-            raise Unusable(f"{kind} can't load the model's files: {cause}") from error
+            raise NoPreprocessor(f"{kind} can't load the model's files: {cause}") from error
 
 
 def _as_timm(
@@ -106,7 +106,7 @@ def _as_timm(
     if crop_mode == "center" and width == height:
         size = [int(size[0] * side / min(image.size)) for side in image.size]
     elif crop_mode != "squash":
-        raise Unusable(f"timm's crop mode {crop_mode} is not supported for images of {width} × {height} pixels")
+        raise NoPreprocessor(f"timm's crop mode {crop_mode} is not supported for images of {width} × {height} pixels")
     image = image.convert("L" if channels == 1 else "RGB")
     image = image.resize((size[0], size[1]), Image.Resampling[interpolation.upper()])
     left, top = round((size[0] - width) / 2), round((size[1] - height) / 2)

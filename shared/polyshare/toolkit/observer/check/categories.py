@@ -7,8 +7,8 @@ import os
 from collections import Counter
 from pathlib import Path
 
-from polyshare.toolkit.observer.check.outcome import Outcome
-from polyshare.toolkit.observer.notes import Model
+from polyshare.toolkit.observer.check.outcome import CheckOutcome
+from polyshare.toolkit.observer.notes import SavedModel
 
 ALL_NAMES = "polyshare-categories.json"  # in the working folder, which only the readers of the data get
 _COMMON_ROWS = 10
@@ -16,7 +16,7 @@ _MAX_RARE = 10  # categories of a column with fewer rows
 _MAX_RARE_SHARE = 0.1  # of the column's rows
 
 
-def add(outcome: Outcome, model: Model) -> None:
+def add(outcome: CheckOutcome, model: SavedModel) -> None:
     """Name the categories of each column, unless they may identify rows. The owner can publish those too."""
     (sample,) = model.received.training
     names = sample.names or map(str, range(sample.width))

@@ -8,13 +8,13 @@ from typing import Any
 import numpy as np
 
 from polyshare.toolkit.observer.check import matching
-from polyshare.toolkit.observer.check.matching import Column, Match
+from polyshare.toolkit.observer.check.matching import ColumnMatch, RegisteredColumn
 
 _MIN_PAIRS = 16  # of a target and a cell, before one counts as a function of the other
 _MAX_PERMUTED = 4  # classes whose every order is tried
 
 
-def has(column: Column, values: np.ndarray, rows: Match | None) -> bool:
+def has(column: RegisteredColumn, values: np.ndarray, rows: ColumnMatch | None) -> bool:
     """Compare row by row if the rows are known, and otherwise how often each value occurs."""
     if not column.contains(values).all():
         return False
@@ -22,7 +22,7 @@ def has(column: Column, values: np.ndarray, rows: Match | None) -> bool:
     return longer.has_counts() if rows is None or rows.has_counts() else longer.has_rows()
 
 
-def labels(y: np.ndarray, column: Column, rows: Match) -> list[Any] | None:
+def labels(y: np.ndarray, column: RegisteredColumn, rows: ColumnMatch) -> list[Any] | None:
     """The column's value for each different target, in the targets' order; None unless one reading fits all rows."""
     different, ranks = np.unique(y, return_inverse=True)
     own = np.unique(column.values)
@@ -40,7 +40,7 @@ def labels(y: np.ndarray, column: Column, rows: Match) -> list[Any] | None:
     return list((fitting[0].astype(int) if are_whole else fitting[0]).tolist())
 
 
-def is_function(y: np.ndarray, column: Column, rows: Match) -> bool | None:
+def is_function(y: np.ndarray, column: RegisteredColumn, rows: ColumnMatch) -> bool | None:
     """Whether the column's cell decides the target. None if the inputs identify too few rows to tell."""
     targets, cells = _pairs(y, column, rows)
     if len(targets) < _MIN_PAIRS:
@@ -57,13 +57,13 @@ def is_function(y: np.ndarray, column: Column, rows: Match) -> bool | None:
     return bool(rises or falls)
 
 
-def _is_time(column: Column) -> bool:
+def _is_time(column: RegisteredColumn) -> bool:
     """Whether a column has many values, and never falls."""
     different, ranks = np.unique(column.values, return_inverse=True)
     return len(different) >= _MIN_PAIRS and bool((np.diff(ranks) >= 0).all())
 
 
-def _pairs(y: np.ndarray, column: Column, rows: Match) -> tuple[np.ndarray, np.ndarray]:
+def _pairs(y: np.ndarray, column: RegisteredColumn, rows: ColumnMatch) -> tuple[np.ndarray, np.ndarray]:
     """The ranks of the target and of the column's cell, for each sampled row whose inputs determine that cell."""
     cells = np.unique(column.values, return_inverse=True)[1]
     hashes, first, group = np.unique(rows.own, return_index=True, return_inverse=True)

@@ -13,9 +13,9 @@ from polyshare.toolkit.data.charset_names import is_charset
 from polyshare.toolkit.data.image_plan import takes_images
 from polyshare.toolkit.observer import failures
 from polyshare.toolkit.observer.check import categories, images, live, sounds, tables, target, tokens
-from polyshare.toolkit.observer.check.outcome import Outcome, bounds_of, is_table, pooled
-from polyshare.toolkit.observer.check.registered import Registered
-from polyshare.toolkit.observer.notes import Model, Notes
+from polyshare.toolkit.observer.check.outcome import CheckOutcome, bounds_of, is_table, pooled
+from polyshare.toolkit.observer.check.registered import RegisteredData
+from polyshare.toolkit.observer.notes import Notes, SavedModel
 from polyshare.toolkit.observer.sample import MIN_ROWS, Sample
 from polyshare.toolkit.observer.watch import session
 
@@ -32,11 +32,11 @@ class Describer:
         names = [name for sample in samples for name in sample.names or ()]
         known = [session.source_text(), os.environ.get("SM_HPS", ""), *names]
         half_type = min({model.received.half_type for model in notes.models} - {""}, default="")
-        self._data = Registered(_charset(notes), "\n".join(known), half_type)
-        self._outcomes: dict[int, Outcome] = {}  # the checkpoints of a model share their samples
+        self._data = RegisteredData(_charset(notes), "\n".join(known), half_type)
+        self._outcomes: dict[int, CheckOutcome] = {}  # the checkpoints of a model share their samples
         live.clear()
 
-    def describe(self, model: Model) -> dict[str, Any]:
+    def describe(self, model: SavedModel) -> dict[str, Any]:
         """The fields of polyshare.runner.translation.observed.ObservedModel that the check decides."""
         samples = model.received.training or model.received.evaluation
         if id(model.received) not in self._outcomes:
@@ -57,7 +57,7 @@ class Describer:
             **self._live_answers(model, outcome),
         }
 
-    def _live_answers(self, model: Model, outcome: Outcome) -> dict[str, str]:
+    def _live_answers(self, model: SavedModel, outcome: CheckOutcome) -> dict[str, str]:
         try:
             file = live.write(model, outcome)
         except Exception as error:
@@ -67,14 +67,14 @@ class Describer:
             return {"live": file}
         return {"live": "", "live_error": self._notes.live_errors[0]}
 
-    def _outcome(self, model: Model, samples: list[Sample]) -> Outcome:
+    def _outcome(self, model: SavedModel, samples: list[Sample]) -> CheckOutcome:
         is_autoencoder = target.are_inputs(model.received)
         if is_autoencoder:  # it predicts no column, and its outputs keep the scale of its inputs
             model = replace(model, received=replace(model.received, target=None), class_count=None)
         try:
             outcome = self._check(model, samples)
         except Exception as error:
-            outcome = Outcome.of("unknown", failures.note("the comparison with the training", error))
+            outcome = CheckOutcome.of("unknown", failures.note("the comparison with the training", error))
         if is_autoencoder:
             outcome.target = {"form": "inputs"}
         if model.is_network and (classes := self._classes_of_datasets(model)):
@@ -87,13 +87,13 @@ class Describer:
             outcome.signature.setdefault("reading", {})["parameters"] = {"charset": self._data.charset}
         return outcome
 
-    def _check(self, model: Model, samples: list[Sample]) -> Outcome:
+    def _check(self, model: SavedModel, samples: list[Sample]) -> CheckOutcome:
         if model.received.tokens and model.place.path.is_dir():
             return tokens.check(model, self._data)
         if model.received.frames and self._data.images:
             return images.check_frames(model.received, self._notes, self._data)
         if not samples or (not model.received.training and len(samples[0]) < MIN_ROWS):
-            return Outcome.of("unknown", "the model's inputs were not seen in its training")
+            return CheckOutcome.of("unknown", "the model's inputs were not seen in its training")
         has_images = bool(self._notes.image_datasets or self._data.images)
         if has_images and takes_images([{"shape": [None, *sample.shape]} for sample in samples]):
             return images.check(model.received, self._notes, self._data)
@@ -111,16 +111,16 @@ class Describer:
             return sounds.without_match(samples[0])
         if has_images:
             reason = "the program turns the images into other values"
-            return Outcome.of("prepared", reason, columns=pooled(samples[0]), refuses_images=True)
-        return Outcome.of("unknown", "polyshare can't read the training data", columns=pooled(samples[0]))
+            return CheckOutcome.of("prepared", reason, columns=pooled(samples[0]), refuses_images=True)
+        return CheckOutcome.of("unknown", "polyshare can't read the training data", columns=pooled(samples[0]))
 
-    def _classes_of_datasets(self, model: Model) -> list[Any]:
+    def _classes_of_datasets(self, model: SavedModel) -> list[Any]:
         """The classes, if the datasets agree on them and the model has a score for each."""
         fitting = {tuple(names) for names in self._notes.classes if len(names) == model.class_count}
         return list(fitting.pop()) if len(fitting) == 1 else []
 
 
-def _measured(found: dict[str, str] | None, model: Model) -> dict[str, str] | None:
+def _measured(found: dict[str, str] | None, model: SavedModel) -> dict[str, str] | None:
     """A model that misses the level of its targets may just be weak, so it only loses the claim to their units."""
     y = target.of(model)
     has_classes = y is not None and not target.is_quantity(y) and model.class_count is not None

@@ -15,7 +15,7 @@ import numpy as np
 
 from polyshare.toolkit.data.names import key
 from polyshare.toolkit.observer.check import matching
-from polyshare.toolkit.observer.check.matching import Column, Match, Search
+from polyshare.toolkit.observer.check.matching import ColumnMatch, ColumnSearch, RegisteredColumn
 from polyshare.toolkit.observer.sample import Sample, positions
 
 _MAX_WIDTH = 32  # of a sample whose other readings are searched
@@ -31,8 +31,8 @@ class Doubt(enum.Enum):
 
 
 @dataclass(frozen=True)
-class Finding:
-    match: Match
+class ColumnEvidence:
+    match: ColumnMatch
     doubt: Doubt | None = None
 
 
@@ -40,20 +40,20 @@ class Finding:
 class _Test:
     """`start` ties the sampled rows to the registered ones before any column is compared."""
 
-    start: Match
-    holds: Callable[[Match], bool]
-    target: Column | None = None
+    start: ColumnMatch
+    holds: Callable[[ColumnMatch], bool]
+    target: RegisteredColumn | None = None
 
 
 def find(
-    sample: Sample, tables: Sequence[Sequence[Column]], targets: np.ndarray | None, *, is_complete: bool
-) -> Finding | None:
+    sample: Sample, tables: Sequence[Sequence[RegisteredColumn]], targets: np.ndarray | None, *, is_complete: bool
+) -> ColumnEvidence | None:
     """The columns that have a sample's rows. The tables are aligned, and the last one is the raw one."""
     first = matching.find(sample, tables, is_complete=is_complete)
     if first is None:
         return None
     if not first.has_rows():  # only a part of the data was read
-        return Finding(first)
+        return ColumnEvidence(first)
     is_named = list(map(key, sample.names or ())) == [key(column.name) for column in first.columns]
     if sample.width <= _MAX_WIDTH:
         others = [] if is_named else matching.candidates(tables)
@@ -62,11 +62,11 @@ def find(
         except matching.TooManyChoices:
             pass
     if lacks_mixed_rows(sample, first):
-        return Finding(first)
-    return Finding(first, Doubt.NAMES if is_named else Doubt.COLUMNS)
+        return ColumnEvidence(first)
+    return ColumnEvidence(first, Doubt.NAMES if is_named else Doubt.COLUMNS)
 
 
-def as_values_of(column: Column, codes: np.ndarray) -> np.ndarray | None:
+def as_values_of(column: RegisteredColumn, codes: np.ndarray) -> np.ndarray | None:
     """The column's values in place of as many different codes, in the same order; None if their numbers differ."""
     different, ranks = np.unique(codes, return_inverse=True)
     if len(different) > _FEW_VALUES:
@@ -76,55 +76,57 @@ def as_values_of(column: Column, codes: np.ndarray) -> np.ndarray | None:
 
 
 def _tests(
-    sample: Sample, raw: Sequence[Column], targets: np.ndarray | None, *, is_named: bool
+    sample: Sample, raw: Sequence[RegisteredColumn], targets: np.ndarray | None, *, is_named: bool
 ) -> Iterator[tuple[list[_Test], Doubt]]:
     """Groups of equally strong tests, the strongest first. Each has its doubt for a recoded reading that passes too."""
     with_counts = Doubt.NAMES if is_named else Doubt.VALUES
     count = len(raw[0].values)
     places = np.arange(len(sample), dtype=np.uint64) * np.uint64(sample.step) % np.uint64(count)
-    yield [_Test(matching.EMPTY.tied(np.arange(count), places), Match.has_rows)], with_counts
+    yield [_Test(matching.EMPTY.tied(np.arange(count), places), ColumnMatch.has_rows)], with_counts
     by_target = []
     if targets is not None and len(targets) == len(sample):
         by_target = list(itertools.islice(_by_target(raw, targets), _MAX_TARGETS))
     yield by_target, with_counts
-    yield [_Test(matching.EMPTY, Match.has_counts)], with_counts
-    yield [replace(test, holds=Match.has_rows) for test in by_target], Doubt.VALUES
-    yield [_Test(matching.EMPTY, Match.has_rows)], Doubt.VALUES
+    yield [_Test(matching.EMPTY, ColumnMatch.has_counts)], with_counts
+    yield [replace(test, holds=ColumnMatch.has_rows) for test in by_target], Doubt.VALUES
+    yield [_Test(matching.EMPTY, ColumnMatch.has_rows)], Doubt.VALUES
 
 
-def _by_target(raw: Sequence[Column], targets: np.ndarray) -> Iterator[_Test]:
+def _by_target(raw: Sequence[RegisteredColumn], targets: np.ndarray) -> Iterator[_Test]:
     for column in reversed(raw):  # most tables end with their target
         values = targets if column.contains(targets).all() else as_values_of(column, targets)
         if values is not None:
-            yield _Test(matching.EMPTY.tied(*column.codes(values)), Match.has_counts, column)
+            yield _Test(matching.EMPTY.tied(*column.codes(values)), ColumnMatch.has_counts, column)
 
 
 def _weighed(
-    sample: Sample, first: Match, others: list[Column], groups: Iterator[tuple[list[_Test], Doubt]]
-) -> Finding | None:
+    sample: Sample, first: ColumnMatch, others: list[RegisteredColumn], groups: Iterator[tuple[list[_Test], Doubt]]
+) -> ColumnEvidence | None:
     """The strongest tests that any reading passes decide. Raises TooManyChoices."""
     plain = [
         _choices(column, values, first, others) for column, values in zip(first.columns, sample.columns, strict=True)
     ]
     recoded = [_with_recodings(columns, values) for columns, values in zip(plain, sample.columns, strict=True)]
     if all(len(columns) == 1 for columns in recoded):
-        return Finding(first)
-    search = Search(sample)
+        return ColumnEvidence(first)
+    search = ColumnSearch(sample)
     for tests, doubt in groups:
         readings = _passing(search, plain, tests)
         if len(readings) > 1:
-            return Finding(_match(readings[0], sample.columns), Doubt.COLUMNS)
+            return ColumnEvidence(_match(readings[0], sample.columns), Doubt.COLUMNS)
         may_be_recoded = _passing(search, recoded, tests) != readings
         if readings:
-            return Finding(_match(readings[0], sample.columns), doubt if may_be_recoded else None)
+            return ColumnEvidence(_match(readings[0], sample.columns), doubt if may_be_recoded else None)
         if may_be_recoded:
             return None
-    return Finding(first)
+    return ColumnEvidence(first)
 
 
-def _passing(search: Search, choices: list[list[Column]], tests: list[_Test]) -> list[list[Column]]:
+def _passing(
+    search: ColumnSearch, choices: list[list[RegisteredColumn]], tests: list[_Test]
+) -> list[list[RegisteredColumn]]:
     """At most two readings that pass one of the tests."""
-    found: list[list[Column]] = []
+    found: list[list[RegisteredColumn]] = []
     for test in tests:
         inputs = [
             [column for column in columns if (column.recodes or column) is not test.target] for columns in choices
@@ -137,7 +139,9 @@ def _passing(search: Search, choices: list[list[Column]], tests: list[_Test]) ->
     return found
 
 
-def _choices(usual: Column, values: np.ndarray, first: Match, others: list[Column]) -> list[Column]:
+def _choices(
+    usual: RegisteredColumn, values: np.ndarray, first: ColumnMatch, others: list[RegisteredColumn]
+) -> list[RegisteredColumn]:
     """The columns that may have given these values. Equal inputs of the model can't be confused with any effect."""
     if len(np.unique(values)) == 1:
         return [usual]
@@ -150,7 +154,7 @@ def _choices(usual: Column, values: np.ndarray, first: Match, others: list[Colum
     return list(by_name.values())
 
 
-def _with_recodings(columns: list[Column], values: np.ndarray) -> list[Column]:
+def _with_recodings(columns: list[RegisteredColumn], values: np.ndarray) -> list[RegisteredColumn]:
     if values.dtype == object or len(np.unique(values)) == 1:
         return columns
     recoded = (
@@ -170,18 +174,18 @@ def _recodings(values: np.ndarray) -> Iterator[np.ndarray]:
         yield np.roll(different, -1)[ranks]
 
 
-def lacks_mixed_rows(sample: Sample, first: Match) -> bool:
+def lacks_mixed_rows(sample: Sample, first: ColumnMatch) -> bool:
     """Whether the table lacks rows that are put together from the cells of different sampled rows."""
     random = np.random.default_rng(0)
     columns = [first.columns[at] for at in positions(sample.width)]
     return has_misfits(_match(columns, list(map(random.permutation, sample.columns))))
 
 
-def has_misfits(mixed: Match) -> bool:
+def has_misfits(mixed: ColumnMatch) -> bool:
     return len(np.setdiff1d(mixed.sampled, mixed.own)) >= min(_MIN_MISFITS, len(mixed.sampled) / 2)
 
 
-def _match(columns: list[Column], sampled: list[np.ndarray]) -> Match:
+def _match(columns: list[RegisteredColumn], sampled: list[np.ndarray]) -> ColumnMatch:
     match = matching.EMPTY
     for column, values in zip(columns, sampled, strict=True):
         match = match.extended(column, values)

@@ -16,9 +16,9 @@ from polyshare.toolkit.data import image_plan, preprocessing
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.image_plan import ImagePlan
 from polyshare.toolkit.data.report import Unreadable, counted
-from polyshare.toolkit.observer.check.outcome import Outcome, pooled
-from polyshare.toolkit.observer.check.registered import Registered
-from polyshare.toolkit.observer.notes import ImageSteps, Notes, Received
+from polyshare.toolkit.observer.check.outcome import CheckOutcome, pooled
+from polyshare.toolkit.observer.check.registered import RegisteredData
+from polyshare.toolkit.observer.notes import ImageSteps, InputSamples, Notes
 from polyshare.toolkit.observer.sample import Sample, positions
 
 _MIN_TRIED, _MAX_TRIED = 32, 3000  # images that are read for one sample
@@ -34,7 +34,7 @@ _ONLY_SCALED: list[list[dict[str, Any]]] = [[{"divide": 255}], [{"order": "bgr"}
 _Size = tuple[int, int]  # the height and the width
 
 
-def check(received: Received, notes: Notes, data: Registered) -> Outcome:
+def check(received: InputSamples, notes: Notes, data: RegisteredData) -> CheckOutcome:
     samples = [*received.evaluation, *received.training]  # without augmentation first
     samples = [sample for sample in samples if len(sample) > 1] or samples  # a single image can be made up
     total = sum(dataset.size for dataset in notes.image_datasets) or len(data.images)
@@ -56,7 +56,7 @@ def check(received: Received, notes: Notes, data: Registered) -> Outcome:
     return _without_match(samples[0], notes, are_absent=are_absent)
 
 
-def check_frames(received: Received, notes: Notes, data: Registered) -> Outcome:
+def check_frames(received: InputSamples, notes: Notes, data: RegisteredData) -> CheckOutcome:
     """A detector resizes its images itself, so its program usually only scales their pixels."""
     by_shape: dict[tuple[int, ...], list[Sample]] = defaultdict(list)
     for frame in received.frames:
@@ -73,12 +73,12 @@ def check_frames(received: Received, notes: Notes, data: Registered) -> Outcome:
     return check(received, notes, data) if len(by_shape) == 1 else _without_match(first, notes, are_absent=False)
 
 
-def _found(sizes: list[_Size]) -> Outcome:
+def _found(sizes: list[_Size]) -> CheckOutcome:
     sample = f"a sample of {counted(len(sizes), 'registered image')}"
-    return Outcome.of("raw", f"{sample} became inputs that the model received")
+    return CheckOutcome.of("raw", f"{sample} became inputs that the model received")
 
 
-def _without_match(sample: Sample, notes: Notes, *, are_absent: bool) -> Outcome:
+def _without_match(sample: Sample, notes: Notes, *, are_absent: bool) -> CheckOutcome:
     """`are_absent` says that the samples lack so many images that chance can't explain it."""
     unsupported = sorted({name for one in notes.image_steps for name in one.unsupported})
     is_augmented = bool(notes.image_steps) and all(one.is_random for one in notes.image_steps)
@@ -86,16 +86,16 @@ def _without_match(sample: Sample, notes: Notes, *, are_absent: bool) -> Outcome
         for one in sorted(notes.image_steps, key=lambda one: one.is_random):
             if _has_bounds_of(one, sample):
                 reason = "the program's deterministic transforms are applied, but no unchanged image was seen"
-                return _with_steps(Outcome.of("unknown", reason), one.steps, sample)
+                return _with_steps(CheckOutcome.of("unknown", reason), one.steps, sample)
         if not are_absent:
-            return Outcome.of("unknown", "too few of the model's images could be compared", columns=pooled(sample))
+            return CheckOutcome.of("unknown", "too few of the model's images could be compared", columns=pooled(sample))
     reason = "the model received other pixels than polyshare makes of the registered images"
     if unsupported:
         reason += f", probably because of {', '.join(unsupported)}"
-    return Outcome.of("prepared", reason, columns=pooled(sample), refuses_images=True)
+    return CheckOutcome.of("prepared", reason, columns=pooled(sample), refuses_images=True)
 
 
-def check_flattened(received: Received, notes: Notes, data: Registered) -> Outcome | None:
+def check_flattened(received: InputSamples, notes: Notes, data: RegisteredData) -> CheckOutcome | None:
     """The outcome for a network whose rows are the pixels of images; None if they aren't."""
     first = (received.training or received.evaluation)[0]
     for shape in _image_shapes(first.shape):
@@ -103,10 +103,10 @@ def check_flattened(received: Received, notes: Notes, data: Registered) -> Outco
             [one.reshaped(shape) for one in samples if one.shape == first.shape]
             for samples in (received.training, received.evaluation)
         )
-        outcome = check(Received(training, evaluation), notes, data)
+        outcome = check(InputSamples(training, evaluation), notes, data)
         if outcome.preprocessing["takes"] == "raw":
             outcome.signature["image_shape"] = list(shape)
-            outcome.without_steps = Outcome.of("prepared", "the network takes flattened pixels").preprocessing
+            outcome.without_steps = CheckOutcome.of("prepared", "the network takes flattened pixels").preprocessing
             return outcome
     return None
 
@@ -120,14 +120,16 @@ def _image_shapes(row: tuple[int, ...]) -> list[tuple[int, int, int]]:
     return [shape for shape in shapes if math.prod(shape) == math.prod(row)]
 
 
-def _with_steps(outcome: Outcome, steps: list[dict[str, Any]], sample: Sample) -> Outcome:
+def _with_steps(outcome: CheckOutcome, steps: list[dict[str, Any]], sample: Sample) -> CheckOutcome:
     outcome.signature["image"] = steps
-    outcome.without_steps = Outcome.of("unknown", "the description has other steps than the training").preprocessing
+    outcome.without_steps = CheckOutcome.of(
+        "unknown", "the description has other steps than the training"
+    ).preprocessing
     outcome.without_steps["columns"] = pooled(sample)
     return outcome
 
 
-def _tried_files(notes: Notes, data: Registered, count: int) -> list[Source]:
+def _tried_files(notes: Notes, data: RegisteredData, count: int) -> list[Source]:
     """The first images of the program's datasets, and about `count` from all over them."""
     registered = {str(file.path): file for file in data.images}
     first = [registered.get(str(Path(path).resolve())) for path in notes.images]
@@ -148,7 +150,7 @@ def _as_file(pixels: np.ndarray) -> Source:
     return Source.in_memory(f"{id(pixels)}.png", content.getvalue())
 
 
-def _candidates(notes: Notes, sample: Sample, data: Registered) -> Iterator[list[dict[str, Any]]]:
+def _candidates(notes: Notes, sample: Sample, data: RegisteredData) -> Iterator[list[dict[str, Any]]]:
     """The program's own steps. If it has none, the usual ways to resize and to scale an image."""
     from polyshare.toolkit.data.files import images  # late: not all environments have Pillow
 

@@ -16,8 +16,8 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.toolkit.observer.check.outcome import Outcome
-from polyshare.toolkit.observer.notes import Answered, Model
+from polyshare.toolkit.observer.check.outcome import CheckOutcome
+from polyshare.toolkit.observer.notes import LiveAnswers, SavedModel
 from polyshare.toolkit.observer.sample import Sample
 
 FOLDER = "polyshare-examples-live"  # as polyshare.runner.translation.answers.LIVE
@@ -29,7 +29,7 @@ def clear() -> None:
     shutil.rmtree(_folder(), ignore_errors=True)
 
 
-def write(model: Model, outcome: Outcome) -> str:
+def write(model: SavedModel, outcome: CheckOutcome) -> str:
     """Returns the name of the file; it is empty if no answer can be compared. Predictions outrank the training."""
     for is_of_training in (False, True):
         calls = (one for one in model.answered if one.is_of_training == is_of_training)
@@ -49,7 +49,7 @@ def write_errors(messages: dict[str, str]) -> None:
         (_folder() / "errors.json").write_text(json.dumps(messages), "utf-8")
 
 
-def is_on_level(model: Model) -> bool:
+def is_on_level(model: SavedModel) -> bool:
     """Whether a model's answers to the rows of its training have about the mean of their targets."""
     target = model.received.target
     answers = next((one.outputs[0] for one in model.answered if one.is_of_training), None)
@@ -59,7 +59,7 @@ def is_on_level(model: Model) -> bool:
     return bool(abs(answers.mean() - y.mean()) <= _MOST_DEVIATIONS * y.std())
 
 
-def _arrays(answered: Answered, outcome: Outcome) -> Iterator[tuple[str, Any]]:
+def _arrays(answered: LiveAnswers, outcome: CheckOutcome) -> Iterator[tuple[str, Any]]:
     count = len(answered.inputs[0])
     rows, inputs = np.arange(count), dict(_inputs(answered.inputs, outcome.signature))
     if "steps" in outcome.signature and count:

@@ -26,14 +26,14 @@ _MAX_COMPARED_ROWS = 20_000_000
 
 
 @dataclass(eq=False)
-class Column:
+class RegisteredColumn:
     """A column of the registered rows, as it was read or as a transformer returned it."""
 
     name: str  # empty if a transformer has mixed several columns
     read: Callable[[], np.ndarray]  # numbers, or objects that are texts
     read_texts: Callable[[], np.ndarray] | None = None  # the cells of a file, also if they are numbers
     is_computed: bool = False
-    recodes: Column | None = None  # the column whose values this one has under other codes
+    recodes: RegisteredColumn | None = None  # the column whose values this one has under other codes
     slack: float = 0.0  # by which equal numbers may differ, besides their rounding
     rounding: Callable[[np.ndarray], np.ndarray] | None = None  # to the half type in which the model got its values
 
@@ -95,19 +95,19 @@ class Column:
 
 
 @dataclass(frozen=True)
-class Match:
-    columns: list[Column]  # for each value of a sampled row
+class ColumnMatch:
+    columns: list[RegisteredColumn]  # for each value of a sampled row
     own: np.ndarray  # a hash of each registered row in these columns
     sampled: np.ndarray  # and of each sampled row
 
-    def extended(self, column: Column, values: np.ndarray) -> Match:
+    def extended(self, column: RegisteredColumn, values: np.ndarray) -> ColumnMatch:
         return replace(self.tied(*column.codes(values)), columns=[*self.columns, column])
 
-    def tied(self, own: np.ndarray, sampled: np.ndarray) -> Match:
+    def tied(self, own: np.ndarray, sampled: np.ndarray) -> ColumnMatch:
         """The match in which rows are equal only if these numbers are equal too."""
         own = (self.own + own.astype(np.uint64)) * _MIXER
         sampled = (self.sampled + sampled.astype(np.uint64)) * _MIXER
-        return Match(self.columns, own, sampled)
+        return ColumnMatch(self.columns, own, sampled)
 
     def has_rows(self) -> bool:
         """Whether all sampled rows are registered ones."""
@@ -144,14 +144,14 @@ class Match:
         return bool((np.abs(sampled - expected) <= margin).all())
 
 
-EMPTY = Match([], np.zeros(1, np.uint64), np.zeros(1, np.uint64))
+EMPTY = ColumnMatch([], np.zeros(1, np.uint64), np.zeros(1, np.uint64))
 
 
 class TooManyChoices(Exception):
     """A search has reached its limit. A limit of time would not be repeatable."""
 
 
-class Search:
+class ColumnSearch:
     """Chooses one column at a time. Those with the most different values come first, because they identify the rows."""
 
     def __init__(self, sample: Sample) -> None:
@@ -160,8 +160,8 @@ class Search:
         self._tries = 0
 
     def matches(
-        self, choices: Callable[[int], list[Column]], start: Match, holds: Callable[[Match], bool]
-    ) -> Iterator[Match]:
+        self, choices: Callable[[int], list[RegisteredColumn]], start: ColumnMatch, holds: Callable[[ColumnMatch], bool]
+    ) -> Iterator[ColumnMatch]:
         """`choices` gives the possible columns for a place in the sampled rows. Raises TooManyChoices."""
         waiting = [iter([start])]
         while waiting:
@@ -174,7 +174,7 @@ class Search:
                 at = self._order[len(match.columns)]
                 waiting.append(filter(holds, self._longer(match, choices(at), self._sample.columns[at])))
 
-    def _longer(self, match: Match, columns: list[Column], values: np.ndarray) -> Iterator[Match]:
+    def _longer(self, match: ColumnMatch, columns: list[RegisteredColumn], values: np.ndarray) -> Iterator[ColumnMatch]:
         taken = {column.recodes or column for column in match.columns}
         for column in columns:
             if (column.recodes or column) in taken:
@@ -186,9 +186,9 @@ class Search:
             yield match.extended(column, values)
 
 
-def find(sample: Sample, tables: Sequence[Sequence[Column]], *, is_complete: bool) -> Match | None:
+def find(sample: Sample, tables: Sequence[Sequence[RegisteredColumn]], *, is_complete: bool) -> ColumnMatch | None:
     """Some columns of `tables` that have the sample's rows. The tables are aligned, and earlier ones win."""
-    holds = Match.has_rows if is_complete else Match.has_some_rows
+    holds = ColumnMatch.has_rows if is_complete else ColumnMatch.has_some_rows
     for columns in _usual_choices(sample, tables):
         found = _tried(sample, columns, is_complete=is_complete)
         if found and holds(found):
@@ -197,17 +197,17 @@ def find(sample: Sample, tables: Sequence[Sequence[Column]], *, is_complete: boo
         return None
 
     @cache
-    def choices(at: int) -> list[Column]:
+    def choices(at: int) -> list[RegisteredColumn]:
         values = sample.columns[at]
         possible = [column for column in candidates(tables) if may_have(column, values, is_complete=is_complete)]
         return sorted(possible, key=lambda column: _distance(column, values))
 
     with suppress(TooManyChoices):
-        return next(Search(sample).matches(choices, EMPTY, holds), None)
+        return next(ColumnSearch(sample).matches(choices, EMPTY, holds), None)
     return None
 
 
-def candidates(tables: Sequence[Sequence[Column]]) -> list[Column]:
+def candidates(tables: Sequence[Sequence[RegisteredColumn]]) -> list[RegisteredColumn]:
     return [column for table in tables if len(table) <= 2 * MAX_WIDTH for column in table]
 
 
@@ -215,7 +215,7 @@ def is_missing(values: np.ndarray) -> np.ndarray:
     return np.array([not _plain(text) for text in values]) if values.dtype == object else np.isnan(values)
 
 
-def _usual_choices(sample: Sample, tables: Sequence[Sequence[Column]]) -> Iterator[list[Column]]:
+def _usual_choices(sample: Sample, tables: Sequence[Sequence[RegisteredColumn]]) -> Iterator[list[RegisteredColumn]]:
     """The columns with the sample's names, and then neighbouring columns."""
     for first in range(len(tables)):
         by_name = {key(column.name): column for table in reversed(tables[first:]) for column in table}
@@ -227,20 +227,20 @@ def _usual_choices(sample: Sample, tables: Sequence[Sequence[Column]]) -> Iterat
         yield from sorted(windows, key=lambda window: _distance(window[0], sample.columns[0]))
 
 
-def _tried(sample: Sample, columns: list[Column], *, is_complete: bool) -> Match | None:
+def _tried(sample: Sample, columns: list[RegisteredColumn], *, is_complete: bool) -> ColumnMatch | None:
     match = EMPTY
     for at, values in zip(positions(sample.width), sample.columns, strict=True):
         if not may_have(columns[at], values, is_complete=is_complete):
             return None
         match = match.extended(columns[at], values)
-    return Match(columns, match.own, match.sampled)
+    return ColumnMatch(columns, match.own, match.sampled)
 
 
-def may_have(column: Column, values: np.ndarray, *, is_complete: bool) -> bool:
+def may_have(column: RegisteredColumn, values: np.ndarray, *, is_complete: bool) -> bool:
     return bool(column.contains(values[:_MIN_ROWS]).all() if is_complete else column.contains(values).any())
 
 
-def _distance(column: Column, values: np.ndarray) -> float:
+def _distance(column: RegisteredColumn, values: np.ndarray) -> float:
     """Says which column to try first, of several that have the same few values."""
     if object in (values.dtype, column.values.dtype):
         return 0.0

@@ -19,7 +19,7 @@ _POOLED_VALUES = 100_000
 
 
 @dataclass
-class Outcome:
+class CheckOutcome:
     """`preprocessing` is the certificate's field of that name, and `signature` has fields of signature.json."""
 
     preprocessing: dict[str, Any]
@@ -30,11 +30,11 @@ class Outcome:
     before_steps: BeforeSteps | None = None  # if the signature has steps
 
     @classmethod
-    def of(cls, takes: Takes, reason: str, **details: Any) -> Outcome:
+    def of(cls, takes: Takes, reason: str, **details: Any) -> CheckOutcome:
         return cls({"takes": takes, "reason": reason, **details})
 
     @classmethod
-    def in_doubt(cls, reason: str, **details: Any) -> Outcome:
+    def in_doubt(cls, reason: str, **details: Any) -> CheckOutcome:
         """The model may have received other values than the raw ones, so a caller must declare its inputs."""
         return cls.of("unknown", reason, ambiguous=True, **details)
 

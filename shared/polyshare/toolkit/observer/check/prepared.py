@@ -11,8 +11,8 @@ import numpy as np
 from polyshare.toolkit.data import preprocessing
 from polyshare.toolkit.data.names import key
 from polyshare.toolkit.data.report import counted, listed
-from polyshare.toolkit.observer.check.matching import Column
-from polyshare.toolkit.observer.check.outcome import Outcome, bounds_of, is_table, pooled
+from polyshare.toolkit.observer.check.matching import RegisteredColumn
+from polyshare.toolkit.observer.check.outcome import CheckOutcome, bounds_of, is_table, pooled
 from polyshare.toolkit.observer.check.registered import RawTable
 from polyshare.toolkit.observer.sample import Sample, positions
 from polyshare.toolkit.observer.watch import session
@@ -37,7 +37,7 @@ def nearest(samples: list[Sample], tables: list[RawTable]) -> RawTable:
     return max(tables, key=likeness)
 
 
-def describe(samples: list[Sample], table: RawTable, *, is_complete: bool) -> Outcome:
+def describe(samples: list[Sample], table: RawTable, *, is_complete: bool) -> CheckOutcome:
     """The outcome for inputs that are not rows of the table."""
     if len(samples) == 1 and samples[0].width == 1 and samples[0].columns[0].dtype == object:
         cleaned = _of_cleaned_texts(samples[0].columns[0], table)
@@ -56,9 +56,9 @@ def describe(samples: list[Sample], table: RawTable, *, is_complete: bool) -> Ou
     apart = _are_apart(columns, received)
     if not (is_complete or apart):
         reason = "the part of the data that was read lacks the rows that the model received"
-        return Outcome.of("unknown", reason, columns=columns)
+        return CheckOutcome.of("unknown", reason, columns=columns)
     reason = "the model received other values than the registered ones" + _changes(columns, table)
-    return Outcome.of("prepared", reason, columns=columns, apart=apart)
+    return CheckOutcome.of("prepared", reason, columns=columns, apart=apart)
 
 
 def _changes(columns: list[dict[str, Any]], table: RawTable) -> str:
@@ -72,7 +72,7 @@ def _changes(columns: list[dict[str, Any]], table: RawTable) -> str:
     return f", in {' and '.join(parts)}" if parts else ""
 
 
-def _of_cleaned_texts(received: np.ndarray, table: RawTable) -> Outcome | None:
+def _of_cleaned_texts(received: np.ndarray, table: RawTable) -> CheckOutcome | None:
     """The outcome, if the texts lack a kind of characters that their column has."""
     words = _words(received)
     columns = [column for column in table.columns if column.values.dtype == object]
@@ -86,7 +86,7 @@ def _of_cleaned_texts(received: np.ndarray, table: RawTable) -> Outcome | None:
     ]
     if not removed:
         return None
-    outcome = Outcome.of("prepared", f"the model received texts without {' or '.join(removed)}", removed=removed)
+    outcome = CheckOutcome.of("prepared", f"the model received texts without {' or '.join(removed)}", removed=removed)
     if table.has_header:
         outcome.signature["columns"] = [{"name": origin.name, "dtype": "string"}]
     return outcome
@@ -104,7 +104,7 @@ def _bounds_of_all(table: RawTable) -> list[float] | None:
     return bounds_of(*(table.columns[at].values for at in positions(len(table.columns))))
 
 
-def _origins(names: list[str], received: list[np.ndarray], table: RawTable) -> Sequence[Column | None]:
+def _origins(names: list[str], received: list[np.ndarray], table: RawTable) -> Sequence[RegisteredColumn | None]:
     """The raw column that a user would pass for each of the model's. This only serves to recognise raw rows."""
     by_name = {key(column.name): column for column in table.columns}
     named = [by_name.get(key(name)) for name in names]
@@ -115,7 +115,7 @@ def _origins(names: list[str], received: list[np.ndarray], table: RawTable) -> S
     return min(windows, key=lambda window: sum(map(_difference, window, received)))
 
 
-def _difference(column: Column, values: np.ndarray) -> float:
+def _difference(column: RegisteredColumn, values: np.ndarray) -> float:
     """How much two distributions differ, apart from their scales."""
     if values.dtype == object:
         return 0.0
@@ -123,7 +123,9 @@ def _difference(column: Column, values: np.ndarray) -> float:
     return float(1 - np.nan_to_num(np.corrcoef(first, second)[0, 1]))
 
 
-def _column(name: str, values: np.ndarray, origin: Column | None, everything: list[float] | None) -> dict[str, Any]:
+def _column(
+    name: str, values: np.ndarray, origin: RegisteredColumn | None, everything: list[float] | None
+) -> dict[str, Any]:
     described: dict[str, Any] = {"name": name, "bounds": bounds_of(values)}
     if origin is None:
         return described | {"raw": everything}

@@ -9,10 +9,10 @@ from dataclasses import dataclass
 import numpy as np
 
 from polyshare.toolkit.observer.check import scales
-from polyshare.toolkit.observer.check.matching import Column
-from polyshare.toolkit.observer.check.outcome import Outcome
+from polyshare.toolkit.observer.check.matching import RegisteredColumn
+from polyshare.toolkit.observer.check.outcome import CheckOutcome
 from polyshare.toolkit.observer.check.scales import Logarithm, Scaled
-from polyshare.toolkit.observer.notes import Model, Transformer
+from polyshare.toolkit.observer.notes import SavedModel, Transformer
 from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, spread
 
 _MIN_VALUES = 8  # different ones; fewer targets can equal any column by chance
@@ -30,9 +30,9 @@ class Located:
 
 
 def add(
-    outcome: Outcome,
-    model: Model,
-    columns: Sequence[Column],
+    outcome: CheckOutcome,
+    model: SavedModel,
+    columns: Sequence[RegisteredColumn],
     transformers: Sequence[Transformer],
     located: Located | None,
 ) -> list[int] | None:
@@ -96,7 +96,7 @@ def _misfit(choice: Scaled, y: np.ndarray) -> float:
     return float(np.nanmean(np.abs(values - choice.nearest(values)))) if isinstance(choice.column, Logarithm) else 0.0
 
 
-def _add_computed(outcome: Outcome, model: Model, transformers: Sequence[Transformer]) -> None:
+def _add_computed(outcome: CheckOutcome, model: SavedModel, transformers: Sequence[Transformer]) -> None:
     """Targets such as the remaining life are in no registered column, but their scaler has received them."""
     assert model.received.target
     width = model.received.target.width
@@ -116,7 +116,7 @@ def _has_all(scaled: Scaled, y: np.ndarray) -> bool:
     return bool(scaled.contains(y).all() and scaled.contains(y + _SHIFT).mean() < 1 / 2)
 
 
-def _unscale(outcome: Outcome, model: Model, targets: list[Scaled]) -> bool:
+def _unscale(outcome: CheckOutcome, model: SavedModel, targets: list[Scaled]) -> bool:
     """Undo the scalers and the logarithm, if the targets are the model's outputs. Returns whether no step remains."""
     scalers = scales.scalers_of(targets)
     inverses = {one.column.inverse if isinstance(one.column, Logarithm) else "" for one in targets}

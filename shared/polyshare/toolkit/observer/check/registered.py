@@ -20,7 +20,7 @@ from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Unreadable
 from polyshare.toolkit.data.table import Table, texts
-from polyshare.toolkit.observer.check.matching import Column
+from polyshare.toolkit.observer.check.matching import RegisteredColumn
 from polyshare.toolkit.observer.sample import column_of
 from polyshare.toolkit.precision import arrays
 
@@ -34,7 +34,7 @@ _PART_BYTES = 8 * 1024**2
 class RawTable:
     """The rows of all files that have the same columns."""
 
-    columns: list[Column]
+    columns: list[RegisteredColumn]
     has_header: bool = False
     is_array: bool = False  # such files have no columns that a description could name
     parts: Sequence[Table] = ()  # as they were read
@@ -45,7 +45,7 @@ class RawTable:
         return [{name: row[name] for name in names if name in row} for row in rows]
 
 
-class Registered:
+class RegisteredData:
     """Each kind of data is read when it is first needed. `known_text` has the names that the program knows.
 
     If the program has rounded its data to a `half_type`, numbers are compared in that type.
@@ -80,7 +80,7 @@ class Registered:
         return found
 
     @cached_property
-    def columns(self) -> list[Column]:
+    def columns(self) -> list[RegisteredColumn]:
         return [column for table in self.tables for column in table.columns]
 
     @cached_property
@@ -108,7 +108,9 @@ class Registered:
         if any(file.suffix != ".txt" for file in files[_MAX_FILES:]):
             self.is_complete = False
         for names, own in by_header.items():
-            columns = [Column(name, partial(_values, own, name), partial(_texts, own, name)) for name in names]
+            columns = [
+                RegisteredColumn(name, partial(_values, own, name), partial(_texts, own, name)) for name in names
+            ]
             yield RawTable(columns, own[0].has_header, parts=own)
 
     def _parts(self, file: Source) -> Iterator[Table]:
@@ -144,7 +146,7 @@ class Registered:
                             by_shape.setdefault(array.shape[1:], []).append(array.reshape(len(array), -1))
         for alike in by_shape.values():
             rows = np.concatenate(alike)
-            columns = [Column(str(at), partial(column_of, rows, at)) for at in range(rows.shape[1])]
+            columns = [RegisteredColumn(str(at), partial(column_of, rows, at)) for at in range(rows.shape[1])]
             yield RawTable(columns, is_array=True)
 
     def _of_documents(self, files: list[Source]) -> RawTable:
@@ -155,7 +157,7 @@ class Registered:
             contents = (next(file.chunks(), b"") for file in files[:_MAX_TEXTS])
             return np.array([content.decode(errors="replace") for content in contents], object)
 
-        return RawTable([Column("text", read)], is_array=True)
+        return RawTable([RegisteredColumn("text", read)], is_array=True)
 
     def _has_room(self, file: Source, most_bytes: int) -> bool:
         has_room = self._cells < _MAX_CELLS and file.path.stat().st_size <= most_bytes

@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 
 from polyshare.toolkit.data.names import key
-from polyshare.toolkit.observer.check.matching import Column
+from polyshare.toolkit.observer.check.matching import RegisteredColumn
 from polyshare.toolkit.observer.notes import Transformer
 from polyshare.toolkit.observer.sample import MAX_WIDTH, spread
 
@@ -31,7 +31,7 @@ _LOGARITHMS = (
 class Scaled:
     """A column after (x - mean) / std. The numbers can be arrays, with one for each row of a window."""
 
-    column: Column
+    column: RegisteredColumn
     mean: Any = 0.0
     std: Any = 1.0
     scaler: Transformer | None = None
@@ -48,7 +48,7 @@ class Scaled:
         return np.asarray(values.astype(np.float64) * std + mean)
 
     @cached_property
-    def rounded(self) -> Column:
+    def rounded(self) -> RegisteredColumn:
         """The column, with room for the rounding of unscaled values."""
         if self.scaler is None:
             return self.column
@@ -78,14 +78,14 @@ class Scaled:
 
 
 @dataclass(eq=False)
-class Logarithm(Column):
+class Logarithm(RegisteredColumn):
     """The logarithms of a column's cells. They have its name."""
 
     factor: float = 1.0
     inverse: str = ""
 
 
-def logarithms(columns: Sequence[Column]) -> list[Column]:
+def logarithms(columns: Sequence[RegisteredColumn]) -> list[RegisteredColumn]:
     numbers = (one for one in columns if one.values.dtype != object and np.any(one.values > 0))
     return [
         Logarithm(
@@ -106,7 +106,7 @@ def _of(logarithm: np.ufunc, values: np.ndarray) -> np.ndarray:
         return np.asarray(logarithm(values))
 
 
-def of_columns(columns: Sequence[Column], transformers: Sequence[Transformer]) -> list[Scaled]:
+def of_columns(columns: Sequence[RegisteredColumn], transformers: Sequence[Transformer]) -> list[Scaled]:
     """The unscaled columns come first."""
     numbers = [column for column in columns if column.values.dtype != object]
     found = list(map(Scaled, numbers))
@@ -125,7 +125,7 @@ def of_scaler(scaler: Transformer) -> Iterator[Scaled]:
     received = scaler.received
     if scaler.scale and received.width <= MAX_WIDTH:
         for at, name in enumerate(received.names or [""] * received.width):
-            column = Column("", received.columns[at].copy)
+            column = RegisteredColumn("", received.columns[at].copy)
             yield Scaled(column, scaler.scale["mean"][at], scaler.scale["std"][at], scaler, name)
 
 

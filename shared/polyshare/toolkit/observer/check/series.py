@@ -17,7 +17,7 @@ from polyshare.toolkit.data.names import key
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import Unreadable
 from polyshare.toolkit.data.training import groups, inference, keys, time_column
-from polyshare.toolkit.observer.check.matching import Column, is_missing
+from polyshare.toolkit.observer.check.matching import RegisteredColumn, is_missing
 from polyshare.toolkit.observer.check.registered import RawTable
 from polyshare.toolkit.observer.watch import session
 
@@ -30,7 +30,7 @@ _LIKE_TIME = re.compile("time|stamp|cycle|^(t|sec|seconds|ms|millis|tick|sample)
 @dataclass(frozen=True)
 class Order:
     rows: np.ndarray
-    groups: tuple[Column, ...] = ()  # whose rows it brings together
+    groups: tuple[RegisteredColumn, ...] = ()  # whose rows it brings together
 
 
 @dataclass(frozen=True)
@@ -41,8 +41,8 @@ class RawSeries:
         """That of the files, then by machine and by time; then the same without the rows that have missing values."""
         gaps = [is_missing(column.values) for column in self.table.columns]
         is_whole = ~np.any([one & ~one.all() for one in gaps], axis=0)
-        singles: list[tuple[Column, ...]] = [(), *((column,) for column in self._groups)]
-        pairs: list[tuple[Column, ...]] = list(itertools.combinations(self._groups, 2))
+        singles: list[tuple[RegisteredColumn, ...]] = [(), *((column,) for column in self._groups)]
+        pairs: list[tuple[RegisteredColumn, ...]] = list(itertools.combinations(self._groups, 2))
         seen = set()
         for choices, rows in itertools.product((singles, pairs), (np.arange(len(is_whole)), np.flatnonzero(is_whole))):
             for time, columns in itertools.product([None, *(times for _, times in self._times)], choices):
@@ -71,7 +71,7 @@ class RawSeries:
         is_taken = ~np.any([is_missing(one.values) for one in self.table.columns if one.name in used], axis=0)
         return "the rows with gaps in other columns" if is_taken.sum() > len(order.rows) else ""
 
-    def flags(self, order: Order, rows: np.ndarray) -> list[Column]:
+    def flags(self, order: Order, rows: np.ndarray) -> list[RegisteredColumn]:
         """The columns by which the program has chosen its rows."""
         return [column for column in order.groups if self._is_filter(column, rows)]
 
@@ -91,18 +91,18 @@ class RawSeries:
                 found.append(column)
         return [column.name for column in found]
 
-    def _is_filter(self, column: Column, rows: np.ndarray) -> bool:
+    def _is_filter(self, column: RegisteredColumn, rows: np.ndarray) -> bool:
         """Whether the program has chosen its rows by a flag, as when it learns only from those without a fault."""
         numbered = self._groups[column]
         return bool(numbered.max() == 1 and np.ptp(numbered[rows]) == 0 and not groups.is_suspicious(column.name))
 
-    def _count(self, columns: list[Column]) -> int:
+    def _count(self, columns: list[RegisteredColumn]) -> int:
         return int(keys.combined([self._groups[column] for column in columns]).max()) + 1 if columns else 0
 
     @cached_property
-    def _groups(self) -> dict[Column, np.ndarray]:
+    def _groups(self) -> dict[RegisteredColumn, np.ndarray]:
         """The columns that can identify a machine, with a number for each row. Those with such a name come first."""
-        found: dict[Column, np.ndarray] = {}
+        found: dict[RegisteredColumn, np.ndarray] = {}
         for column in sorted(self.table.columns, key=lambda one: not groups.is_suspicious(one.name)):
             values = column.values
             if is_missing(values).any() or (values.dtype != object and np.any(values % 1)):
@@ -133,7 +133,7 @@ class RawSeries:
                 found.append((fields | {"order": order} if order else fields, np.concatenate(times)))
         return found
 
-    def _is_like_time(self, column: Column) -> bool:
+    def _is_like_time(self, column: RegisteredColumn) -> bool:
         if time_column.has_time_name(column.name) or _LIKE_TIME.search(key(column.name)):
             return True
         if column.values.dtype == object:

@@ -12,8 +12,8 @@ from polyshare.toolkit.data import sounds
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.report import counted
 from polyshare.toolkit.observer.check import target
-from polyshare.toolkit.observer.check.outcome import Outcome, pooled
-from polyshare.toolkit.observer.notes import Model
+from polyshare.toolkit.observer.check.outcome import CheckOutcome, pooled
+from polyshare.toolkit.observer.notes import SavedModel
 from polyshare.toolkit.observer.sample import Sample, positions, spread
 
 _MAX_TRIED, _MAX_ROWS = 3000, 2000  # files, and sampled rows
@@ -34,7 +34,7 @@ class _Found:
     row: int  # of the sample
 
 
-def check(model: Model, files: list[Source]) -> Outcome | None:
+def check(model: SavedModel, files: list[Source]) -> CheckOutcome | None:
     """The outcome if the model has received the samples of these files; else None."""
     received = model.received
     for samples in (received.training, received.evaluation):  # the training's can be augmented
@@ -48,13 +48,13 @@ def check(model: Model, files: list[Source]) -> Outcome | None:
     return None
 
 
-def without_match(sample: Sample) -> Outcome:
+def without_match(sample: Sample) -> CheckOutcome:
     reason = "the model received other values than the samples of the registered sounds"
-    return Outcome.of("unknown", reason, columns=pooled(sample), refuses_sounds=True)
+    return CheckOutcome.of("unknown", reason, columns=pooled(sample), refuses_sounds=True)
 
 
-def _described(model: Model, sample: Sample, found: list[_Found]) -> Outcome:
-    outcome = Outcome.of("raw", f"{counted(len(found), 'registered sound')} became inputs that the model received")
+def _described(model: SavedModel, sample: Sample, found: list[_Found]) -> CheckOutcome:
+    outcome = CheckOutcome.of("raw", f"{counted(len(found), 'registered sound')} became inputs that the model received")
     sound: dict[str, Any] = {"rate": found[0].rate, "scale": found[0].scale}
     sound["pad"] = any(one.length < sample.width for one in found)
     sound["cut"] = any(one.length > sample.width for one in found)
@@ -98,7 +98,7 @@ def _read(file: Source) -> tuple[int, np.ndarray, float]:
     return rate, (stored.reshape(len(stored), -1).mean(1) - centre) / scale, scale
 
 
-def _classes(model: Model, found: list[_Found]) -> list[str]:
+def _classes(model: SavedModel, found: list[_Found]) -> list[str]:
     """The names of the folders, if each has the sounds of one class."""
     y = target.of(model)
     if y is None or not all(one.file.folders for one in found):

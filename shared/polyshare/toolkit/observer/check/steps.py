@@ -13,8 +13,8 @@ import numpy as np
 from polyshare.toolkit.model_files.formats import Format, format_of
 from polyshare.toolkit.observer import failures
 from polyshare.toolkit.observer.check import evidence, matching
-from polyshare.toolkit.observer.check.matching import Column
-from polyshare.toolkit.observer.notes import Place, Transformer
+from polyshare.toolkit.observer.check.matching import RegisteredColumn
+from polyshare.toolkit.observer.notes import SaveLocation, Transformer
 from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, column_of
 
 
@@ -25,12 +25,12 @@ class Inexpressible(Exception):
 @dataclass(frozen=True)
 class Applied:
     transformer: Transformer
-    inputs: list[Column]
-    outputs: list[Column]
+    inputs: list[RegisteredColumn]
+    outputs: list[RegisteredColumn]
     doubt: evidence.Doubt | None  # about the inputs
     fitted: Transformer  # as the program has it; `transformer` can be a part of it
 
-    def narrowed(self, columns: list[Column]) -> Applied:
+    def narrowed(self, columns: list[RegisteredColumn]) -> Applied:
         """A scaler's part for these columns. Many programs scale their whole table, with its target."""
         wanted = set(columns)
         kept = [at for at, output in enumerate(self.outputs) if output in wanted]
@@ -44,10 +44,10 @@ class Applied:
 
 
 @dataclass(frozen=True)
-class Plan:
+class StepsPlan:
     """The raw columns and the steps of a signature."""
 
-    columns: list[Column]
+    columns: list[RegisteredColumn]
     steps: list[dict[str, Any]]
     used: list[Applied]
 
@@ -55,13 +55,13 @@ class Plan:
 class Derived:
     """A table's columns, and those that transformers make of them."""
 
-    def __init__(self, raw: list[Column], targets: np.ndarray | None, *, is_complete: bool) -> None:
+    def __init__(self, raw: list[RegisteredColumn], targets: np.ndarray | None, *, is_complete: bool) -> None:
         self._raw = raw
         self._targets = targets
         self._is_complete = is_complete
         self._applied: list[Applied] = []  # the latest first
 
-    def find(self, sample: Sample) -> evidence.Finding | None:
+    def find(self, sample: Sample) -> evidence.ColumnEvidence | None:
         tables = [*(applied.outputs for applied in self._applied), self._raw]
         return evidence.find(sample, tables, self._targets, is_complete=self._is_complete)
 
@@ -79,11 +79,11 @@ class Derived:
                 table = _transformed(transformer, match.columns)
             width = table.shape[1]
             names = [column.name for column in match.columns] if width == len(match.columns) else [""] * width
-            computed = partial(Column, is_computed=True, rounding=match.columns[0].rounding)
+            computed = partial(RegisteredColumn, is_computed=True, rounding=match.columns[0].rounding)
             outputs = [computed(name, partial(column_of, table, at)) for at, name in enumerate(names)]
             self._applied.insert(0, Applied(transformer, match.columns, outputs, found.doubt, transformer))
 
-    def tied(self, sample: Sample, match: matching.Match) -> set[str]:
+    def tied(self, sample: Sample, match: matching.ColumnMatch) -> set[str]:
         """The names of the columns that can replace each other: all sampled rows have one value in them."""
         if sample.names:  # they tell the columns apart
             return set()
@@ -99,7 +99,7 @@ class Derived:
                 found |= names
         return found
 
-    def plan(self, columns: list[Column]) -> Plan:
+    def plan(self, columns: list[RegisteredColumn]) -> StepsPlan:
         """Undo the transformers one by one, until only raw columns are left. Raises Inexpressible."""
         steps: list[dict[str, Any]] = []
         used: list[Applied] = []
@@ -115,10 +115,10 @@ class Derived:
             used.insert(0, applied)
         if len(set(columns)) < len(columns) or any("" in step.get("columns", ()) for step in steps):
             raise Inexpressible
-        return Plan(columns, steps, used)
+        return StepsPlan(columns, steps, used)
 
 
-def as_one_scale(plan: Plan) -> dict[str, list[float]]:
+def as_one_scale(plan: StepsPlan) -> dict[str, list[float]]:
     """The steps of a plan that has only scalers, as one step for all columns."""
     place = {column.name: at for at, column in enumerate(plan.columns)}
     mean = np.zeros(len(place))
@@ -142,7 +142,7 @@ def _step(transformer: Transformer) -> dict[str, Any]:
     return step
 
 
-def _undone(applied: Applied, columns: list[Column]) -> list[Column]:
+def _undone(applied: Applied, columns: list[RegisteredColumn]) -> list[RegisteredColumn]:
     """The columns with a transformer's inputs instead of its outputs."""
     if not set(applied.outputs) <= set(columns):
         raise Inexpressible
@@ -156,7 +156,7 @@ def _undone(applied: Applied, columns: list[Column]) -> list[Column]:
     return [*columns[:start], *applied.inputs, *columns[end:]]
 
 
-def _transformed(transformer: Transformer, columns: Sequence[Column]) -> Any:
+def _transformed(transformer: Transformer, columns: Sequence[RegisteredColumn]) -> Any:
     """The answer of the saved transformer, which is the one that a translation gets."""
     import pandas
 
@@ -180,7 +180,7 @@ def _transformed(transformer: Transformer, columns: Sequence[Column]) -> Any:
     return table if table.ndim == 2 else np.reshape(table, (-1, 1))
 
 
-def _is_usual(column: Column, sampled: np.ndarray) -> np.ndarray:
+def _is_usual(column: RegisteredColumn, sampled: np.ndarray) -> np.ndarray:
     """Whether each row is free of missing values and categories that a transformer has not seen."""
     if sampled.dtype == object and len(set(sampled)) < len(sampled) / 2:
         return np.isin(*column.codes(sampled))
@@ -191,7 +191,7 @@ def _with_nan(texts: np.ndarray) -> np.ndarray:
     return np.array([np.nan if text in matching.MISSING else text for text in texts], object)
 
 
-def _load(place: Place) -> Any:
+def _load(place: SaveLocation) -> Any:
     """This is the sandbox of the program that wrote the file."""
     if format_of(place.path) is Format.SKOPS:
         from skops import io

@@ -12,18 +12,20 @@ import numpy as np
 from polyshare.toolkit.data.names import key
 from polyshare.toolkit.data.report import counted
 from polyshare.toolkit.observer.check import prepared, quantities, steps, target, ties, windows
-from polyshare.toolkit.observer.check.evidence import Doubt, Finding, lacks_mixed_rows
-from polyshare.toolkit.observer.check.matching import EMPTY, Column, Match, may_have
-from polyshare.toolkit.observer.check.outcome import Outcome, bounds_of
-from polyshare.toolkit.observer.check.registered import RawTable, Registered
-from polyshare.toolkit.observer.notes import Model, Transformer
+from polyshare.toolkit.observer.check.evidence import ColumnEvidence, Doubt, lacks_mixed_rows
+from polyshare.toolkit.observer.check.matching import EMPTY, ColumnMatch, RegisteredColumn, may_have
+from polyshare.toolkit.observer.check.outcome import CheckOutcome, bounds_of
+from polyshare.toolkit.observer.check.registered import RawTable, RegisteredData
+from polyshare.toolkit.observer.notes import SavedModel, Transformer
 from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, positions
 from polyshare.toolkit.observer.watch import session
 
 _MAX_UNCHANGED = 64  # inputs that are searched for registered values
 
 
-def check(model: Model, samples: list[Sample], transformers: list[Transformer], data: Registered) -> Outcome:
+def check(
+    model: SavedModel, samples: list[Sample], transformers: list[Transformer], data: RegisteredData
+) -> CheckOutcome:
     sample = _as_one(samples)
     for table in data.tables:
         with suppress(steps.Inexpressible):
@@ -50,31 +52,31 @@ def check(model: Model, samples: list[Sample], transformers: list[Transformer], 
     return outcome
 
 
-def _rows_of_unchanged_columns(samples: list[Sample], table: RawTable) -> Match | None:
+def _rows_of_unchanged_columns(samples: list[Sample], table: RawTable) -> ColumnMatch | None:
     """Programs seldom prepare all columns. None unless the others identify most rows."""
     if len(samples) > 1 or len(table.columns) > MAX_WIDTH:
         return None
     rows = EMPTY
     for values in filter(target.is_quantity, samples[0].columns[:_MAX_UNCHANGED]):
         unchanged = (column for column in table.columns if may_have(column, values, is_complete=True))
-        rows = next(filter(Match.has_rows, (rows.extended(column, values) for column in unchanged)), rows)
+        rows = next(filter(ColumnMatch.has_rows, (rows.extended(column, values) for column in unchanged)), rows)
     return rows if rows.columns and len(np.unique(rows.own)) > len(rows.own) / 2 else None
 
 
 def _add_target(
-    outcome: Outcome,
-    model: Model,
-    others: list[Column],
+    outcome: CheckOutcome,
+    model: SavedModel,
+    others: list[RegisteredColumn],
     transformers: list[Transformer],
-    data: Registered,
-    rows: Match | None,
+    data: RegisteredData,
+    rows: ColumnMatch | None,
 ) -> None:
     target.add(outcome, model, others, data.columns, transformers, rows if data.is_complete else None)
     if outcome.target and outcome.target["form"] != "column":
         quantities.add(outcome, model, others, transformers, _located(rows, model))
 
 
-def _located(rows: Match | None, model: Model) -> quantities.Located | None:
+def _located(rows: ColumnMatch | None, model: SavedModel) -> quantities.Located | None:
     """None if equal inputs have different targets, as ratings do. Such inputs are no copies of one registered row."""
     targets = model.received.target
     if rows is None or targets is None:
@@ -86,7 +88,9 @@ def _located(rows: Match | None, model: Model) -> quantities.Located | None:
     return quantities.Located(np.arange(len(rows.own)), places)
 
 
-def _raw_rows(received: list[Column], raw: list[Column], sample: Sample) -> tuple[np.ndarray, dict[str, np.ndarray]]:
+def _raw_rows(
+    received: list[RegisteredColumn], raw: list[RegisteredColumn], sample: Sample
+) -> tuple[np.ndarray, dict[str, np.ndarray]]:
     """As `Outcome.before_steps`. The model has `received` these columns, which the steps made of the `raw` ones."""
     match = EMPTY
     for at, values in zip(positions(sample.width), sample.columns, strict=True):
@@ -100,7 +104,7 @@ def _raw_rows(received: list[Column], raw: list[Column], sample: Sample) -> tupl
     return np.flatnonzero(is_found), {f"column/{column.name}": column.values[rows] for column in raw}
 
 
-def _withhold_computed_names(samples: list[Sample], data: Registered) -> None:
+def _withhold_computed_names(samples: list[Sample], data: RegisteredData) -> None:
     """A name such as `owner_Ada`, from get_dummies, contains a value of the data."""
     registered = {key(column.name) for column in data.columns}
     source = session.source_text()
@@ -120,25 +124,25 @@ def _as_one(samples: list[Sample]) -> Sample | None:
     return joined
 
 
-def _are_named_inputs(samples: list[Sample], outcome: Outcome) -> bool:
+def _are_named_inputs(samples: list[Sample], outcome: CheckOutcome) -> bool:
     """Whether each of several inputs takes the raw column of its name."""
     names = [column["name"] for column in outcome.signature.get("columns", ())]
     own = [name for sample in samples for name in sample.names or ()]
     return "steps" not in outcome.signature and list(map(key, names)) == list(map(key, own))
 
 
-def _can_be_step(transformer: Transformer, model: Model) -> bool:
+def _can_be_step(transformer: Transformer, model: SavedModel) -> bool:
     """Of the transformers that the program didn't save, only the numbers of scalers may be published."""
     return transformer.scale is not None or (transformer.place is not None and not model.is_network)
 
 
 def _of_table(
-    model: Model,
+    model: SavedModel,
     sample: Sample,
     table: RawTable,
     transformers: list[Transformer],
-    data: Registered,
-) -> Outcome | None:
+    data: RegisteredData,
+) -> CheckOutcome | None:
     """The outcome, if the model's inputs come from this table. Raises Inexpressible."""
     derived = steps.Derived(table.columns, target.of(model), is_complete=data.is_complete)
     for transformer in transformers:
@@ -151,7 +155,7 @@ def _of_table(
     plan = derived.plan(match.columns)
     has_guessed_step = any(applied.doubt is Doubt.COLUMNS for applied in plan.used)
     if found.doubt is Doubt.COLUMNS or (has_guessed_step and not lacks_mixed_rows(sample, match)):
-        return Outcome.in_doubt(f'{Doubt.COLUMNS.value}; state them in "columns", with any "steps"')
+        return CheckOutcome.in_doubt(f'{Doubt.COLUMNS.value}; state them in "columns", with any "steps"')
     received = dict(zip(match.columns, sample.columns, strict=False))
     for applied in plan.used:
         received.update(zip(applied.inputs, applied.transformer.received.columns, strict=False))
@@ -181,12 +185,14 @@ def _of_table(
     return outcome
 
 
-def _places(table: RawTable, own_names: dict[Column, str]) -> dict[str, Any]:
+def _places(table: RawTable, own_names: dict[RegisteredColumn, str]) -> dict[str, Any]:
     """The `reading` that finds a model's columns in a wider table without a header."""
     return {"columns": [own_names.get(column, column.name) for column in table.columns], "header": bool(own_names)}
 
 
-def _matched(plan: steps.Plan, received: dict[Column, np.ndarray], found: Finding, *, is_complete: bool) -> Outcome:
+def _matched(
+    plan: steps.StepsPlan, received: dict[RegisteredColumn, np.ndarray], found: ColumnEvidence, *, is_complete: bool
+) -> CheckOutcome:
     """`received` has the values that the model or a step got from each column."""
     kinds = dict.fromkeys(applied.transformer.kind for applied in plan.used)
     after = f" after {', '.join(kinds)}" if kinds else ""
@@ -197,20 +203,24 @@ def _matched(plan: steps.Plan, received: dict[Column, np.ndarray], found: Findin
             for one in plan.columns
         ]
     if found.doubt is Doubt.VALUES:
-        outcome = Outcome.in_doubt(f'{found.doubt.value}; if it takes raw ones, state its "columns"', columns=columns)
+        outcome = CheckOutcome.in_doubt(
+            f'{found.doubt.value}; if it takes raw ones, state its "columns"', columns=columns
+        )
     elif found.doubt:
-        outcome = Outcome.of("unknown", found.doubt.value, columns=columns)
+        outcome = CheckOutcome.of("unknown", found.doubt.value, columns=columns)
     elif is_complete:
         rows = counted(len(np.unique(found.match.sampled)), "different row")
-        outcome = Outcome.of("raw", f"{rows} that the model received equal registered rows{after}", columns=columns)
+        outcome = CheckOutcome.of(
+            "raw", f"{rows} that the model received equal registered rows{after}", columns=columns
+        )
     else:
         reason = f"some rows that the model received equal registered rows{after}, but the data are too large to check"
-        outcome = Outcome.of("unknown", reason, columns=columns)
+        outcome = CheckOutcome.of("unknown", reason, columns=columns)
     outcome.used = [applied.fitted for applied in plan.used]
     return outcome
 
 
-def _needs_columns(model: Model, sample: Sample, table: RawTable, plan: steps.Plan) -> bool:
+def _needs_columns(model: SavedModel, sample: Sample, table: RawTable, plan: steps.StepsPlan) -> bool:
     """Whether the description must name the columns, because the model's own names or order don't lead to them."""
     if table.is_array:
         return plan.columns != table.columns or any("columns" in step for step in plan.steps)

@@ -8,9 +8,9 @@ from typing import Any
 import numpy as np
 
 from polyshare.toolkit.observer.check import codes, evidence
-from polyshare.toolkit.observer.check.matching import Column, Match
-from polyshare.toolkit.observer.check.outcome import Outcome
-from polyshare.toolkit.observer.notes import Model, Received, Transformer
+from polyshare.toolkit.observer.check.matching import ColumnMatch, RegisteredColumn
+from polyshare.toolkit.observer.check.outcome import CheckOutcome
+from polyshare.toolkit.observer.notes import InputSamples, SavedModel, Transformer
 from polyshare.toolkit.observer.sample import column_of
 from polyshare.toolkit.observer.watch import session
 
@@ -25,18 +25,18 @@ _UNSCALES = re.compile(r"\.(inverse_transform|scale_|var_|data_max_|data_range_|
 
 
 def add(
-    outcome: Outcome,
-    model: Model,
-    others: list[Column],
-    everything: list[Column],
+    outcome: CheckOutcome,
+    model: SavedModel,
+    others: list[RegisteredColumn],
+    everything: list[RegisteredColumn],
     transformers: list[Transformer],
-    rows: Match | None = None,
+    rows: ColumnMatch | None = None,
 ) -> None:
     """`others` are the raw columns that aren't the model's inputs, and `everything` the columns of all tables."""
     unused = [one for one in transformers if all(one is not used for used in outcome.used)]
     encoders = [one for one in unused if one.classes]
     y = of(model)
-    found: list[tuple[Column, Transformer | None]] = []
+    found: list[tuple[RegisteredColumn, Transformer | None]] = []
     if y is not None:
         found = _explanations(y, others, encoders, rows)
     elif rows:
@@ -57,7 +57,7 @@ def add(
         outcome.target = _step_on_quantities(model, others, everything, unused, rows)
 
 
-def add_inverse(outcome: Outcome, model: Model, transformers: list[Transformer]) -> None:
+def add_inverse(outcome: CheckOutcome, model: SavedModel, transformers: list[Transformer]) -> None:
     """If the targets were computed or not seen, the source can show that the answers need a further step."""
     is_unseen = model.is_network and model.received.training and model.received.target is None
     if not (outcome.target == {"form": "computed"} or (is_unseen and "classes" not in outcome.signature)):
@@ -69,7 +69,7 @@ def add_inverse(outcome: Outcome, model: Model, transformers: list[Transformer])
         outcome.target = {"form": "inverted"}
 
 
-def of(model: Model) -> np.ndarray | None:
+def of(model: SavedModel) -> np.ndarray | None:
     """The target of each sampled row, if it is one value."""
     sample = model.received.target
     if sample is None:
@@ -81,7 +81,7 @@ def of(model: Model) -> np.ndarray | None:
     return flags.argmax(1) if is_one_hot else None
 
 
-def are_inputs(received: Received) -> bool:
+def are_inputs(received: InputSamples) -> bool:
     """Whether a model was fitted to its own inputs, as an autoencoder is."""
     if received.has_loss_of_inputs:
         return True
@@ -96,7 +96,7 @@ def is_quantity(y: np.ndarray) -> bool:
     return y.dtype != object and len(np.unique(y)) > _MAX_CLASSES
 
 
-def _answers_like_targets(model: Model, y: np.ndarray) -> bool:
+def _answers_like_targets(model: SavedModel, y: np.ndarray) -> bool:
     """Networks and plain boosters answer with scores for classes."""
     if is_quantity(y):
         return model.received.is_target_of_outputs
@@ -104,8 +104,8 @@ def _answers_like_targets(model: Model, y: np.ndarray) -> bool:
 
 
 def _explanations(
-    y: np.ndarray, others: list[Column], encoders: list[Transformer], rows: Match | None
-) -> list[tuple[Column, Transformer | None]]:
+    y: np.ndarray, others: list[RegisteredColumn], encoders: list[Transformer], rows: ColumnMatch | None
+) -> list[tuple[RegisteredColumn, Transformer | None]]:
     """The columns that have the targets, as they are or as the classes of an encoder."""
     readings: list[tuple[Transformer | None, np.ndarray]] = [(None, y)]
     for encoder in encoders:
@@ -115,13 +115,18 @@ def _explanations(
     return [(column, encoder) for encoder, values in readings for column in others if codes.has(column, values, rows)]
 
 
-def _encodes(encoder: Transformer, column: Column, class_count: int | None) -> bool:
+def _encodes(encoder: Transformer, column: RegisteredColumn, class_count: int | None) -> bool:
     """For a network whose targets were not seen: whether it has a score for each class of an encoded column."""
     return len(encoder.classes or ()) == class_count and codes.has(column, encoder.received.columns[0], None)
 
 
 def _add_codes(
-    outcome: Outcome, model: Model, y: np.ndarray, others: list[Column], everything: list[Column], rows: Match | None
+    outcome: CheckOutcome,
+    model: SavedModel,
+    y: np.ndarray,
+    others: list[RegisteredColumn],
+    everything: list[RegisteredColumn],
+    rows: ColumnMatch | None,
 ) -> None:
     """Name the codes if they stand for the values of one column, and otherwise record any evidence against them."""
     different = np.unique(y)
@@ -145,7 +150,9 @@ def _add_codes(
         outcome.target = {"form": "computed" if model.is_network else "codes", "column": origin}
 
 
-def _origin_of_classes(y: np.ndarray, others: list[Column], everything: list[Column], rows: Match | None) -> str | None:
+def _origin_of_classes(
+    y: np.ndarray, others: list[RegisteredColumn], everything: list[RegisteredColumn], rows: ColumnMatch | None
+) -> str | None:
     """The name of the column that decides the classes. It is empty if some column probably does."""
     if rows is None:  # by their counts alone, two columns can look alike
         in_order = ((column, evidence.as_values_of(column, y)) for column in others)
@@ -159,7 +166,11 @@ def _origin_of_classes(y: np.ndarray, others: list[Column], everything: list[Col
 
 
 def _step_on_quantities(
-    model: Model, others: list[Column], everything: list[Column], unused: list[Transformer], rows: Match | None
+    model: SavedModel,
+    others: list[RegisteredColumn],
+    everything: list[RegisteredColumn],
+    unused: list[Transformer],
+    rows: ColumnMatch | None,
 ) -> dict[str, str] | None:
     """The evidence that the targets were computed, if there is any."""
     sample = model.received.target
@@ -176,7 +187,7 @@ def _step_on_quantities(
     return None
 
 
-def _is_clipped(y: np.ndarray, column: Column, rows: Match) -> bool:
+def _is_clipped(y: np.ndarray, column: RegisteredColumn, rows: ColumnMatch) -> bool:
     """Whether the targets are the column's own cells, apart from their lowest and their highest value."""
     is_inner = (y > y.min()) & (y < y.max())
     longer = rows.extended(column, y)

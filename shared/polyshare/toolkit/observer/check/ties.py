@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import math
 
-from polyshare.toolkit.observer.check.matching import Column
-from polyshare.toolkit.observer.check.outcome import Outcome
+from polyshare.toolkit.observer.check.matching import RegisteredColumn
+from polyshare.toolkit.observer.check.outcome import CheckOutcome
 from polyshare.toolkit.observer.check.registered import RawTable
 
 _MIN_IN_ORDER = 8  # other inputs; so many don't keep the table's order by chance
 
 
-def add(outcome: Outcome, names: set[str], inputs: list[Column], table: RawTable, row: int) -> None:
+def add(outcome: CheckOutcome, names: set[str], inputs: list[RegisteredColumn], table: RawTable, row: int) -> None:
     """Record the inputs among the tied `names`. `row` is one that the model has received.
 
     Each gets its value, for which all readings agree.

@@ -10,18 +10,18 @@ from typing import Any
 import numpy as np
 
 from polyshare.toolkit.data.report import counted
-from polyshare.toolkit.observer.check.outcome import Outcome
-from polyshare.toolkit.observer.check.registered import RawTable, Registered
-from polyshare.toolkit.observer.notes import Model
+from polyshare.toolkit.observer.check.outcome import CheckOutcome
+from polyshare.toolkit.observer.check.registered import RawTable, RegisteredData
+from polyshare.toolkit.observer.notes import SavedModel
 
 _MAX_CHARACTERS = 2_000_000  # of a column
 _MAX_COLUMNS = 3
 
 
-def check(model: Model, data: Registered) -> Outcome:
+def check(model: SavedModel, data: RegisteredData) -> CheckOutcome:
     file = _tokenizer_file(model.place.path)
     if file is None or not data.tables:
-        return Outcome.of("unknown", "there is no tokenizer.json, or polyshare can't read the training data")
+        return CheckOutcome.of("unknown", "there is no tokenizer.json, or polyshare can't read the training data")
     from tokenizers import Tokenizer  # a dependency of the program
 
     tokenizer = Tokenizer.from_file(str(file))
@@ -33,15 +33,17 @@ def check(model: Model, data: Registered) -> Outcome:
     for texts in itertools.chain.from_iterable(map(_inputs, data.tables)):
         found = [one for one in tokenizer.encode_batch(texts) if tuple(one.ids) in received]
         if len({tuple(one.ids) for one in found}) == len(received):
-            outcome = Outcome.of("raw", f"{counted(len(received), 'row')} of tokens equal those of registered texts")
+            outcome = CheckOutcome.of(
+                "raw", f"{counted(len(received), 'row')} of tokens equal those of registered texts"
+            )
         elif found:
-            outcome = Outcome.of("unknown", "only some rows of tokens were found among those of registered texts")
+            outcome = CheckOutcome.of("unknown", "only some rows of tokens were found among those of registered texts")
         else:
             continue
         if length := longest if any(one.overflowing for one in found) else saved_length:
             outcome.signature["max_length"] = length
         return outcome
-    return Outcome.of("unknown", "the texts that the model received were not found among the registered ones")
+    return CheckOutcome.of("unknown", "the texts that the model received were not found among the registered ones")
 
 
 def _tokenizer_file(folder: Path) -> Path | None:

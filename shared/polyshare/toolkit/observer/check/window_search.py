@@ -14,7 +14,7 @@ import numpy as np
 
 from polyshare.toolkit.observer.check import matching, scales
 from polyshare.toolkit.observer.check.evidence import Doubt, has_misfits
-from polyshare.toolkit.observer.check.matching import Match
+from polyshare.toolkit.observer.check.matching import ColumnMatch
 from polyshare.toolkit.observer.check.scales import Scaled
 from polyshare.toolkit.observer.check.series import Order, RawSeries
 from polyshare.toolkit.observer.notes import Transformer
@@ -24,7 +24,7 @@ _PROBES = 8  # windows that show whether a channel may come from a column
 
 
 @dataclass(frozen=True)
-class Found:
+class FoundWindows:
     rows: int  # of a window
     by_column: bool
     columns: list[Scaled]  # for each channel
@@ -49,7 +49,7 @@ class _Channel:
     def variety(self) -> int:
         return len(np.unique(self.values))
 
-    def tied(self, match: Match, choice: Scaled, order: Order, rows: int) -> Match:
+    def tied(self, match: ColumnMatch, choice: Scaled, order: Order, rows: int) -> ColumnMatch:
         """A match that compares this channel too. Its own rows are all windows of this length."""
         own, sampled = choice.rounded.codes(choice.unscaled(self.values, self.offsets))
         own = own[order.rows]
@@ -71,7 +71,7 @@ class WindowSearch:
         self._scaled = scales.of_columns(series.table.columns, of_rows)
         self._columns = [one.column for one in self._scaled if one.scaler is None]
 
-    def find(self) -> Found | None:
+    def find(self) -> FoundWindows | None:
         for places, by_column in self._layouts():
             channels = self._channels(places)
             for order in self._series.orders() if channels else ():
@@ -112,8 +112,8 @@ class WindowSearch:
         is_found = choice.rounded.contains(choice.unscaled(probes, offsets)).all(1)
         return bool(is_found.all() if self._is_complete else is_found.any())
 
-    def _in_order(self, channels: list[_Channel], order: Order, rows: int) -> Found | None:
-        holds = Match.has_rows if self._is_complete else Match.has_some_rows
+    def _in_order(self, channels: list[_Channel], order: Order, rows: int) -> FoundWindows | None:
+        holds = ColumnMatch.has_rows if self._is_complete else ColumnMatch.has_some_rows
         match = mixed = matching.EMPTY
         chosen: dict[_Channel, Scaled] = {}
         doubt = None
@@ -140,7 +140,9 @@ class WindowSearch:
         if not has_misfits(mixed):  # any values would have been found
             return None
         count = len(np.intersect1d(match.sampled, match.own))
-        return Found(rows, False, [chosen[channel] for channel in channels], order, match.places(), count, doubt, tied)
+        return FoundWindows(
+            rows, False, [chosen[channel] for channel in channels], order, match.places(), count, doubt, tied
+        )
 
 
 def _copies(channel: _Channel, channels: list[_Channel]) -> int:

@@ -11,12 +11,12 @@ import numpy as np
 from polyshare.toolkit.data.public_reading import public_reading
 from polyshare.toolkit.data.report import counted
 from polyshare.toolkit.observer.check import prepared, quantities, scales, target, ties
-from polyshare.toolkit.observer.check.matching import EMPTY, Column
-from polyshare.toolkit.observer.check.outcome import Outcome, bounds_of
-from polyshare.toolkit.observer.check.registered import RawTable, Registered
+from polyshare.toolkit.observer.check.matching import EMPTY, RegisteredColumn
+from polyshare.toolkit.observer.check.outcome import CheckOutcome, bounds_of
+from polyshare.toolkit.observer.check.registered import RawTable, RegisteredData
 from polyshare.toolkit.observer.check.series import RawSeries
-from polyshare.toolkit.observer.check.window_search import Found, WindowSearch
-from polyshare.toolkit.observer.notes import Model, Transformer
+from polyshare.toolkit.observer.check.window_search import FoundWindows, WindowSearch
+from polyshare.toolkit.observer.notes import SavedModel, Transformer
 from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, spread
 
 _ARRAYS = "the model takes arrays of consecutive rows, which polyshare doesn't cut for it"
@@ -27,8 +27,8 @@ _MAX_ROWS = 2_000_000  # of the windows that show the machine and the time
 
 
 def check(
-    model: Model, sample: Sample, table: RawTable, transformers: list[Transformer], data: Registered
-) -> Outcome | None:
+    model: SavedModel, sample: Sample, table: RawTable, transformers: list[Transformer], data: RegisteredData
+) -> CheckOutcome | None:
     """The outcome, if the model's inputs are windows of this table. A model with named inputs keeps taking those."""
     has_texts = any(values.dtype == object for values in sample.columns)
     if table.is_array or len(table.columns) > MAX_WIDTH or sample.names or has_texts:
@@ -38,9 +38,9 @@ def check(
     if found is None:
         return None
     if found.doubt:
-        return Outcome.in_doubt(f'{found.doubt.value}; state them in "columns", with "window" and any "steps"')
+        return CheckOutcome.in_doubt(f'{found.doubt.value}; state them in "columns", with "window" and any "steps"')
     outcome = _matched(found, table, is_complete=data.is_complete)
-    bare = prepared.describe([sample], table, is_complete=True) if outcome.used else Outcome.of("unknown", _ARRAYS)
+    bare = prepared.describe([sample], table, is_complete=True) if outcome.used else CheckOutcome.of("unknown", _ARRAYS)
     has_several_lengths = any("sizes" in one for one in model.signature.get("inputs", ()))
     if has_several_lengths or found.count < _MIN_WINDOWS:
         target.add(bare, model, table.columns, data.columns, transformers)
@@ -72,7 +72,7 @@ def check(
     return outcome
 
 
-def _matched(found: Found, table: RawTable, *, is_complete: bool) -> Outcome:
+def _matched(found: FoundWindows, table: RawTable, *, is_complete: bool) -> CheckOutcome:
     used = scales.scalers_of(found.columns)
     reason = f"{counted(found.count, 'different window')} that the model received equal {found.rows} consecutive rows"
     if used:
@@ -80,7 +80,7 @@ def _matched(found: Found, table: RawTable, *, is_complete: bool) -> Outcome:
     if not is_complete:
         reason += ", but the data are too large to check all"
     columns = [{"name": one.column.name, "bounds": bounds_of(one.column.values)} for one in found.columns]
-    outcome = Outcome.of("raw" if is_complete else "unknown", reason, columns=columns)
+    outcome = CheckOutcome.of("raw" if is_complete else "unknown", reason, columns=columns)
     outcome.used = used
     outcome.signature["columns"] = [one.column.name for one in found.columns]
     outcome.signature["reading"] = {"columns": [one.name for one in table.columns], "header": table.has_header}
@@ -89,7 +89,7 @@ def _matched(found: Found, table: RawTable, *, is_complete: bool) -> Outcome:
     return outcome
 
 
-def _step(found: Found) -> dict[str, Any]:
+def _step(found: FoundWindows) -> dict[str, Any]:
     """A number for each column; or for each value, if the program has scaled whole windows."""
     rows = found.rows if any(np.ndim(one.mean) for one in found.columns) else 1
     step = {}
@@ -99,7 +99,7 @@ def _step(found: Found) -> dict[str, Any]:
     return step
 
 
-def _raw_windows(found: Found, sample: Sample) -> tuple[np.ndarray, dict[str, np.ndarray]]:
+def _raw_windows(found: FoundWindows, sample: Sample) -> tuple[np.ndarray, dict[str, np.ndarray]]:
     """As `Outcome.before_steps`. Windows with other values than registered ones are left out."""
     windows = sample.as_array().astype(np.float64, order="C")
     is_found = np.ones(len(windows), bool)
@@ -110,7 +110,7 @@ def _raw_windows(found: Found, sample: Sample) -> tuple[np.ndarray, dict[str, np
     return np.flatnonzero(is_found), {"tensor/0": windows[is_found]}
 
 
-def _predicts_dropped_rows(model: Model, found: Found, series: RawSeries, rows: np.ndarray) -> bool:
+def _predicts_dropped_rows(model: SavedModel, found: FoundWindows, series: RawSeries, rows: np.ndarray) -> bool:
     """A detector learns only from normal rows, but answers all. `rows` has the rows of the training's windows."""
     scaled = max(found.columns, key=lambda one: len(np.unique(one.column.values)))
     at = found.columns.index(scaled)
@@ -125,7 +125,7 @@ def _predicts_dropped_rows(model: Model, found: Found, series: RawSeries, rows: 
     return False
 
 
-def _channels(found: Found, windows: np.ndarray) -> np.ndarray:
+def _channels(found: FoundWindows, windows: np.ndarray) -> np.ndarray:
     """A view with the values of each column, for each window and each of its rows."""
     if found.by_column:
         return windows.reshape(-1, len(found.columns), found.rows).transpose(1, 0, 2)
@@ -138,7 +138,7 @@ def _rounding(scalers: list[Transformer]) -> dict[str, str]:
 
 
 def _add_target(
-    outcome: Outcome, model: Model, found: Found, table: RawTable, transformers: list[Transformer]
+    outcome: CheckOutcome, model: SavedModel, found: FoundWindows, table: RawTable, transformers: list[Transformer]
 ) -> list[int]:
     """Describe the answers. Returns the distances from a window's last row to its targets, if they are known."""
     if model.received.target is None:
@@ -155,7 +155,7 @@ def _add_target(
 
 
 def _add_labels(
-    outcome: Outcome, model: Model, found: Found, table: RawTable, transformers: list[Transformer]
+    outcome: CheckOutcome, model: SavedModel, found: FoundWindows, table: RawTable, transformers: list[Transformer]
 ) -> list[int]:
     """Try the label of each window's last row, then that of the next row, and then that of all its rows."""
     assert model.received.target
@@ -176,13 +176,13 @@ def _add_labels(
     return []
 
 
-def _labels(outcome: Outcome) -> list[str]:
+def _labels(outcome: CheckOutcome) -> list[str]:
     """The columns from which the targets are known to come."""
     found = outcome.signature.get("target") or (outcome.target or {}).get("column") or []
     return [found] if isinstance(found, str) else found
 
 
-def _are_calm(found: Found, columns: list[Column]) -> np.ndarray:
+def _are_calm(found: FoundWindows, columns: list[RegisteredColumn]) -> np.ndarray:
     """The windows in which no column of labels changes. For the others, many programs take the most frequent label."""
     is_calm = np.ones(len(found.starts), bool)
     for column in columns:
@@ -193,5 +193,7 @@ def _are_calm(found: Found, columns: list[Column]) -> np.ndarray:
     return is_calm
 
 
-def _in_rows(column: Column, rows: np.ndarray) -> Column:
-    return Column(column.name, partial(column.values.take, rows), lambda: column.texts[rows], rounding=column.rounding)
+def _in_rows(column: RegisteredColumn, rows: np.ndarray) -> RegisteredColumn:
+    return RegisteredColumn(
+        column.name, partial(column.values.take, rows), lambda: column.texts[rows], rounding=column.rounding
+    )

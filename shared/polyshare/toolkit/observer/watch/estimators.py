@@ -18,7 +18,7 @@ from typing import Any
 import numpy as np
 
 from polyshare.toolkit.observer import failures
-from polyshare.toolkit.observer.notes import Key, Model, Place, Received, Transformer
+from polyshare.toolkit.observer.notes import InputSamples, Key, SavedModel, SaveLocation, Transformer
 from polyshare.toolkit.observer.sample import MIN_ROWS, Sample, step_for
 from polyshare.toolkit.observer.watch import hooks, predictions, saving, session
 
@@ -44,11 +44,11 @@ _estimators = hooks.Scope()
 _pipelines = hooks.Scope()  # apart, so that the steps of a pipeline are watched too
 _predictions = _OutsideFits()
 _setters = _InSource()
-_received = saving.ByIdentity[Received]()  # of estimators and boosters
+_received = saving.ByIdentity[InputSamples]()  # of estimators and boosters
 _fits = saving.ByIdentity[tuple[int, Transformer]]()  # with their order
 _recent_fits: deque[tuple[int, Transformer]] = deque(maxlen=_MAX_UNSAVED)
 _saved_fits: dict[tuple[Path, Key], tuple[int, Transformer]] = {}
-_models = saving.Saved()
+_models = saving.SavedModels()
 
 
 def watch_sklearn(base: ModuleType) -> None:
@@ -160,7 +160,7 @@ def _predicting(method: str, estimator: Any, /, *args: Any, **kwargs: Any) -> No
         predictions.predicting(estimator, _received_by(estimator), method, list(args), kwargs)
 
 
-def _note_categories(owner: Any, data: Any, received: Received) -> None:
+def _note_categories(owner: Any, data: Any, received: InputSamples) -> None:
     if hasattr(owner, "get_cat_feature_indices") and not received.categories:
         for at in owner.get_cat_feature_indices():
             cells = data.iloc[:, at].tolist() if hasattr(data, "iloc") else [row[at] for row in data]
@@ -174,7 +174,7 @@ def _trained(booster: object, /, *args: object, **kwargs: object) -> None:
 
 def _fitting(estimator: Any, X: Any = None, y: Any = None, *_: object, **options: Any) -> hooks.After:
     """The rows are copied before the fit, which may change them."""
-    _received[estimator] = Received()  # an earlier fit no longer counts
+    _received[estimator] = InputSamples()  # an earlier fit no longer counts
     predictions.changed(estimator)
     received = _sampled(X, y)
     received.row_arguments |= predictions.row_arguments(X, options)
@@ -190,17 +190,17 @@ def _fitting_part(estimator: Any, /, *args: Any, **kwargs: Any) -> hooks.After |
     return None if _received_by(estimator).training else _fitting(estimator, *args, **kwargs)
 
 
-def _sampled(x: Any, y: Any) -> Received:
+def _sampled(x: Any, y: Any) -> InputSamples:
     if isinstance(x, str):  # a file, which the library reads itself
-        return Received()
+        return InputSamples()
     if dataset := predictions.datasets.get(x):  # each model of a dataset is another one
         return replace(dataset.received, origin=time.monotonic_ns(), row_arguments={*dataset.received.row_arguments})
     step = step_for(x)
     is_sparse = hasattr(x, "tocsr") if "xgboost" in sys.modules else None
-    return Received([Sample.of(x, step)], target=None if y is None else Sample.of(y, step), is_sparse=is_sparse)
+    return InputSamples([Sample.of(x, step)], target=None if y is None else Sample.of(y, step), is_sparse=is_sparse)
 
 
-def _fitted(estimator: Any, data: Any, received: Received) -> None:
+def _fitted(estimator: Any, data: Any, received: InputSamples) -> None:
     _received[estimator] = received
     _note_categories(estimator, data, received)
     if _is_transformer(estimator):
@@ -244,19 +244,19 @@ def _scale(scaler: Any) -> dict[str, list[float]] | None:
     return {"mean": (zeros + mean).tolist(), "std": (zeros + std).tolist()}
 
 
-def _saved(part: Any, place_of: Callable[[], Place]) -> None:
+def _saved(part: Any, place_of: Callable[[], SaveLocation]) -> None:
     if fit := _fits.get(part):
         place = fit[1].place = place_of()
         fit[1].scale = _scale(part)  # the saved numbers, which the check applies
         _saved_fits[place.path, place.key] = fit
     elif hasattr(part, "predict") and (_received.get(part) or type(part).__module__.startswith(_MODEL_LIBRARIES)):
-        model = Model(place_of(), time.monotonic_ns(), _received_by(part))
+        model = SavedModel(place_of(), time.monotonic_ns(), _received_by(part))
         model.class_count = _class_count(part)
         _models.add(model)
         predictions.saved(part, model)
 
 
-def _received_by(estimator: Any) -> Received:
+def _received_by(estimator: Any) -> InputSamples:
     """The notes about an estimator's inputs. They are empty if none were seen so far."""
     if received := _received.get(estimator):
         return received
@@ -264,7 +264,7 @@ def _received_by(estimator: Any) -> Received:
         return _received_by(estimator[0])
     if hasattr(estimator, "best_estimator_"):
         return _received_by(estimator.best_estimator_)
-    received = _received[estimator] = Received()
+    received = _received[estimator] = InputSamples()
     return received
 
 

@@ -15,7 +15,7 @@ from typing import Any
 import numpy as np
 
 from polyshare.toolkit.observer import failures
-from polyshare.toolkit.observer.notes import Answered, ImageSteps, Model, Place, Received
+from polyshare.toolkit.observer.notes import ImageSteps, InputSamples, LiveAnswers, SavedModel, SaveLocation
 from polyshare.toolkit.observer.sample import MAX_ASKED_MODELS, Sample, few_rows, step_for
 from polyshare.toolkit.observer.watch import hooks, rounding, saving, session
 from polyshare.toolkit.precision import HALF_TYPES, arrays
@@ -30,18 +30,18 @@ _scope = hooks.Scope()
 class _Use:
     """The data of a model. Reading a dataset would change its order, so that waits until the program has ended."""
 
-    received: Received = field(default_factory=Received)
+    received: InputSamples = field(default_factory=InputSamples)
     datasets: dict[str, Any] = field(default_factory=dict)  # by the field of `received` that they will fill
 
 
 _uses = saving.ByIdentity[_Use]()
-_models = saving.Saved()
+_models = saving.SavedModels()
 _datasets = saving.ByIdentity[dict[str, Any]]()  # those of a saved model, by its `received`
-_asked: dict[Path, tuple[Model, Any, list[float]]] = {}  # with the live network, and its marks
+_asked: dict[Path, tuple[SavedModel, Any, list[float]]] = {}  # with the live network, and its marks
 
 
 def watch_models(keras: ModuleType) -> None:
-    def saved(part: Any, place_of: Callable[[], Place]) -> None:
+    def saved(part: Any, place_of: Callable[[], SaveLocation]) -> None:
         if isinstance(part, keras.Model):
             _saved(part, place_of())
 
@@ -91,7 +91,7 @@ def _use_of(model: object) -> _Use:
 
 
 def _fitting(model: object, x: Any, y: Any = None, *_: object, validation_data: Any = None, **__: object) -> None:
-    use = _uses[model] = _Use(Received(origin=_use_of(model).received.origin))
+    use = _uses[model] = _Use(InputSamples(origin=_use_of(model).received.origin))
     _keep(use, "training", x, y)
     if validation_data is not None:
         _using(model, validation_data[0] if isinstance(validation_data, list | tuple) else validation_data)
@@ -131,9 +131,9 @@ def _samples(x: Any, step: int) -> list[Sample]:
     return samples
 
 
-def _saved(network: Any, place: Place) -> None:
+def _saved(network: Any, place: SaveLocation) -> None:
     use = _use_of(network)
-    model = Model(place, time.monotonic_ns(), use.received, is_network=True)
+    model = SavedModel(place, time.monotonic_ns(), use.received, is_network=True)
     with suppress(AttributeError, ValueError):  # a subclass doesn't know its outputs
         ((_, model.class_count),) = [output.shape for output in network.outputs]
     _datasets[use.received] = use.datasets
@@ -169,7 +169,7 @@ def _complete() -> None:
                 model.answered.append(_ask(network, samples, is_of_training=samples is model.received.training))
 
 
-def _ask(network: Any, samples: list[Sample], *, is_of_training: bool) -> Answered:
+def _ask(network: Any, samples: list[Sample], *, is_of_training: bool) -> LiveAnswers:
     from polyshare.toolkit.precision import keras_policies  # late: the program has imported Keras by now
 
     inputs = few_rows(samples, network.count_params())
@@ -177,11 +177,11 @@ def _ask(network: Any, samples: list[Sample], *, is_of_training: bool) -> Answer
     with keras_policies.in_float32() as replaced:
         wide = _predict(network, samples, rows)
     if not replaced:
-        return Answered(inputs, wide, "predict", is_of_training)
+        return LiveAnswers(inputs, wide, "predict", is_of_training)
     half_type = min(replaced)
     with keras_policies.in_float32():  # a layer such as Normalization has rounded its constants, as it does its inputs
         of_moved = _predict(network, samples, [arrays.moved(one, half_type) for one in rows])
-    own = Answered(inputs, _predict(network, samples, rows), "predict", is_of_training)
+    own = LiveAnswers(inputs, _predict(network, samples, rows), "predict", is_of_training)
     return rounding.measured(own, half_type, [wide, of_moved])
 
 

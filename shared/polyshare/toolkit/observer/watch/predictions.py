@@ -17,7 +17,7 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.toolkit.observer.notes import Answered, Model, Received
+from polyshare.toolkit.observer.notes import InputSamples, LiveAnswers, SavedModel
 from polyshare.toolkit.observer.sample import MAX_ASKED, MAX_ASKED_MODELS, MIN_ROWS, Sample
 from polyshare.toolkit.observer.watch import saving, session
 
@@ -28,10 +28,10 @@ _OF_LEARNING = re.compile(r"weight|label|group|qid|feature|pairs|position|timest
 
 
 @dataclass(frozen=True)
-class Dataset:
+class BoosterRows:
     """The rows in a booster's own container."""
 
-    received: Received
+    received: InputSamples
     count: int
     is_sparse: bool
     missing: object  # the value that stands for a missing one
@@ -56,17 +56,17 @@ class _Use:
     fields: dict[str, Any] = field(default_factory=dict)  # of the description that makes XGBoost answer alike
 
 
-datasets = saving.ByIdentity[Dataset]()
+datasets = saving.ByIdentity[BoosterRows]()
 uses = saving.ByIdentity[_Use]()
 owners = saving.ByIdentity[weakref.ref[Any]]()  # the estimator of a booster
-_saved_as = saving.ByIdentity[list[Model]]()
+_saved_as = saving.ByIdentity[list[SavedModel]]()
 _kept: deque[object] = deque(maxlen=MAX_ASKED_MODELS)  # the program may drop a model that it has saved
 
 
-def note_dataset(dataset: object, data: Any, received: Received, missing: object) -> None:
+def note_dataset(dataset: object, data: Any, received: InputSamples, missing: object) -> None:
     is_sliced = hasattr(dataset, "slice") or not received.training
     rows = None if is_sliced else _few_rows(data, received.training[0])
-    datasets[dataset] = Dataset(received, _count(data), hasattr(data, "tocsr"), missing, rows)
+    datasets[dataset] = BoosterRows(received, _count(data), hasattr(data, "tocsr"), missing, rows)
 
 
 def row_arguments(data: Any, arguments: dict[str, Any]) -> set[str]:
@@ -75,7 +75,7 @@ def row_arguments(data: Any, arguments: dict[str, Any]) -> set[str]:
     return {name for name, value in others.items() if _has_rows(value, data)}
 
 
-def fitted(model: Any, data: Any, received: Received) -> None:
+def fitted(model: Any, data: Any, received: InputSamples) -> None:
     """Earlier calls say nothing about the new weights."""
     use = uses[model] = _Use(fields=_fields(model, data, {}))
     with suppress(Exception):  # such as a dataset that can't be sliced
@@ -88,7 +88,7 @@ def changed(model: object, *_: object, **__: object) -> None:
         _saved_as[model] = []
 
 
-def predicting(model: Any, received: Received, method: str, args: list[Any], kwargs: dict[str, Any]) -> None:
+def predicting(model: Any, received: InputSamples, method: str, args: list[Any], kwargs: dict[str, Any]) -> None:
     if not args:
         args = [kwargs.pop("X" if "X" in kwargs else "data")]
     data = args[0]
@@ -106,7 +106,7 @@ def predicting(model: Any, received: Received, method: str, args: list[Any], kwa
         del use.calls[next(iter(use.calls))]
 
 
-def saved(model: object, notes: Model) -> None:
+def saved(model: object, notes: SavedModel) -> None:
     """A booster that is saved without its estimator may still be called through that estimator."""
     reference = owners.get(model)
     for caller in (reference and reference(), model):
@@ -127,7 +127,7 @@ def complete() -> None:
                 notes.answered += answered
 
 
-def _ask(model: object) -> list[Answered]:
+def _ask(model: object) -> list[LiveAnswers]:
     use = uses.get(model) or _Use()
     answered = []
     for call in filter(None, (*use.calls.values(), use.fit)):
@@ -135,11 +135,11 @@ def _ask(model: object) -> list[Answered]:
             result = getattr(model, call.method)(*call.args, **call.kwargs)
             outputs = [np.asarray(result[0] if isinstance(result, tuple) else result)]  # without a deviation
             inputs = call.sample.take(call.sample.few_places())
-            answered.append(Answered([inputs], outputs, call.text, is_of_training=call is use.fit))
+            answered.append(LiveAnswers([inputs], outputs, call.text, is_of_training=call is use.fit))
     return answered
 
 
-def _describe(notes: Model, model: object) -> None:
+def _describe(notes: SavedModel, model: object) -> None:
     if use := uses.get(model):
         notes.signature = {name: value for name, value in (notes.signature | use.fields).items() if value is not None}
 

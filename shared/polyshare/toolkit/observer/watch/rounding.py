@@ -7,13 +7,13 @@ from dataclasses import replace
 
 import numpy as np
 
-from polyshare.toolkit.observer.notes import Answered
+from polyshare.toolkit.observer.notes import LiveAnswers
 
 _MOST = 0.25  # of an output's largest number. A larger difference is a jump, such as that of a label
 _MOST_JUMPS = 0.1  # of the rows. With more, the two are different models
 
 
-def measured(own: Answered, half_type: str, wide: Sequence[Sequence[np.ndarray]]) -> Answered:
+def measured(own: LiveAnswers, half_type: str, wide: Sequence[Sequence[np.ndarray]]) -> LiveAnswers:
     """The model's `own` answers, with their rounding.
 
     `wide` has its outputs in float32: for the same inputs, and then for any inputs that round to the same ones.

@@ -11,12 +11,12 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any, Generic, TypeVar
 
-from polyshare.toolkit.observer.notes import Key, Model, Place, stamp
+from polyshare.toolkit.observer.notes import Key, SavedModel, SaveLocation, stamp
 from polyshare.toolkit.observer.watch import hooks
 from polyshare.toolkit.pickles.nested import walk
 
 T = TypeVar("T")
-Listener = Callable[[Any, Callable[[], Place]], None]  # gets each saved object, and a function for its place
+Listener = Callable[[Any, Callable[[], SaveLocation]], None]  # gets each saved object, and a function for its place
 
 _MAX_MODELS, _MAX_SAMPLED_MODELS = 200, 16  # the checkpoints of one model share their sample
 
@@ -43,10 +43,10 @@ class ByIdentity(Generic[T]):
         return [(reference(), value) for reference, value in list(self._entries.values())]
 
 
-class Saved(dict[tuple[Path, Key], Model]):
+class SavedModels(dict[tuple[Path, Key], SavedModel]):
     """The model that each place has now. Of very many, the oldest are forgotten, unless they are named best."""
 
-    def add(self, model: Model) -> None:
+    def add(self, model: SavedModel) -> None:
         self[model.place.path, model.place.key] = model
         if len(self) > _MAX_MODELS or len({id(one.received) for one in self.values()}) > _MAX_SAMPLED_MODELS:
             del self[min(self, key=lambda place: (self[place].is_named_best, self[place].order))]
@@ -85,10 +85,10 @@ def saved(_: object, /, *args: Any, **kwargs: Any) -> None:
             listener(part, functools.partial(_place, file, key))
 
 
-def _place(file: Any, key: tuple[str | int, ...]) -> Place:
+def _place(file: Any, key: tuple[str | int, ...]) -> SaveLocation:
     path = Path(file if isinstance(file, str | os.PathLike) else file.name).resolve()
     if isinstance(file, io.BufferedWriter | io.BufferedRandom):
         file.flush()
     elif isinstance(file, io.IOBase):  # flushing a compressed file would change its bytes
-        return Place(path, b"", key)
-    return Place(path, stamp(path), key)
+        return SaveLocation(path, b"", key)
+    return SaveLocation(path, stamp(path), key)

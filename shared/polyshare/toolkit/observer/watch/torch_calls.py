@@ -17,7 +17,7 @@ from typing import Any
 
 import torch
 
-from polyshare.toolkit.observer.notes import Received
+from polyshare.toolkit.observer.notes import InputSamples
 from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, most_rows, most_whole_rows, positions
 from polyshare.toolkit.observer.watch import hooks, saving, torch_constructions, torch_detectors, torch_states
 from polyshare.toolkit.observer.watch.torch_internals import (
@@ -122,7 +122,7 @@ class Calls:
 
 
 @dataclass
-class Seen:
+class ModuleNotes:
     """The notes about one module."""
 
     has_weights: bool
@@ -133,11 +133,13 @@ class Seen:
     marks: dict[frozenset[float], int] = field(default_factory=dict)  # of each state that was taken, with its order
 
     @cached_property
-    def received(self) -> Received:
+    def received(self) -> InputSamples:
         samples = {trains: calls.samples() for trains, calls in self.calls.items()}
         target = self.calls[True].target() if True in self.calls else None
         is_of_outputs = target is not None and self.calls[True].is_target_of_outputs
-        received = Received(samples.get(True, []), samples.get(False, []), target, is_of_outputs, tokens=self.tokens)
+        received = InputSamples(
+            samples.get(True, []), samples.get(False, []), target, is_of_outputs, tokens=self.tokens
+        )
         compared = self.calls.get(True) or self.calls.get(False)
         if compared:
             received.half_type = pytorch.half_type([*compared.dtypes, *compared.target_dtypes])
@@ -172,7 +174,7 @@ class _AfterSample(_Eager):
         return bool(_awaiting_targets or _awaiting_loss) and super().wants()
 
 
-seen = saving.ByIdentity[Seen]()
+seen = saving.ByIdentity[ModuleNotes]()
 _kept: list[tuple[torch.nn.Module, int]] = []  # with their bytes; a program's main function drops its modules
 _awaiting_targets: list[Calls] = []  # at most one
 _awaiting_loss: list[Calls] = []  # likewise, but it stays until the whole loss is known
@@ -267,16 +269,16 @@ def _note_call(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> hooks.A
     return partial(calls.answered, tensors) if trains and _awaiting_targets else None
 
 
-def _note_frames(module: torch.nn.Module, notes: Seen, images: list[torch.Tensor], *, trains: bool) -> None:
+def _note_frames(module: torch.nn.Module, notes: ModuleNotes, images: list[torch.Tensor], *, trains: bool) -> None:
     """Each image of a detector counts as a call, because their sizes can differ."""
     for image in images:
         first = Calls(torch_detectors.TEMPLATE, ["image"], [torch.float32], [image.device], device_of(module))
         _add(notes.calls.setdefault(trains, first), [image])
 
 
-def _new(module: torch.nn.Module) -> Seen:
+def _new(module: torch.nn.Module) -> ModuleNotes:
     is_keras = hasattr(module, "trainable_weights")
-    notes = seen[module] = Seen(has_weights=not is_keras and next(module.parameters(), None) is not None)
+    notes = seen[module] = ModuleNotes(has_weights=not is_keras and next(module.parameters(), None) is not None)
     if notes.has_weights:
         notes.is_detector = torch_detectors.inside(module) is not None
         _keep(module)
@@ -357,7 +359,7 @@ def _copy(tensor: torch.Tensor) -> Any:
     return pytorch.widened(tensor).to("cpu", copy=True).numpy()
 
 
-def _add_tokens(notes: Seen, named: dict[str, torch.Tensor]) -> None:
+def _add_tokens(notes: ModuleNotes, named: dict[str, torch.Tensor]) -> None:
     if "input_ids" in named and len(notes.tokens) < _MAX_TOKEN_ROWS:
         ids = named["input_ids"]
         masks = named.get("attention_mask", torch.ones_like(ids)).bool()

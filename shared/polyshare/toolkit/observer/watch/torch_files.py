@@ -19,7 +19,7 @@ import torch
 
 from polyshare.toolkit.model_files.formats import OF_TORCH, PRETRAINED_WEIGHTS, Format, format_of
 from polyshare.toolkit.observer import failures
-from polyshare.toolkit.observer.notes import RESTORED_SINCE, Answered, Model, Place, Received, stamp
+from polyshare.toolkit.observer.notes import RESTORED_SINCE, InputSamples, LiveAnswers, SavedModel, SaveLocation, stamp
 from polyshare.toolkit.observer.sample import MAX_ASKED_MODELS
 from polyshare.toolkit.observer.watch import hooks, session, torch_calls, torch_internals, torch_modules
 from polyshare.toolkit.observer.watch.blueprint import document
@@ -31,7 +31,9 @@ from polyshare.toolkit.precision import pytorch
 _MAX_FILES = 32
 _CONFIGURATIONS = ("config.json", "adapter_config.json")
 
-_onnx_files: list[tuple[Place, int, torch.nn.Module, frozenset[float]]] = []  # the newest, with its order and marks
+_onnx_files: list[
+    tuple[SaveLocation, int, torch.nn.Module, frozenset[float]]
+] = []  # the newest, with its order and marks
 
 
 def watch_torch(_: ModuleType) -> None:
@@ -54,7 +56,7 @@ def _saved(_: object, obj: object, *__: object, **___: object) -> None:
 def _exported(_: object, model: torch.nn.Module, args: object, f: str, *__: object, **___: object) -> None:
     path = Path(f).resolve()
     module = torch_internals.unwrapped(model)
-    _onnx_files[:] = [(Place(path, stamp(path)), time.monotonic_ns(), module, _marks(module))]
+    _onnx_files[:] = [(SaveLocation(path, stamp(path)), time.monotonic_ns(), module, _marks(module))]
 
 
 def _marks(module: torch.nn.Module) -> frozenset[float]:
@@ -71,7 +73,7 @@ def _complete(started: float) -> None:
             called = torch_modules.called(module)
             answered = called.answered() if _marks(module) == marks else []
             session.notes.models.append(replace(_model(place, order, called), answered=answered))
-    described: dict[object, Model] = {}
+    described: dict[object, SavedModel] = {}
     files = _files(started)
     for path in sorted(files):
         with failures.noted("reading a file of PyTorch"):
@@ -93,10 +95,10 @@ def _files(started: float) -> list[Path]:
     return found[-_MAX_FILES:]
 
 
-def _models_in(path: Path, described: dict[object, Model], *, is_asked: bool) -> list[Model]:
+def _models_in(path: Path, described: dict[object, SavedModel], *, is_asked: bool) -> list[SavedModel]:
     if _is_pretrained(path.parent):
         return [_of_folder(path, is_asked=is_asked)] if PRETRAINED_WEIGHTS.fullmatch(path.name) else []
-    place = Place(path, stamp(path))
+    place = SaveLocation(path, stamp(path))
     saved_as = format_of(path)
     if saved_as is Format.TORCH_SCRIPT:
         return [_of_program(place, torch.jit.load(path))]
@@ -111,11 +113,13 @@ def _is_pretrained(folder: Path) -> bool:
     return any('"transformers_version"' in text or '"peft_type"' in text for text in texts)
 
 
-def _of_folder(weights: Path, *, is_asked: bool) -> Model:
+def _of_folder(weights: Path, *, is_asked: bool) -> SavedModel:
     """A folder of transformers describes itself, apart from the classes of an adapter."""
     folder = weights.parent
     module, notes = max(torch_calls.seen.items(), key=lambda item: len(item[1].tokens))
-    model = Model(Place(folder, b""), 0, Received(tokens=notes.tokens, origin=notes.received.origin), is_network=True)
+    model = SavedModel(
+        SaveLocation(folder, b""), 0, InputSamples(tokens=notes.tokens, origin=notes.received.origin), is_network=True
+    )
     if is_asked and notes.calls:
         with session.asking_live_model():
             model.answered = _of_same_weights(Called(module, notes), weights)
@@ -134,7 +138,7 @@ def _of_folder(weights: Path, *, is_asked: bool) -> Model:
     return model
 
 
-def _of_same_weights(called: Called, file: Path) -> list[Answered]:
+def _of_same_weights(called: Called, file: Path) -> list[LiveAnswers]:
     """The module's answers, if its trained weights are still those of a file. Its inputs keep their names."""
     trained = [one for one in called.module.parameters() if one.requires_grad]
     if not torch_weights.marks_of(trained) <= torch_weights.marks_of(torch_weights.read(file).values()):
@@ -146,7 +150,7 @@ def _of_same_weights(called: Called, file: Path) -> list[Answered]:
     return found
 
 
-def _of_program(place: Place, program: Any, rows: int = 2) -> Model:
+def _of_program(place: SaveLocation, program: Any, rows: int = 2) -> SavedModel:
     """TorchScript and exported programs can contain further steps. They count as a module if they answer like it."""
     state = program.state_dict()
     with failures.noted("comparing an exported program with its module"):
@@ -166,10 +170,10 @@ def _of_program(place: Place, program: Any, rows: int = 2) -> Model:
             model.signature["inputs"] = called.inputs()
             model.answered = called.answered()
             return model
-    return Model(place, 0, Received(), is_network=True)
+    return SavedModel(place, 0, InputSamples(), is_network=True)
 
 
-def _of_weights(place: Place, described: dict[object, Model], *, is_asked: bool) -> Iterator[Model]:
+def _of_weights(place: SaveLocation, described: dict[object, SavedModel], *, is_asked: bool) -> Iterator[SavedModel]:
     """The models in a file of weights. The checkpoints of one module share their description."""
     content = torch_weights.read(place.path)
     for key, state in torch_weights.states(content).items():
@@ -189,7 +193,7 @@ def _of_weights(place: Place, described: dict[object, Model], *, is_asked: bool)
         yield model
 
 
-def _with_blueprint(place: Place, module: torch.nn.Module, state: torch_weights.State) -> Model:
+def _with_blueprint(place: SaveLocation, module: torch.nn.Module, state: torch_weights.State) -> SavedModel:
     try:
         called = torch_modules.called(module)
         called.check_rows()
@@ -199,12 +203,12 @@ def _with_blueprint(place: Place, module: torch.nn.Module, state: torch_weights.
         model.blueprint = document.of(called, state)
     except Exception as error:
         cause = str(error) if isinstance(error, Undescribed) else failures.note("describing it", error)
-        return Model(place, 0, Received(), is_network=True, problem=cause[:500])
+        return SavedModel(place, 0, InputSamples(), is_network=True, problem=cause[:500])
     return model
 
 
-def _model(place: Place, order: int, called: Called) -> Model:
-    model = Model(place, order, called.notes.received, is_network=True)
+def _model(place: SaveLocation, order: int, called: Called) -> SavedModel:
+    model = SavedModel(place, order, called.notes.received, is_network=True)
     if called.notes.is_detector:
         model.signature["boxes"] = {"layout": "torchvision"}
         return model

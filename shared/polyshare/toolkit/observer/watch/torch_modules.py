@@ -9,10 +9,10 @@ from typing import Any
 import numpy as np
 import torch
 
-from polyshare.toolkit.observer.notes import Answered
+from polyshare.toolkit.observer.notes import LiveAnswers
 from polyshare.toolkit.observer.sample import Sample, few_rows
 from polyshare.toolkit.observer.watch import rounding, session, torch_calls, torch_detectors
-from polyshare.toolkit.observer.watch.torch_calls import Calls, Seen
+from polyshare.toolkit.observer.watch.torch_calls import Calls, ModuleNotes
 from polyshare.toolkit.observer.watch.torch_internals import leaves, map_leaves
 from polyshare.toolkit.pickles.blueprint import argument, made_up
 from polyshare.toolkit.pickles.torch_weights import State, marks_of
@@ -28,7 +28,7 @@ class Called:
     """A module, and the notes that show its inputs."""
 
     module: torch.nn.Module
-    notes: Seen
+    notes: ModuleNotes
 
     @property
     def calls(self) -> Calls:
@@ -92,7 +92,7 @@ class Called:
         with pytorch.in_float32():
             return torch_detectors.answer(self._ready(), image)
 
-    def answered(self) -> list[Answered]:
+    def answered(self) -> list[LiveAnswers]:
         """The answers of the module's present weights to some rows that it has received."""
         found = []
         for trains, calls in sorted(self.notes.calls.items()):
@@ -101,15 +101,15 @@ class Called:
                 found.append(self._answered(inputs, calls, is_of_training=trains))
         return found
 
-    def _answered(self, inputs: list[Sample], calls: Calls, *, is_of_training: bool) -> Answered:
+    def _answered(self, inputs: list[Sample], calls: Calls, *, is_of_training: bool) -> LiveAnswers:
         """The answers in the precision of these calls, with their rounding."""
         if self.notes.is_detector:
             first = inputs[0].take(np.arange(1))
             (image,) = self._tensors([first.as_array()], self.dtypes)
-            return Answered([first], _arrays(self._detected(image) or []), "forward", is_of_training)
+            return LiveAnswers([first], _arrays(self._detected(image) or []), "forward", is_of_training)
         rows = [one.as_array() for one in inputs]
         wide = [_arrays(self.run(self._tensors(rows, self.dtypes)))]
-        answered = Answered(inputs, wide[0], "forward", is_of_training)
+        answered = LiveAnswers(inputs, wide[0], "forward", is_of_training)
         half_type = pytorch.half_type(calls.dtypes)
         if half_type:  # the translation gets the rows before their rounding
             moved = [arrays.moved(one, half_type) for one in rows]
@@ -217,7 +217,7 @@ def called(module: torch.nn.Module) -> Called:
     raise Undescribed(f"the program never called {type(module).__name__} as a whole, so its inputs are unknown")
 
 
-def _known() -> list[tuple[torch.nn.Module, Seen]]:
+def _known() -> list[tuple[torch.nn.Module, ModuleNotes]]:
     return [(module, notes) for module, notes in torch_calls.seen.items() if notes.has_weights]
 
 

@@ -8,7 +8,7 @@ import onnx
 import onnx.inliner  # onnx does not import it
 from onnx import ModelProto, TensorProto, helper
 
-from polyshare.toolkit.model_files.onnx_operators import Refused as Refused
+from polyshare.toolkit.model_files.onnx_operators import OperatorRefused as Refused
 from polyshare.toolkit.model_files.onnx_operators import check_operator, messages
 from polyshare.toolkit.programs.onnx_files.onnx_graph import graphs, tensors
 from polyshare.toolkit.programs.onnx_files.weights import DATA, MAX_BYTES, Weights

@@ -16,7 +16,7 @@ from typing import Any
 
 from polyshare.toolkit.inference import examples
 from polyshare.toolkit.inference.predictor import Predictor
-from polyshare.toolkit.inference.session import ProviderChoice, Session
+from polyshare.toolkit.inference.session import ProviderChoice, RuntimeSession
 from polyshare.toolkit.programs.gate import live_answers
 
 
@@ -27,7 +27,7 @@ def main() -> None:
     parser.add_argument("--charset")
     parser.add_argument("--steps", type=json.loads)
     args = parser.parse_args()
-    session = Session(args.model / "model.onnx", ProviderChoice(threads=1))
+    session = RuntimeSession(args.model / "model.onnx", ProviderChoice(threads=1))
     rules = json.loads(args.rules.read_bytes())
     predictor = Predictor.of_session(session, rules)
     results: dict[str, dict[str, Any]] = {}

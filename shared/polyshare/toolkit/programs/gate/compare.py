@@ -19,7 +19,7 @@ MAX_ERRORS, MAX_NAMED = 5, 8
 KEPT = 16  # rows with the largest differences, where the search continues
 
 
-class Comparison:
+class GateComparison:
     """All rounds of one translation: `add` each of them, `report` the measures so far."""
 
     def __init__(
@@ -35,11 +35,11 @@ class Comparison:
         self.scores_of = {  # label → the output with its scores
             one["name"]: one.get("scores") or first_scores for one in self.outputs if one["role"] == "label"
         }
-        self.measures: dict[str, measures.Output] = {}
+        self.measures: dict[str, measures.OutputMeasures] = {}
         for one in self.outputs:
             has_classes = one["role"] == "label" or one["name"] in self.scores_of.values()
             classes = one.get("classes", signature.classes) if has_classes else None
-            self.measures[one["name"]] = measures.Output(one, tolerances, classes)
+            self.measures[one["name"]] = measures.OutputMeasures(one, tolerances, classes)
         self.answered: dict[str, dict[str, int]] = {}
         self.errors: dict[str, list[str]] = {"native": [], "onnx": []}
         self.stability = {"rows": 0, "repeated": 0, "regrouped": 0}  # of the native model
@@ -47,12 +47,12 @@ class Comparison:
         self.settled = False  # a row of a continuous output is outside, so the search can end
         self.worst: list[tuple[float, Columns]] = []  # rows with the largest differences, in descending order
         self._outside: tuple[list[Columns], list[Columns]] = [], []  # some rows outside the tolerance; edge cases apart
-        self._ahead: list[Batch] = []
+        self._ahead: list[ComparedBatch] = []
         self._differing: dict[str, bool] = {}  # the names of rows without agreement, and whether they are generated
 
     def ahead(self, plan: list[dict[str, Any]], inputs: Any) -> None:
         """Answer the next round's batches now, while the native model answers them too."""
-        self._ahead = [Batch(one, inputs, self.session, self.outputs) for one in plan]
+        self._ahead = [ComparedBatch(one, inputs, self.session, self.outputs) for one in plan]
 
     def add(self, plan: list[dict[str, Any]], inputs: Any, native: Any, errors: dict[str, str]) -> None:
         """Add a round: inputs by `batch/input`, native answers by `batch/output`, native errors by batch.
@@ -101,11 +101,11 @@ class Comparison:
             "outputs": [one.report() for one in self.measures.values()],
         }
 
-    def _set_scales(self, batches: list[Batch]) -> None:
+    def _set_scales(self, batches: list[ComparedBatch]) -> None:
         for name, one in self.measures.items():
             one.scale_from([batch.pair(name) for batch in batches if batch.is_comparable])
 
-    def _compare_cast(self, cast: Batch, uncast: Batch) -> None:
+    def _compare_cast(self, cast: ComparedBatch, uncast: ComparedBatch) -> None:
         """Measure how much the cast of the test rows to the inputs' types changes the native answers."""
         if cast.native is None or uncast.native is None:
             return
@@ -114,14 +114,14 @@ class Comparison:
             if len(cast.native[name]) == len(uncast.native[name]) == len(uncast.origins):
                 one.add_cast(cast.native[name][rows], uncast.native[name][rows])
 
-    def _note_differing(self, batch: Batch, rows: np.ndarray) -> None:
+    def _note_differing(self, batch: ComparedBatch, rows: np.ndarray) -> None:
         first, array = next(iter(batch.inputs.items()))
         for row in rows:
             name = batch.names[row] if row < len(batch.names) else ""
             origin = batch.origins[row]
             self._differing[name or f"{origin} {first} of shape {list(array.shape)}"] = origin not in ("test", "file")
 
-    def _compare_again(self, batch: Batch, earlier: list[Batch]) -> None:
+    def _compare_again(self, batch: ComparedBatch, earlier: list[ComparedBatch]) -> None:
         """Count the rows that the native model answered differently before."""
         count = len(batch.origins)
         before = {name: [one.native[name] for one in earlier if one.native] for name in self.measures}
@@ -135,7 +135,7 @@ class Comparison:
         self.stability["rows"] += count
         self.stability["regrouped" if len(earlier) > 1 else "repeated"] += int(differ.sum())
 
-    def _add(self, batch: Batch) -> float:
+    def _add(self, batch: ComparedBatch) -> float:
         """Measure a batch and keep its worst rows. Returns its largest ratio over continuous outputs."""
         count = len(batch.origins)
         smooth, any_of = np.zeros(count), np.zeros(count)
@@ -166,7 +166,7 @@ class Comparison:
         return float(smooth[judged].max(initial=0.0))
 
 
-class Batch:
+class ComparedBatch:
     """One batch with the answers of both models."""
 
     def __init__(

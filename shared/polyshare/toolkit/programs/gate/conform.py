@@ -15,11 +15,11 @@ from typing import Any
 import numpy as np
 
 from polyshare.toolkit.inference.session import runtime
+from polyshare.toolkit.model_files.onnx_operators import OperatorRefused
 from polyshare.toolkit.programs import exchange
-from polyshare.toolkit.programs.gate.admit import Refused
 from polyshare.toolkit.programs.gate.detections import comparison_for
 from polyshare.toolkit.programs.gate.providers import observed
-from polyshare.toolkit.programs.gate.task import Task
+from polyshare.toolkit.programs.gate.task import GateTask
 
 
 def main() -> None:
@@ -30,13 +30,13 @@ def main() -> None:
     out = Path(args.out)
     try:
         signature, options = (json.loads(Path(path).read_text("utf-8")) for path in (args.signature, args.options))
-        found = conform(Path(args.onnx), Task.of(signature), options, Path(args.expected))
-    except (Refused, ValueError, KeyError) as error:
+        found = conform(Path(args.onnx), GateTask.of(signature), options, Path(args.expected))
+    except (OperatorRefused, ValueError, KeyError) as error:
         exchange.fail(out, str(error))
     (out / "conformed.json").write_text(json.dumps(found, allow_nan=False), "utf-8")
 
 
-def conform(model: Path, task: Task, options: dict[str, Any], expected: Path) -> dict[str, Any]:
+def conform(model: Path, task: GateTask, options: dict[str, Any], expected: Path) -> dict[str, Any]:
     plan, errors = (json.loads((expected / f"{name}.json").read_text("utf-8")) for name in ("plan", "errors"))
     opened = observed(model, options)
     comparison = comparison_for(task)(opened.native, task, task.outputs, options["tolerances"])

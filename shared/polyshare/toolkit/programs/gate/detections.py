@@ -23,9 +23,9 @@ from polyshare.toolkit.data.report import Unreadable
 from polyshare.toolkit.programs import box_sets
 from polyshare.toolkit.programs.gate import measures, test_data
 from polyshare.toolkit.programs.gate.batches import Batches
-from polyshare.toolkit.programs.gate.compare import Batch, Comparison
+from polyshare.toolkit.programs.gate.compare import ComparedBatch, GateComparison
 from polyshare.toolkit.programs.gate.rows import cast
-from polyshare.toolkit.programs.gate.task import Task
+from polyshare.toolkit.programs.gate.task import GateTask
 from polyshare.toolkit.programs.signature import Signature
 
 _MOST_IMAGES = 16
@@ -38,7 +38,7 @@ _NOISE = 1e-3  # of an image's range. Without it, an even background gives many 
 _Image = tuple[np.ndarray, str, str]  # its pixels, its origin and its place
 
 
-def inputs(seed: int, task: Task, folder: Path | None) -> tuple[Batches, int]:
+def inputs(seed: int, task: GateTask, folder: Path | None) -> tuple[Batches, int]:
     """The batches, and the number of registered images in them. Raises Unreadable for a user's bad example."""
     random, batches = np.random.default_rng(seed), Batches()
     (wanted,) = task.inputs
@@ -56,7 +56,7 @@ def inputs(seed: int, task: Task, folder: Path | None) -> tuple[Batches, int]:
     return batches, count
 
 
-def _registered(task: Task, folder: Path) -> Iterator[_Image]:
+def _registered(task: GateTask, folder: Path) -> Iterator[_Image]:
     """Images from all over the data. The first ones share the other sizes."""
     with _skipping_unreadable(task):
         plan, files = _plan_and_files(task, folder)
@@ -67,7 +67,7 @@ def _registered(task: Task, folder: Path) -> Iterator[_Image]:
 
 
 @contextmanager
-def _skipping_unreadable(task: Task) -> Iterator[None]:
+def _skipping_unreadable(task: GateTask) -> Iterator[None]:
     try:
         yield
     except Unreadable as error:
@@ -76,7 +76,7 @@ def _skipping_unreadable(task: Task) -> Iterator[None]:
         task.messages.append(str(error)[:400])
 
 
-def _plan_and_files(task: Task, folder: Path) -> tuple[ImagePlan, list[Source]]:
+def _plan_and_files(task: GateTask, folder: Path) -> tuple[ImagePlan, list[Source]]:
     reader = test_data.reader_of(typing.cast(RulesWithInputs, task.rules), task.reading)
     files = [file for file in test_data.files(folder, reader) if file.suffix in layout.IMAGES]
     if not files:
@@ -100,7 +100,7 @@ def _in_sizes(file: Source, plan: ImagePlan, name: str, stretches: tuple[tuple[f
             yield pixels, "resized", f"{name} with {width} × {height} pixels"
 
 
-class BoxComparison(Comparison):
+class BoxComparison(GateComparison):
     """It has one round, because no search follows."""
 
     def __init__(
@@ -116,10 +116,10 @@ class BoxComparison(Comparison):
     def report(self) -> dict[str, Any]:
         return super().report() | {"boxes": self._boxes}
 
-    def _set_scales(self, batches: list[Batch]) -> None:
+    def _set_scales(self, batches: list[ComparedBatch]) -> None:
         """The tolerances of boxes are fixed."""
 
-    def _add(self, batch: Batch) -> float:
+    def _add(self, batch: ComparedBatch) -> float:
         assert batch.native is not None
         assert batch.onnx is not None
         (origin,) = batch.origins
@@ -137,5 +137,5 @@ class BoxComparison(Comparison):
         return 0.0
 
 
-def comparison_for(task: Task) -> type[Comparison]:
-    return BoxComparison if task.boxes else Comparison
+def comparison_for(task: GateTask) -> type[GateComparison]:
+    return BoxComparison if task.boxes else GateComparison

@@ -19,7 +19,7 @@ import sys
 from pathlib import Path
 
 from polyshare.toolkit.inference.evaluation.answering import answer
-from polyshare.toolkit.inference.evaluation.evaluating import APART, Rival, evaluate
+from polyshare.toolkit.inference.evaluation.evaluating import APART, Champion, evaluate
 from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest
 
@@ -49,8 +49,8 @@ def _answer(args: argparse.Namespace) -> None:
 
 
 def _score(args: argparse.Namespace) -> None:
-    rival = Rival(args.rival, _request(args.rival_options), args.rival_trained) if args.rival else None
-    found = evaluate(args.model, args.data, _request(args.options), args.trained, rival)
+    champion = Champion(args.rival, _request(args.rival_options), args.rival_trained) if args.rival else None
+    found = evaluate(args.model, args.data, _request(args.options), args.trained, champion)
     for name in found.keys() & APART:
         _write(args.out / f"{name}.json", found.pop(name))
     _write(args.out / "evaluation.json", found)

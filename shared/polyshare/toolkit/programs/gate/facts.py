@@ -10,7 +10,7 @@ import onnx
 import onnxruntime
 from onnx import ModelProto, NodeProto, TensorProto
 
-from polyshare.toolkit.programs.gate.admit import Refused
+from polyshare.toolkit.model_files.onnx_operators import OperatorRefused
 from polyshare.toolkit.programs.onnx_files.onnx_graph import DTYPES, graphs, subgraphs
 from polyshare.toolkit.programs.signature import Signature
 
@@ -66,20 +66,22 @@ def _check_inputs(model: ModelProto, signature: Signature) -> None:
     stated = [(one["name"], one["dtype"], _without_names(one["shape"][1:])) for one in signature.inputs]
     found = [(v.name, dtype_of(v), _shape(v)[1:]) for v in model.graph.input]
     if stated != found:
-        raise Refused(f"the model's inputs are {found}, but its signature says {stated}")
+        raise OperatorRefused(f"the model's inputs are {found}, but its signature says {stated}")
     for one, value in zip(signature.inputs, model.graph.input, strict=True):
         fixed = (_shape(value) or [None])[0]
         if fixed is not None and one["shape"][:1] != [fixed]:
-            raise Refused(f"the input {value.name!r} takes {fixed} rows, but its signature says {one['shape'][:1]}")
+            raise OperatorRefused(
+                f"the input {value.name!r} takes {fixed} rows, but its signature says {one['shape'][:1]}"
+            )
 
 
 def _check_outputs(model: ModelProto, signature: Signature) -> None:
     names = [value.name for value in model.graph.output]
     if names != [one["name"] for one in signature.outputs]:
-        raise Refused(f"the model's outputs are {names}, but its signature says otherwise")
+        raise OperatorRefused(f"the model's outputs are {names}, but its signature says otherwise")
     for value in model.graph.output:
         if dtype_of(value) == "other":
-            raise Refused(f"the output {value.name!r} is not a tensor of numbers or text")
+            raise OperatorRefused(f"the output {value.name!r} is not a tensor of numbers or text")
 
 
 def _operator_counts(model: ModelProto) -> dict[str, int]:

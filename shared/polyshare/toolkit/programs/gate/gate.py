@@ -13,7 +13,8 @@ import onnx
 import onnxruntime
 
 from polyshare.toolkit.inference.examples import files_with_answers
-from polyshare.toolkit.inference.pretrained.preprocessing import Preprocessor, Unusable
+from polyshare.toolkit.inference.pretrained.preprocessing import NoPreprocessor, Preprocessor
+from polyshare.toolkit.model_files.onnx_operators import OperatorRefused
 from polyshare.toolkit.programs.gate import (
     batches,
     branches,
@@ -25,11 +26,11 @@ from polyshare.toolkit.programs.gate import (
     sample_batches,
     test_data,
 )
-from polyshare.toolkit.programs.gate.admit import Refused, admit
+from polyshare.toolkit.programs.gate.admit import admit
 from polyshare.toolkit.programs.gate.canonical import canonical
 from polyshare.toolkit.programs.gate.compare import feed
 from polyshare.toolkit.programs.gate.rows import HEAVY, InputSpace, generated
-from polyshare.toolkit.programs.gate.task import Task
+from polyshare.toolkit.programs.gate.task import GateTask
 from polyshare.toolkit.programs.onnx_files.weights import DATA, Weights
 
 HEAVY_WORK = 50_000_000  # multiplications for one row
@@ -47,7 +48,7 @@ class Folders:
 
 
 @dataclass(frozen=True)
-class Inputs:
+class FirstRound:
     """The first round. Further rows can be generated from `space`, which detectors and pretrained models lack."""
 
     space: InputSpace | None
@@ -69,11 +70,11 @@ class Gated:
 
     facts: dict[str, Any]
     session: onnxruntime.InferenceSession
-    inputs: Inputs
+    inputs: FirstRound
     seed: int
 
 
-def gate(candidate: Path, target: Path, task: Task, opset: int, folders: Folders) -> Gated:
+def gate(candidate: Path, target: Path, task: GateTask, opset: int, folders: Folders) -> Gated:
     """Check a candidate against its translator's signature, and write its canonical form to `target`.
 
     Raises Refused.
@@ -81,7 +82,7 @@ def gate(candidate: Path, target: Path, task: Task, opset: int, folders: Folders
     weights = Weights()
     model, found = _checked(admit(candidate, weights), task)
     if found["opset"]["ai.onnx"] != opset:
-        raise Refused(f"opset {opset} was requested, but the model has {found['opset']['ai.onnx']}")
+        raise OperatorRefused(f"opset {opset} was requested, but the model has {found['opset']['ai.onnx']}")
     method = reduction.method(model, task.reduced) if task.reduced else None
     task = replace(task, calibrated=method == reduction.STATIC)
     with tempfile.TemporaryDirectory() as name:
@@ -113,11 +114,11 @@ def gate(candidate: Path, target: Path, task: Task, opset: int, folders: Folders
     return Gated(found, session, made, start)
 
 
-def inputs(seed: int, task: Task, folders: Folders, *, calibration: bool = False) -> Inputs:
+def inputs(seed: int, task: GateTask, folders: Folders, *, calibration: bool = False) -> FirstRound:
     """The inputs for the comparison, or for a `calibration`. The same arguments give the same rows. Raises Refused."""
     if task.boxes:
         made, count = detections.inputs(seed, task, folders.test)
-        return Inputs(None, made, f"{count} images" if count else "none", count)
+        return FirstRound(None, made, f"{count} images" if count else "none", count)
     if task.processing:
         return _sample_inputs(seed, task, folders, calibration=calibration)
     return _array_inputs(seed, task, folders, calibration=calibration)
@@ -144,14 +145,14 @@ def open_session(data: bytes | Path) -> onnxruntime.InferenceSession:
     try:
         session = onnxruntime.InferenceSession(data, options, providers=["CPUExecutionProvider"])
     except Exception as error:
-        raise Refused(f"ONNX Runtime can't run the model: {str(error)[:2000]}") from error
+        raise OperatorRefused(f"ONNX Runtime can't run the model: {str(error)[:2000]}") from error
     session.disable_fallback()
     if session.get_providers() != ["CPUExecutionProvider"]:
-        raise Refused(f"ONNX Runtime fell back to {session.get_providers()}")
+        raise OperatorRefused(f"ONNX Runtime fell back to {session.get_providers()}")
     return session
 
 
-def _sample_inputs(seed: int, task: Task, folders: Folders, *, calibration: bool) -> Inputs:
+def _sample_inputs(seed: int, task: GateTask, folders: Folders, *, calibration: bool) -> FirstRound:
     """The inputs of a model that has a preprocessor."""
     model = Preprocessor(folders.processor, task.processing)
     real: list[sample_batches.Named] = []
@@ -162,15 +163,15 @@ def _sample_inputs(seed: int, task: Task, folders: Folders, *, calibration: bool
     real = [real[at] for at in _usable_rows(task, len(real), calibration=calibration)]
     try:
         made = sample_batches.make(model, task.inputs, real, seed, task.rows)
-    except Unusable as error:
-        raise Refused(str(error)) from error
-    return Inputs(None, made, summary, count)
+    except NoPreprocessor as error:
+        raise OperatorRefused(str(error)) from error
+    return FirstRound(None, made, summary, count)
 
 
-def _array_inputs(seed: int, task: Task, folders: Folders, *, calibration: bool) -> Inputs:
+def _array_inputs(seed: int, task: GateTask, folders: Folders, *, calibration: bool) -> FirstRound:
     """The inputs of a model without a preprocessor."""
     InputSpace.of(task, None)  # refuses a bad signature before test data are read
-    registered = test_data.read(folders.test, task) if folders.test else test_data.Registered()
+    registered = test_data.read(folders.test, task) if folders.test else test_data.RealRows()
     table, summary = registered.rows, registered.summary
     count = len(next(iter(table.values()))) if table else 0
     _check_enough_rows(task, count, summary)
@@ -181,19 +182,19 @@ def _array_inputs(seed: int, task: Task, folders: Folders, *, calibration: bool)
     made = batches.make(known, table, seed, task.rows)
     if registered.file and registered.rows:
         batches.add_file_rows(made, known, registered.rows, registered.file)
-    return Inputs(known, made, summary, count)
+    return FirstRound(known, made, summary, count)
 
 
-def _check_enough_rows(task: Task, count: int, summary: str) -> None:
+def _check_enough_rows(task: GateTask, count: int, summary: str) -> None:
     measures_loss = task.reduced and not task.certified
     if measures_loss and count < MIN_REAL_ROWS:
-        raise Refused(
+        raise OperatorRefused(
             f"the loss of {task.reduced} is measured on at least {MIN_REAL_ROWS} real rows (the data: "
             f"{summary}): add --example FILE with more"
         )
 
 
-def _usable_rows(task: Task, count: int, *, calibration: bool) -> np.ndarray:
+def _usable_rows(task: GateTask, count: int, *, calibration: bool) -> np.ndarray:
     """The positions of the registered rows for the calibration, or else for the comparison.
 
     No row serves both, so that a loss is never measured on rows that the model was calibrated with.
@@ -205,7 +206,7 @@ def _usable_rows(task: Task, count: int, *, calibration: bool) -> np.ndarray:
     return np.flatnonzero(calibrates if calibration else ~calibrates)
 
 
-def _checked(model: onnx.ModelProto, task: Task) -> tuple[onnx.ModelProto, dict[str, Any]]:
+def _checked(model: onnx.ModelProto, task: GateTask) -> tuple[onnx.ModelProto, dict[str, Any]]:
     """The canonical form of a model, and its facts."""
     try:
         onnx.checker.check_model(model, full_check=True)
@@ -214,11 +215,11 @@ def _checked(model: onnx.ModelProto, task: Task) -> tuple[onnx.ModelProto, dict[
         onnx.checker.check_model(model, full_check=True)
         inferred = onnx.shape_inference.infer_shapes(model, check_type=True, strict_mode=True, data_prop=True)
     except Exception as error:
-        raise Refused(f"the ONNX checker refuses the model: {str(error)[:2000]}") from error
+        raise OperatorRefused(f"the ONNX checker refuses the model: {str(error)[:2000]}") from error
     return model, {**facts.facts(model, inferred, task), "canonical_again": canonical(model) == data}
 
 
-def _reduced(model: onnx.ModelProto, weights: Weights, full: Path, task: Task, folders: Folders) -> onnx.ModelProto:
+def _reduced(model: onnx.ModelProto, weights: Weights, full: Path, task: GateTask, folders: Folders) -> onnx.ModelProto:
     if task.reduced == "float16":
         reduction.to_float16(model, weights)
         return model
@@ -236,7 +237,7 @@ def _size(path: Path) -> int:
     return sum(one.stat().st_size for one in (path, path.with_name(DATA)) if one.exists())
 
 
-def _row_size(model: onnx.ModelProto, session: onnxruntime.InferenceSession, task: Task) -> int:
+def _row_size(model: onnx.ModelProto, session: onnxruntime.InferenceSession, task: GateTask) -> int:
     """The numbers in the inputs and outputs of a row, if they are so many that batches must be small; else 0.
 
     A row that takes long to compute counts as a large one.
@@ -264,4 +265,4 @@ def _run_once(session: onnxruntime.InferenceSession, made: batches.Batches, *, i
         session.run(None, feed({one.name: made.arrays[f"{first}/{one.name}"] for one in session.get_inputs()}))
     except Exception as error:
         message = str(error).partition("Status Message:")[0] if is_registered else str(error)  # it can quote a cell
-        raise Refused(f"ONNX Runtime can't run the model on an ordinary input: {message[:2000]}") from None
+        raise OperatorRefused(f"ONNX Runtime can't run the model on an ordinary input: {message[:2000]}") from None

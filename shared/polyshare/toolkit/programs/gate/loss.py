@@ -17,7 +17,7 @@ from polyshare.toolkit.programs.gate.batches import Batches
 from polyshare.toolkit.programs.gate.compare import feed
 from polyshare.toolkit.programs.gate.measures import texts_of
 from polyshare.toolkit.programs.gate.rows import Columns
-from polyshare.toolkit.programs.gate.task import Task
+from polyshare.toolkit.programs.gate.task import GateTask
 
 _TIMED = 9  # rows
 
@@ -46,7 +46,7 @@ def milliseconds(session: Any, batches: Batches) -> float:
     return float(f"{statistics.median(times) * 1000:.3g}")
 
 
-def with_roles(signature: Task) -> list[dict[str, Any]]:
+def with_roles(signature: GateTask) -> list[dict[str, Any]]:
     """The outputs. If the only one belongs to named classes, it has their scores, even as logits."""
     if mask := signature.rules.get("mask"):
         axis = 0 if ImagePlan([], signature.inputs[0]["shape"][1:]).has_channels_first else -1

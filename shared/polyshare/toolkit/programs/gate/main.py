@@ -32,17 +32,17 @@ from typing import Any
 import numpy as np
 
 from polyshare.toolkit.data.report import Unreadable
+from polyshare.toolkit.model_files.onnx_operators import OperatorRefused
 from polyshare.toolkit.programs import exchange
 from polyshare.toolkit.programs.gate import disagreement, loss
-from polyshare.toolkit.programs.gate.admit import Refused
 from polyshare.toolkit.programs.gate.batches import Batches
-from polyshare.toolkit.programs.gate.compare import Comparison
+from polyshare.toolkit.programs.gate.compare import GateComparison
 from polyshare.toolkit.programs.gate.detections import comparison_for
 from polyshare.toolkit.programs.gate.gate import Folders, Gated, gate, save
 from polyshare.toolkit.programs.gate.search import searched
 from polyshare.toolkit.programs.gate.standalone import writing
 from polyshare.toolkit.programs.gate.standalone.assembly import Impossible
-from polyshare.toolkit.programs.gate.task import Task
+from polyshare.toolkit.programs.gate.task import GateTask
 from polyshare.toolkit.programs.onnx_files.weights import DATA
 
 
@@ -73,9 +73,9 @@ class _Work:
     def __init__(self, requests: Path, folders: Folders, out: Path) -> None:
         self.requests, self.folders, self.out = requests, folders, out
         self.options: dict[str, Any] = {}
-        self.task: Task
+        self.task: GateTask
         self.gated: Gated
-        self.comparison: Comparison
+        self.comparison: GateComparison
         self.inputs: Batches
 
     def answer(self, number: int) -> dict[str, Any]:
@@ -86,11 +86,11 @@ class _Work:
     def _gate(self, number: int, _request: dict[str, Any]) -> dict[str, Any]:
         self.options = json.loads(self._file(number, "options.json").read_text("utf-8"))
         signature = json.loads(self._file(number, "signature.json").read_text("utf-8"))
-        self.task = Task.of(signature | self.options)
+        self.task = GateTask.of(signature | self.options)
         try:
             candidate = self._file(number, "candidate.onnx")
             self.gated = gate(candidate, self.out / "model.onnx", self.task, self.options["opset"], self.folders)
-        except Refused as error:
+        except OperatorRefused as error:
             return {"refused": str(error)[:4000], "messages": self.task.messages}
         except Unreadable as error:
             return {"unreadable": str(error)[:4000]}

@@ -12,7 +12,7 @@ PIECE = 2**16  # numbers of a row that are compared at once
 MAX_ULPS = 2**53 - 1  # the largest integer that JSON carries exactly
 
 
-class Output:
+class OutputMeasures:
     """The measures of one output. Call `scale_from` once, `add` for each batch, then `report`.
 
     `classes` are those of a label. If it is None, the largest score of an output counts as its class.

@@ -11,7 +11,7 @@ import numpy as np
 import onnx
 from onnx import ModelProto, TensorProto, helper
 
-from polyshare.toolkit.programs.gate.admit import Refused
+from polyshare.toolkit.model_files.onnx_operators import OperatorRefused
 from polyshare.toolkit.programs.gate.rows import Columns
 from polyshare.toolkit.programs.onnx_files.weights import Weights
 
@@ -24,7 +24,7 @@ _MIN_NUMBERS = 64  # of a tensor that is worth another node
 def method(model: ModelProto, dtype: str) -> str:
     """How a model is reduced. Raises Refused if it has nothing to reduce."""
     if not _matrices(model):
-        raise Refused(f"{dtype} is for neural networks with weights in float32: this model has none")
+        raise OperatorRefused(f"{dtype} is for neural networks with weights in float32: this model has none")
     if dtype == "float16":
         return FLOAT16
     operators = [node.op_type for node in model.graph.node]
@@ -67,7 +67,7 @@ def to_int8(source: Path, target: Path, calibration: Iterator[Columns] | None) -
                 **options,
             )
     except Exception as error:  # the quantiser raises many kinds
-        raise Refused(f"ONNX Runtime can't quantise the model; try float16: {str(error)[:500]}") from error
+        raise OperatorRefused(f"ONNX Runtime can't quantise the model; try float16: {str(error)[:500]}") from error
 
 
 def _matrices(model: ModelProto) -> list[TensorProto]:

@@ -15,11 +15,12 @@ from typing import Any
 
 import numpy as np
 
+from polyshare.toolkit.model_files.onnx_operators import OperatorRefused
 from polyshare.toolkit.programs import exchange
 from polyshare.toolkit.programs.gate import branches, gate
-from polyshare.toolkit.programs.gate.admit import Refused, admit
+from polyshare.toolkit.programs.gate.admit import admit
 from polyshare.toolkit.programs.gate.compare import feed
-from polyshare.toolkit.programs.gate.task import Task
+from polyshare.toolkit.programs.gate.task import GateTask
 from polyshare.toolkit.programs.onnx_files.weights import Weights
 
 
@@ -31,13 +32,13 @@ def main() -> None:
     args = parser.parse_args()
     out = Path(args.out)
     try:
-        task = Task.of(json.loads(Path(args.signature).read_text("utf-8")))
+        task = GateTask.of(json.loads(Path(args.signature).read_text("utf-8")))
         answer(Path(args.onnx), task, Path(args.test) if args.test else None, out)
-    except Refused as error:
+    except OperatorRefused as error:
         exchange.fail(out, str(error))
 
 
-def answer(model: Path, task: Task, test: Path | None, out: Path) -> None:
+def answer(model: Path, task: GateTask, test: Path | None, out: Path) -> None:
     weights, seed = Weights(), gate.seed(model)
     comparisons = branches.Branches(admit(model, weights), weights)
     weights.data.clear()

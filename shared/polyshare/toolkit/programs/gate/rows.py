@@ -9,8 +9,8 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.toolkit.programs.gate.admit import Refused
-from polyshare.toolkit.programs.gate.task import Task
+from polyshare.toolkit.model_files.onnx_operators import OperatorRefused
+from polyshare.toolkit.programs.gate.task import GateTask
 from polyshare.toolkit.programs.signature import HINTS
 
 SIZES = (8, 16, 12)  # tried for free dimensions other than the batch; most rows have the first
@@ -41,7 +41,7 @@ class InputSpace:
     has_spectrum: bool = False
 
     @classmethod
-    def of(cls, task: Task, test: Columns | None) -> InputSpace:
+    def of(cls, task: GateTask, test: Columns | None) -> InputSpace:
         inputs = [_checked(one) for one in task.inputs]
         sizes: dict[str, tuple[int, ...]] = {}
         for one in inputs:
@@ -49,7 +49,9 @@ class InputSpace:
             for axis, name in _free(one):
                 wanted = tuple(int(size) for size in task.sizes.get(name, SIZES))
                 if not wanted or min(wanted) < 1:
-                    raise Refused(f"the sizes stated for the dimension {name!r} are {wanted}: they must be 1 or more")
+                    raise OperatorRefused(
+                        f"the sizes stated for the dimension {name!r} are {wanted}: they must be 1 or more"
+                    )
                 if test is not None:  # all its rows have one size
                     wanted = (test[one["name"]].shape[axis], *wanted)
                 sizes.setdefault(name, tuple(dict.fromkeys(wanted)))
@@ -57,7 +59,7 @@ class InputSpace:
         space = cls(inputs, sizes, test, row_size=task.row_size, has_spectrum=task.has_spectrum)
         widest = max(space.variant(which).width for which in range(space.variants))
         if widest > MAX_WIDTH:
-            raise Refused(f"a row of the model's inputs has {widest} numbers, over the limit of {MAX_WIDTH}")
+            raise OperatorRefused(f"a row of the model's inputs has {widest} numbers, over the limit of {MAX_WIDTH}")
         return space
 
     @property
@@ -141,15 +143,15 @@ class InputSpace:
 
 def _check_type(one: dict[str, Any]) -> None:
     if one["dtype"] not in DTYPES:
-        raise Refused(f"the input {one['name']!r} has dtype {one['dtype']!r}; supported: {', '.join(DTYPES)}")
+        raise OperatorRefused(f"the input {one['name']!r} has dtype {one['dtype']!r}; supported: {', '.join(DTYPES)}")
     if not one["shape"]:
-        raise Refused(f"the input {one['name']!r} is a scalar: give it a first axis for the batch")
+        raise OperatorRefused(f"the input {one['name']!r} is a scalar: give it a first axis for the batch")
 
 
 def _check_batch_sizes(inputs: list[dict[str, Any]]) -> None:
     fixed = {one["shape"][0] for one in inputs if isinstance(one["shape"][0], int)}
     if len(fixed) > 1 or min(fixed, default=1) < 1:
-        raise Refused(f"the model's inputs have batches of {sorted(fixed)} rows: they must have the same size")
+        raise OperatorRefused(f"the model's inputs have batches of {sorted(fixed)} rows: they must have the same size")
 
 
 def _checked(one: dict[str, Any]) -> dict[str, Any]:
@@ -166,7 +168,7 @@ def _checked(one: dict[str, Any]) -> dict[str, Any]:
         if not (np.all(np.isfinite(pairs)) and np.all(pairs[:, 0] <= pairs[:, 1])):
             raise ValueError
     except (ValueError, TypeError) as error:
-        raise Refused(
+        raise OperatorRefused(
             f"the range of the input {one['name']!r} must be [lowest, highest], or {width or 1} such pairs, one for "
             f"each column, not {str(one['range'])[:200]}"
         ) from error

@@ -20,7 +20,7 @@ from polyshare.toolkit.inference.pretrained.batches import alike, stacked
 from polyshare.toolkit.inference.pretrained.preprocessing import Preprocessor, Row
 from polyshare.toolkit.programs.gate import test_data
 from polyshare.toolkit.programs.gate.batches import Batches
-from polyshare.toolkit.programs.gate.task import Task
+from polyshare.toolkit.programs.gate.task import GateTask
 
 MIN_ROWS = 64  # in all
 BATCHES = ((1, 1), (2, 14), (3, 23), (7, 8))  # rows and tokens of generated batches
@@ -30,7 +30,7 @@ MAX_TOKENS, MAX_LOGITS = 8192, 2**26  # of the registered texts together
 Named = tuple[str, Row]
 
 
-def registered(model: Preprocessor, task: Task, folder: Path) -> tuple[list[Named], int, str]:
+def registered(model: Preprocessor, task: GateTask, folder: Path) -> tuple[list[Named], int, str]:
     """Registered rows in a random order, the number of all, and a summary. Raises Unreadable for a bad `example`."""
     about = model.about
     more = REDUCED_FACTOR if task.reduced else 1
@@ -94,10 +94,10 @@ def make(model: Preprocessor, inputs: list[dict[str, Any]], real: list[Named], s
     return batches
 
 
-def _samples(model: Preprocessor, task: Task, folder: Path) -> list[media.Sample]:
+def _samples(model: Preprocessor, task: GateTask, folder: Path) -> list[media.MediaSample]:
     files = sources.find_sources(folder)
     if not files or not all(one.suffix in layout.ARRAYS for one in files):
         return list(media.stream(files, model, ReadingReport(), task.reading, test_data.MAX_ROWS))
     arrays = test_data.read(folder, replace(task, example=True)).rows or {}
     rows = (dict(zip(arrays, row, strict=True)) for row in zip(*arrays.values(), strict=True))
-    return [media.Sample("row", f"registered row {at}", row.copy) for at, row in enumerate(rows, 1)]
+    return [media.MediaSample("row", f"registered row {at}", row.copy) for at, row in enumerate(rows, 1)]

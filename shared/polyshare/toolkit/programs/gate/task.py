@@ -10,7 +10,7 @@ from polyshare.toolkit.programs.signature import Signature
 
 
 @dataclass(kw_only=True)
-class Task(Signature):
+class GateTask(Signature):
     """A model's signature, with the settings that decide which rows it gets."""
 
     rules: Mapping[

@@ -20,7 +20,7 @@ from polyshare.toolkit.data.report import ReadingReport, Unreadable, listed
 from polyshare.toolkit.data.table import Table
 from polyshare.toolkit.programs.gate.file_rows import FileRows
 from polyshare.toolkit.programs.gate.rows import cast
-from polyshare.toolkit.programs.gate.task import Task
+from polyshare.toolkit.programs.gate.task import GateTask
 
 MAX_ROWS = 200_000
 MAX_IMAGES = 256  # or sounds, drawn evenly
@@ -33,7 +33,7 @@ UNREADABLE = "none that the model can take"
 
 
 @dataclass(frozen=True)
-class Registered:
+class RealRows:
     """The uncast rows of each input, or None if nothing can be read; and a summary of counts for the certificate."""
 
     rows: dict[str, np.ndarray] | None = None
@@ -52,7 +52,7 @@ class _Piece:
         return len(next(iter(self.arrays.values())))
 
 
-def read(folder: Path, task: Task) -> Registered:
+def read(folder: Path, task: GateTask) -> RealRows:
     """The registered rows in a folder.
 
     Raises Unreadable if the user chose these data as an `example`, and a file of them can't be read.
@@ -70,13 +70,13 @@ def read(folder: Path, task: Task) -> Registered:
         if is_example:
             raise
         task.messages.append(str(error))
-        return Registered(summary=UNREADABLE)
+        return RealRows(summary=UNREADABLE)
     rows = {one["name"]: np.concatenate([piece.arrays[one["name"]] for piece in pieces]) for one in inputs}
     summary = f"{count} rows of {len(pieces)} files"
     if ignored:
         summary += f"; {len(ignored)} files not used"
         task.messages += ignored[:_MAX_MESSAGES]
-    return Registered(rows, summary, pieces[0].file)
+    return RealRows(rows, summary, pieces[0].file)
 
 
 def reader_of(rules: RulesWithInputs, reading: dict[str, str]) -> Reader:
@@ -160,7 +160,7 @@ def _most_windows(reader: Reader) -> int:
     return min(MAX_WINDOWS, MAX_WINDOW_VALUES // math.prod(_inner(reader.inputs[0], 1)) + 1)
 
 
-def _cut(values: Values, window: windows.Window, most: int) -> Values:
+def _cut(values: Values, window: windows.WindowRule, most: int) -> Values:
     """Some windows of a table. A file of arrays has whole windows."""
     if not isinstance(values.table, Table):
         return values

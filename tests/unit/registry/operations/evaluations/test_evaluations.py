@@ -19,7 +19,7 @@ from harness.worlds.scored_models import (
 from harness.worlds.world import ADMIN, ALICE, CAROL, EVERYBODY, IMAGE, rebuilt_on
 from polyshare.core.disk.progress import Silent
 from polyshare.errors import Conflict, Invalid, NotFound
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.operations.reading.status import status
 from polyshare.registry.operations.recovery.check import CheckTally, check_registry
 from polyshare.registry.operations.recovery.rebuild import rebuild
@@ -232,7 +232,7 @@ def test_evaluations_survive_the_loss_of_the_database(world, tmp_path):
     before = evaluate(world, model, dataset, CAROL)
     queued = world.post("evaluate", "/", {"model": model.id, "dataset": dataset.id, "by": "town"}, CAROL)
     world.runner.queue.clear()
-    world.catalogue = Catalogue(f"sqlite:///{tmp_path}/new.sqlite")  # a file, because `check` uses threads
+    world.catalogue = SqlCatalogue(f"sqlite:///{tmp_path}/new.sqlite")  # a file, because `check` uses threads
     world.ports = rebuilt_on(world.ports, world.catalogue)
     rebuild(world.ports)
     world.settle(sweeps=1)

@@ -10,7 +10,7 @@ import sqlalchemy as sa
 from harness.worlds.world import World, rebuilt_on
 from polyshare.core.disk.progress import Silent
 from polyshare.registry.catalogue.assets import get_asset
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.tables import aliases, writes
 from polyshare.registry.operations import journal
 from polyshare.registry.operations.journal.changes import AliasMoved
@@ -41,7 +41,7 @@ def move_as_earlier_release(world, version, alias="production", removed=False):
 
 def rebuilt(world):
     world.lose_database()
-    world.catalogue = Catalogue(f"{world.ports.settings.database}-rebuilt")
+    world.catalogue = SqlCatalogue(f"{world.ports.settings.database}-rebuilt")
     world.ports = rebuilt_on(world.ports, world.catalogue)
     counts = rebuild(world.ports)
     world.settle(sweeps=1)

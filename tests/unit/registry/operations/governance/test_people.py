@@ -7,7 +7,7 @@ from harness.worlds.world import ADMIN, ALICE, BOB, Files
 from polyshare.core.domain.assets import Caller, Role
 from polyshare.errors import Forbidden
 from polyshare.registry.auth.tokens import AcceptedIssuer, TokenAuthenticator
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.tables import webhooks
 from polyshare.registry.operations.recovery.rebuild import rebuild
 
@@ -23,7 +23,7 @@ class Registry(HttpWorld):
 
     def move_to(self, database):
         """Lose the database, and rebuild it in another."""
-        self.world.catalogue = Catalogue(database)
+        self.world.catalogue = SqlCatalogue(database)
         self.use(catalogue=self.world.catalogue)
         rebuild(self.world.ports)
         self.restart()

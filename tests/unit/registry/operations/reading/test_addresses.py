@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from harness.worlds.world import CAROL, World
-from polyshare.core.domain.migrated import FORMER_ADDRESS
+from polyshare.core.earlier.format_1 import FORMER_ADDRESS
 from polyshare.errors import Invalid, NotFound
 
 

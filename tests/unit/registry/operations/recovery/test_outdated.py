@@ -15,7 +15,7 @@ from harness.worlds.world import ADMIN, STORE_ROLE, Files, World, unavailable
 from polyshare.core.events import SWEEP_DUE, Event
 from polyshare.errors import Unavailable
 from polyshare.registry.catalogue import position
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.migrate import upgrade
 from polyshare.registry.catalogue.tables import advances, assets, audit, tokens
 from polyshare.registry.operations.recovery.outdated import (
@@ -163,7 +163,7 @@ def test_a_rebuild_in_place_keeps_the_audit_log_but_no_revoked_token(http):
 
 def test_the_old_database_stays_refused_after_another_one_was_rebuilt(http):
     restore_before(http, "a narrower visibility")
-    rebuild(replace(http.world.ports, catalogue=Catalogue("sqlite://")))
+    rebuild(replace(http.world.ports, catalogue=SqlCatalogue("sqlite://")))
     assert download(http).status == 503
 
 

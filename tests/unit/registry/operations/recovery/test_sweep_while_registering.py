@@ -10,14 +10,14 @@ import sqlalchemy as sa
 from harness.worlds.world import World
 from polyshare.core import events
 from polyshare.registry.catalogue import outbox, tables
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.operations.recovery.sweep import sweep
 
 
 class _CommittingBus:
     """A bus that commits a row on a separate connection for each event and then looks for it."""
 
-    def __init__(self, catalogue: Catalogue, other: Catalogue) -> None:
+    def __init__(self, catalogue: SqlCatalogue, other: SqlCatalogue) -> None:
         self._catalogue, self._other = catalogue, other
         self.seen: list[bool] = []
 
@@ -35,8 +35,8 @@ class _CommittingBus:
 
 
 def test_commits_during_a_sweep_are_visible_on_every_connection(tmp_path: Path) -> None:
-    catalogue = Catalogue(f"sqlite:///{tmp_path}/catalogue.sqlite")
-    other = Catalogue(f"sqlite:///{tmp_path}/catalogue.sqlite")
+    catalogue = SqlCatalogue(f"sqlite:///{tmp_path}/catalogue.sqlite")
+    other = SqlCatalogue(f"sqlite:///{tmp_path}/catalogue.sqlite")
     bus = _CommittingBus(catalogue, other)
     ports = dataclasses.replace(World().ports, catalogue=catalogue, bus=bus)
     due = ports.clock.now() + 0.75  # due only when the sweep wakes anchor

@@ -19,7 +19,7 @@ from polyshare.registry.catalogue.tables import assets, jobs, multiparts, upload
 from polyshare.registry.operations.jobs.cancel import cancel
 from polyshare.registry.operations.reading.listing import listing
 from polyshare.registry.operations.reading.status import status
-from polyshare.registry.operations.uploads.parts import Wanted, sign_parts
+from polyshare.registry.operations.uploads.parts import WantedPart, sign_parts
 from polyshare.registry.ports import Bucket, Signed
 
 
@@ -104,7 +104,7 @@ def test_parts_of_a_complete_file_need_no_urls(world: World) -> None:
     dataset = world.register("register_dataset", "/", {"files": files.listed()}, files)
     (stored,) = world.rows(sa.select(multiparts))
     digest = sha256(files.parts("big")[0]).digest()
-    assert sign_parts(world.ports, dataset.id, [Wanted(stored.key, 17 * 1024 * 1024, 1, digest)]) == [None]
+    assert sign_parts(world.ports, dataset.id, [WantedPart(stored.key, 17 * 1024 * 1024, 1, digest)]) == [None]
 
 
 def test_files_of_a_cancelled_upload_are_deleted_despite_an_outage_and_late_writes(world: World) -> None:

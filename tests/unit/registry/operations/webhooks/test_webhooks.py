@@ -13,7 +13,7 @@ from harness.worlds.http_world import ISSUER, HttpWorld
 from harness.worlds.world import ADMIN, ALICE, BOB, CAROL, READER
 from polyshare.core.domain.assets import Caller, Role
 from polyshare.registry.auth.tokens import AcceptedIssuer, TokenAuthenticator
-from polyshare.registry.catalogue.database import Catalogue
+from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.tables import audit, deliveries, webhooks
 from polyshare.registry.operations.webhooks.delivery import RETRY_SECONDS
 
@@ -52,7 +52,7 @@ def later(world, seconds):
 
 def test_each_change_sends_one_event(http, receiver, database, request):
     world = http.world
-    world.catalogue = Catalogue(note_as_compared(database))
+    world.catalogue = SqlCatalogue(note_as_compared(database))
     request.addfinalizer(world.catalogue.close)
     http.use(catalogue=world.catalogue)
     add(http, receiver)
@@ -264,7 +264,7 @@ def test_a_machines_webhook_ends_with_its_token(http, receiver):
 
 
 def test_events_of_a_webhook_without_an_end_wait_for_its_creator(http, receiver, database, request):
-    http.world.catalogue = Catalogue(note_as_compared(database))
+    http.world.catalogue = SqlCatalogue(note_as_compared(database))
     request.addfinalizer(http.world.catalogue.close)
     http.use(catalogue=http.world.catalogue)
     add(http, receiver)

@@ -13,7 +13,7 @@ from PIL import Image
 from harness.paths import CACHE, ROOT
 from polyshare.runner.sandbox import environment
 from polyshare.toolkit.data.files.sources import Source
-from polyshare.toolkit.inference.answers import Batch
+from polyshare.toolkit.inference.answers import AnswerBatch
 from polyshare.toolkit.inference.evaluation.answering import save_answers
 
 
@@ -22,7 +22,7 @@ def ragged(*arrays):
 
 
 def saved(folder, name, **outputs):
-    save_answers(Source(name, Path()), [Batch(outputs, 0.0)], folder)
+    save_answers(Source(name, Path()), [AnswerBatch(outputs, 0.0)], folder)
     with np.load(folder / f"{name}.npz") as arrays:
         return {key: array.tolist() for key, array in arrays.items()}
 

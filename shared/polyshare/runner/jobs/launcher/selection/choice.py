@@ -36,15 +36,15 @@ class Written:
 
 
 @dataclass(frozen=True)
-class Choice:
+class ChosenFiles:
     taken: set[PurePath] = field(default_factory=set)
     unrecognised: set[PurePath] = field(default_factory=set)  # those taken only because no file is a known model
 
 
-def choose(written: Written, model: Path, present: Collection[PurePath], uses: Uses) -> Choice:
+def choose(written: Written, model: Path, present: Collection[PurePath], uses: Uses) -> ChosenFiles:
     """`present` are the files that the program itself has saved in the folder `model`."""
     if any(_may_be_model(model, path, uses) for path in present):
-        return Choice()
+        return ChosenFiles()
     models, transformers = _recognised(written, uses)
     descriptions, described = _described(written, model)
     pretrained = _of_pretrained(written)
@@ -56,10 +56,10 @@ def choose(written: Written, model: Path, present: Collection[PurePath], uses: U
     known |= descriptions | described
     known |= {part for path in known for part in format_parts.external_data(written.folder, path)} & written.own
     if models or described - transformers:
-        return Choice(known)
+        return ChosenFiles(known)
     if present:  # the program has chosen its result
-        return Choice()
-    return Choice(known | written.own, written.own - known)
+        return ChosenFiles()
+    return ChosenFiles(known | written.own, written.own - known)
 
 
 def _may_be_model(folder: Path, path: PurePath, uses: Uses) -> bool:

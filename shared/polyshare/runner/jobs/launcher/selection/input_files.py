@@ -22,7 +22,7 @@ _COMPRESSED = (".gz", ".bz2", ".xz")
 _TAR = re.compile(r"\.(tar(\.\w+)?|tgz|tbz2?|txz)$")
 
 
-class Digest(NamedTuple):
+class InputDigest(NamedTuple):
     size: int
     sha256: bytes
 
@@ -34,7 +34,7 @@ def copies(folder: Path, written: Mapping[Path, int], *, with_tar: bool) -> set[
     """
     sizes = set(written.values())
     names = {file.name for file in written}
-    known: set[Digest] = set()
+    known: set[InputDigest] = set()
     for path, status in regular_files(folder):
         with suppress(*content.BROKEN, tarfile.TarError):  # what the program has unpacked then counts as its own
             if status.st_size in sizes and (whole := digest_of(folder / path)):
@@ -50,7 +50,7 @@ def copies(folder: Path, written: Mapping[Path, int], *, with_tar: bool) -> set[
     return {file for file, size in written.items() if size in known_sizes and digest_of(file) in known}
 
 
-def digest_of(file: Path) -> Digest | None:
+def digest_of(file: Path) -> InputDigest | None:
     """None if the file can't be read."""
     try:
         with file.open("rb") as opened:
@@ -59,23 +59,23 @@ def digest_of(file: Path) -> Digest | None:
         return None
 
 
-def _digest(file: IO[bytes]) -> Digest:
+def _digest(file: IO[bytes]) -> InputDigest:
     size = 0
     found = hashlib.sha256()
     while block := file.read(content.HEAD):
         size += len(block)
         found.update(block)
-    return Digest(size, found.digest())
+    return InputDigest(size, found.digest())
 
 
-def _digests_in_zip(file: Path, sizes: set[int]) -> Iterator[Digest]:
+def _digests_in_zip(file: Path, sizes: set[int]) -> Iterator[InputDigest]:
     with zipfile.ZipFile(file) as archive:
         for entry in archive.infolist():
             if entry.file_size in sizes:
                 yield _digest(archive.open(entry))
 
 
-def _digests_in_tar(file: Path, sizes: set[int]) -> Iterator[Digest]:
+def _digests_in_tar(file: Path, sizes: set[int]) -> Iterator[InputDigest]:
     with tarfile.open(file) as archive:
         for entry in archive:
             if entry.isfile() and entry.size in sizes and (member := archive.extractfile(entry)):

@@ -18,7 +18,7 @@ import torch
 from polyshare.toolkit.observer.sample import positions
 from polyshare.toolkit.observer.watch import session, torch_detectors
 from polyshare.toolkit.observer.watch.blueprint import python_code, rehearsal
-from polyshare.toolkit.observer.watch.blueprint.draft import Draft, reads_table
+from polyshare.toolkit.observer.watch.blueprint.draft import BlueprintDraft, reads_table
 from polyshare.toolkit.observer.watch.torch_modules import Called
 
 _MAX_NUMBERS, _MAX_TEXTS = 64, 16  # besides those in the source
@@ -44,7 +44,7 @@ def library_weights(modules: Iterable[torch.nn.Module]) -> set[int]:
     return found
 
 
-def check(draft: Draft, called: Called) -> set[str]:
+def check(draft: BlueprintDraft, called: Called) -> set[str]:
     """Returns the paths of the arrays that the code computes. Raises Undescribed for a constant that isn't listed."""
     modules = [value for value in draft.values if isinstance(value, torch.nn.Module)]
     weights = library_weights(modules)
@@ -117,7 +117,7 @@ def _is_sampled(array: Any, called: Called) -> bool:
     return False
 
 
-def _origin(path: str, draft: Draft) -> tuple[str, Any]:
+def _origin(path: str, draft: BlueprintDraft) -> tuple[str, Any]:
     """The path and the value of the array that a constant comes from: `self.table` for `self.table[:16]`."""
     for start, value in zip(draft.paths, draft.values, strict=True):
         if isinstance(value, torch.Tensor | np.ndarray) and path.startswith((f"{start}.", f"{start}[")):

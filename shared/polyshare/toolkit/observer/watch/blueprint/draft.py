@@ -41,7 +41,7 @@ class Needs:
     paths: set[str] = dataclasses.field(default_factory=set)  # of other values
 
 
-class Draft:
+class BlueprintDraft:
     """A *path* says how the code reaches a value, such as `self.head.scale` or `Net.forward:X.shape`."""
 
     def __init__(self, needs: Needs) -> None:

@@ -15,9 +15,9 @@ from typing import Any, NoReturn
 import torch
 
 from polyshare.toolkit.observer.watch import session, torch_modules
-from polyshare.toolkit.observer.watch.blueprint.draft import Draft, Needs, reads_table
+from polyshare.toolkit.observer.watch.blueprint.draft import BlueprintDraft, Needs, reads_table
 from polyshare.toolkit.observer.watch.torch_modules import Called, Undescribed
-from polyshare.toolkit.pickles.blueprint import Builder, StandIn, Terms
+from polyshare.toolkit.pickles.blueprint import BlueprintBuilder, StandIn, Terms
 
 Probe = tuple[list[torch.Tensor], list[torch.Tensor]]  # inputs, and the module's answers
 
@@ -33,13 +33,13 @@ class Needed(BaseException):
     """A stand-in is not enough for the value at a path. The program's own handlers must not catch this."""
 
 
-def sufficient_draft(called: Called, needs: Needs, probes: Sequence[Probe]) -> Draft:
+def sufficient_draft(called: Called, needs: Needs, probes: Sequence[Probe]) -> BlueprintDraft:
     """The first draft that answers like the module. Its first node has the module and its arguments.
 
     Adds to the paths of `needs`. Raises Undescribed.
     """
     for _ in range(_MAX_DRAFTS):
-        draft = Draft(needs)
+        draft = BlueprintDraft(needs)
         path = _lacking(draft, called, probes)
         if not path:
             return draft
@@ -47,7 +47,7 @@ def sufficient_draft(called: Called, needs: Needs, probes: Sequence[Probe]) -> D
     raise reads_table(path)
 
 
-def _lacking(draft: Draft, called: Called, probes: Sequence[Probe]) -> str:
+def _lacking(draft: BlueprintDraft, called: Called, probes: Sequence[Probe]) -> str:
     """The path of the next value that is needed; empty if there is none."""
     root = draft.call_of(called)
     builder = Prober(draft)
@@ -75,10 +75,10 @@ def _handle_like_an_exporter(module: torch.nn.Module) -> None:
     list(module.modules())
 
 
-class Prober(Builder):
+class Prober(BlueprintBuilder):
     """Builds a draft in the program's own process. Its stand-ins add their answers to the draft."""
 
-    def __init__(self, draft: Draft) -> None:
+    def __init__(self, draft: BlueprintDraft) -> None:
         super().__init__(draft.nodes, {})
         self._draft = draft
         self.is_learning = True

@@ -25,7 +25,7 @@ import torch
 
 from polyshare.toolkit.observer.watch import session, torch_constructions, torch_modules
 from polyshare.toolkit.observer.watch.blueprint import python_code
-from polyshare.toolkit.observer.watch.blueprint.draft import SCALARS, Draft, Needs, is_numbers
+from polyshare.toolkit.observer.watch.blueprint.draft import SCALARS, BlueprintDraft, Needs, is_numbers
 from polyshare.toolkit.observer.watch.blueprint.probing import Prober
 from polyshare.toolkit.observer.watch.torch_internals import leaves
 from polyshare.toolkit.observer.watch.torch_modules import Called
@@ -37,7 +37,7 @@ _MAX_TEXT = 200
 _GENERATORS = (np.random.Generator, np.random.RandomState, torch.Generator)
 
 
-def computed(arrays: Mapping[str, Any], draft: Draft, called: Called) -> set[str]:
+def computed(arrays: Mapping[str, Any], draft: BlueprintDraft, called: Called) -> set[str]:
     """The paths of those arrays that the program's code computes without data."""
     digests = {path: _digest(array) for path, array in arrays.items()}
     lacking = set(digests.values())
@@ -53,7 +53,7 @@ def computed(arrays: Mapping[str, Any], draft: Draft, called: Called) -> set[str
     return {path for path, digest in digests.items() if digest not in lacking}
 
 
-def _rehearsals(draft: Draft, called: Called) -> Iterator[Callable[[], list[Any]]]:
+def _rehearsals(draft: BlueprintDraft, called: Called) -> Iterator[Callable[[], list[Any]]]:
     kinds = set(map(type, draft.values))
     for construction in reversed(torch_constructions.recent):  # the parts of a module come before the whole
         if construction.kind in kinds:
@@ -76,7 +76,7 @@ def _construct(construction: torch_constructions.Construction, called: Called) -
     return [value for part in module.modules() for value in vars(part).values()]
 
 
-def _source_files(draft: Draft) -> dict[str, dict[str, Any]]:
+def _source_files(draft: BlueprintDraft) -> dict[str, dict[str, Any]]:
     """The global variables of each file of the program."""
     modules = [one for one in list(sys.modules.values()) if isinstance(one, ModuleType) and python_code.is_own(one)]
     found = {vars(module).get("__file__", ""): vars(module) for module in modules}
@@ -125,7 +125,7 @@ def _names(tree: ast.AST) -> set[str]:
     return {node.id for node in ast.walk(tree) if isinstance(node, ast.Name)}
 
 
-class _OnlyCode(Draft):
+class _OnlyCode(BlueprintDraft):
     def code_or_variable(self, value: Any, path: str) -> Term:
         is_trained = isinstance(value, torch.nn.Module)
         return self.variable(value, path) if is_trained else super().code_or_variable(value, path)

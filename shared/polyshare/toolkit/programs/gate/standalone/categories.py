@@ -12,7 +12,7 @@ import pyarrow as pa
 
 from polyshare.toolkit.data import text_inputs
 from polyshare.toolkit.data.cells import categories, words
-from polyshare.toolkit.data.converters import Reading
+from polyshare.toolkit.data.converters import ConvertedRows
 from polyshare.toolkit.data.encoding import Encoder
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.raw_columns import RawColumn
@@ -69,9 +69,9 @@ def _as_values(known: Collection[str]) -> list[str]:
     return [spelling for text in known for spelling in categories.spellings_of_value(text)]
 
 
-def _reading(column: RawColumn, cells: Sequence[str], features: int = 1) -> Reading:
+def _reading(column: RawColumn, cells: Sequence[str], features: int = 1) -> ConvertedRows:
     table = Table("spellings", {column.name: pa.chunked_array([cells])}, np.arange(len(cells)))
-    return Reading(table, [column.name] * features, ReadingReport())
+    return ConvertedRows(table, [column.name] * features, ReadingReport())
 
 
 def _similar(known: Collection[str]) -> str:

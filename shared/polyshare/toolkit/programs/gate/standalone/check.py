@@ -20,8 +20,9 @@ from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.data.table import Table
 from polyshare.toolkit.inference.answers import joined
 from polyshare.toolkit.inference.predictor import Predictor
-from polyshare.toolkit.inference.session import Session
-from polyshare.toolkit.programs.gate import admit, gate, test_data
+from polyshare.toolkit.inference.session import RuntimeSession
+from polyshare.toolkit.model_files.onnx_operators import OperatorRefused
+from polyshare.toolkit.programs.gate import gate, test_data
 from polyshare.toolkit.programs.gate.standalone import model, rows
 from polyshare.toolkit.programs.gate.standalone.assembly import Impossible, Made, description_of
 
@@ -33,7 +34,7 @@ _FATAL = 4  # the level of ONNX Runtime's log
 Arrays = dict[str, np.ndarray]
 
 
-def make(session: Session, rules: Rules, data: Path | None, reading: dict[str, str]) -> Made:
+def make(session: RuntimeSession, rules: Rules, data: Path | None, reading: dict[str, str]) -> Made:
     """Raises Impossible."""
     predictor = Predictor.of_session(session, rules)
     if rules.get("sound"):
@@ -48,7 +49,7 @@ def make(session: Session, rules: Rules, data: Path | None, reading: dict[str, s
     content = built.SerializeToString(deterministic=True)
     try:
         pair = _Pair(gate.open_session(content), Predictor.of_session(session, _for_numbers(rules)), plan)
-    except admit.Refused as error:
+    except OperatorRefused as error:
         raise Impossible(str(error)) from error
 
     length = plan.conversion.window.rows if plan.conversion.window else 1
@@ -75,7 +76,7 @@ def _for_numbers(rules: Rules) -> Rules:
 
 def _plan_and_rows(
     predictor: Predictor, rules: Rules, data: Path | None, reading: dict[str, str]
-) -> tuple[model.Plan, Cells]:
+) -> tuple[model.StandalonePlan, Cells]:
     """The real rows are the first ones of the registered data; for windows, those of the first machine."""
     conversion = predictor.reader(ReadingReport(), {}).conversion
     columns, real = raw_columns.of_model(conversion, None), {}
@@ -87,14 +88,14 @@ def _plan_and_rows(
             table = reader.table(tables[0], min(_REAL_ROWS, _REAL_VALUES // width + 1))
             columns = raw_columns.of_model(conversion, table)
             real = raw_columns.cells_of(table, columns, reader.conversion)
-    return model.Plan(columns, conversion, predictor.outputs, rules), real
+    return model.StandalonePlan(columns, conversion, predictor.outputs, rules), real
 
 
 @dataclass(frozen=True)
 class _Pair:
     session: onnxruntime.InferenceSession
     predictor: Predictor
-    plan: model.Plan
+    plan: model.StandalonePlan
 
     def run(self, cells: Cells) -> Arrays:
         """The file's outputs; none if its run fails."""

@@ -12,7 +12,7 @@ import onnx
 from polyshare.toolkit.data.conversion import Conversion, Input
 from polyshare.toolkit.data.raw_columns import RawColumn
 from polyshare.toolkit.data.rules import Rules
-from polyshare.toolkit.data.windows import IRREGULAR, Window
+from polyshare.toolkit.data.windows import IRREGULAR, WindowRule
 from polyshare.toolkit.inference.answers import unused_name
 from polyshare.toolkit.inference.tensors import Tensor
 from polyshare.toolkit.programs.gate.standalone import categories, dates, empty_rows, numbers, texts, words
@@ -21,7 +21,7 @@ from polyshare.toolkit.programs.gate.standalone.graph import Graph, Value
 
 
 @dataclass(frozen=True)
-class Plan:
+class StandalonePlan:
     """What the file takes and answers."""
 
     columns: Sequence[RawColumn]
@@ -53,7 +53,7 @@ class Plan:
         return [output._replace(name=self.name_of(output.name)) for output in self.outputs]
 
 
-def build(inner: onnx.ModelProto, plan: Plan) -> onnx.ModelProto:
+def build(inner: onnx.ModelProto, plan: StandalonePlan) -> onnx.ModelProto:
     """The standalone model. It changes `inner`."""
     whole = Assembly(inner)
     feed, is_refused = _inputs(whole.graph, plan)
@@ -70,7 +70,7 @@ def build(inner: onnx.ModelProto, plan: Plan) -> onnx.ModelProto:
     return whole.model(inputs, outputs, plan.description())
 
 
-def _inputs(graph: Graph, plan: Plan) -> tuple[dict[str, Value], Value]:
+def _inputs(graph: Graph, plan: StandalonePlan) -> tuple[dict[str, Value], Value]:
     """The model's inputs, and whether each of their rows is refused."""
     conversion, window = plan.conversion, plan.conversion.window
     blocks = _encoded(graph, plan) if conversion.encoding else _named(graph, plan)
@@ -102,7 +102,7 @@ def _inputs(graph: Graph, plan: Plan) -> tuple[dict[str, Value], Value]:
     return {wanted["name"]: _fitted(blocks[wanted["name"]], wanted) for wanted in conversion.inputs}, is_refused
 
 
-def _encoded(graph: Graph, plan: Plan) -> dict[str, Value]:
+def _encoded(graph: Graph, plan: StandalonePlan) -> dict[str, Value]:
     """The only input of a model that has an encoding [rows, features]."""
     conversion, options = plan.conversion, plan.conversion.options
     encoded = [column for column in plan.columns if column.positions]
@@ -122,7 +122,7 @@ def _encoded(graph: Graph, plan: Plan) -> dict[str, Value]:
     return {conversion.inputs[0]["name"]: x if order == sorted(order) else x.take(np.argsort(order))}
 
 
-def _named(graph: Graph, plan: Plan) -> dict[str, Value]:
+def _named(graph: Graph, plan: StandalonePlan) -> dict[str, Value]:
     """The inputs of a model that encodes its columns itself, each as [rows, columns]."""
     found = {}
     if numeric := [column for column in plan.columns if column.kind == "number"]:
@@ -135,12 +135,12 @@ def _named(graph: Graph, plan: Plan) -> dict[str, Value]:
     return found
 
 
-def _texts(graph: Graph, column: RawColumn, plan: Plan) -> Value:
+def _texts(graph: Graph, column: RawColumn, plan: StandalonePlan) -> Value:
     texts_of = dates.texts_of if column.kind == "datetime" else categories.texts_of
     return texts_of(texts.cells_of(graph, column), column, plan.conversion.options)
 
 
-def _numbers(graph: Graph, columns: Sequence[RawColumn], plan: Plan) -> Value:
+def _numbers(graph: Graph, columns: Sequence[RawColumn], plan: StandalonePlan) -> Value:
     features = [feature for column in columns for feature in column.features]
     block = graph.joined([Value(graph, feature["column"]).column() for feature in features])
     return numbers.features_of(block, features, plan.conversion.options, plan.tied)
@@ -151,7 +151,7 @@ def _fitted(block: Value, wanted: Input) -> Value:
     return block.cast(wanted["dtype"]).shaped(-1, *inner)
 
 
-def _times(graph: Graph, plan: Plan, window: Window) -> Value:
+def _times(graph: Graph, plan: StandalonePlan, window: WindowRule) -> Value:
     """The time of each reading: in seconds, or as its column counts."""
     found = graph.value(0)
     for column in (column for column in plan.columns if column.name in window.time):
@@ -163,14 +163,14 @@ def _times(graph: Graph, plan: Plan, window: Window) -> Value:
     return found
 
 
-def _positions(rows: Value, window: Window) -> Value:
+def _positions(rows: Value, window: WindowRule) -> Value:
     """The readings of each full window [windows, its rows]."""
     graph = rows.graph
     starts = graph.exact(0).apply("Range", rows.take(0, axis=0) - graph.exact(window.rows - 1), graph.exact(1))
     return starts.column() + graph.exact(np.arange(window.rows))
 
 
-def _spans_gap(times: Value, window: Window) -> Value:
+def _spans_gap(times: Value, window: WindowRule) -> Value:
     """Whether the times of each window have a step unlike those of the training, or else unlike each other."""
     steps = times.take(np.arange(1, window.rows)) - times.take(np.arange(window.rows - 1))
     least, most = steps.by_row("ReduceMin"), steps.by_row("ReduceMax")

@@ -8,7 +8,7 @@ import numpy as np
 
 from polyshare.toolkit.data import raw_columns
 from polyshare.toolkit.data.raw_columns import Cells, RawColumn
-from polyshare.toolkit.programs.gate.standalone.model import Plan
+from polyshare.toolkit.programs.gate.standalone.model import StandalonePlan
 
 _DAY = 86_400  # seconds
 _START = 20_000 * _DAY  # of readings, in 2024
@@ -28,7 +28,7 @@ _EDGES = {
 }
 
 
-def ordinary(plan: Plan, count: int) -> Cells:
+def ordinary(plan: StandalonePlan, count: int) -> Cells:
     """Rows that the model should answer. The readings of a window follow each other at the training's interval."""
     window = plan.conversion.window
     found = {}
@@ -44,7 +44,7 @@ def ordinary(plan: Plan, count: int) -> Cells:
     return found
 
 
-def at_edges(plan: Plan, *, unknown: bool) -> Cells:
+def at_edges(plan: StandalonePlan, *, unknown: bool) -> Cells:
     """Ordinary rows, each with one unusual cell. A window has room between two of them.
 
     Some models fail as a whole for an `unknown` category, so these come on their own.
@@ -69,7 +69,7 @@ def _edges(column: RawColumn) -> tuple[object, ...]:
     return *_EDGES[column.kind], *repeated
 
 
-def _numbers(plan: Plan, column: RawColumn, at: int, shares: np.ndarray) -> np.ndarray:
+def _numbers(plan: StandalonePlan, column: RawColumn, at: int, shares: np.ndarray) -> np.ndarray:
     wanted, feature = column.input or plan.conversion.inputs[0], column.features[0]
     constant = plan.tied.get(column.name)
     by_column = plan.rules.get("allowed", {}).get(wanted["name"])

@@ -8,7 +8,7 @@ from pathlib import Path
 from polyshare.toolkit.data import preprocessing
 from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.inference.predictor import Predictor
-from polyshare.toolkit.inference.session import ProviderChoice, Session
+from polyshare.toolkit.inference.session import ProviderChoice, RuntimeSession
 from polyshare.toolkit.programs.gate.standalone import check
 from polyshare.toolkit.programs.gate.standalone.assembly import Impossible
 
@@ -20,7 +20,7 @@ def write(translation: Path, rules: Rules, data: Path | None, reading: dict[str,
     """
     if preprocessing.needs_declaration(rules):
         raise Impossible("the model needs prepared values, or may need them")
-    session = Session(translation, ProviderChoice(threads=1))
+    session = RuntimeSession(translation, ProviderChoice(threads=1))
     if Predictor.of_session(session, rules).takes == "images":
         from polyshare.toolkit.programs.gate.standalone.frames import comparison  # late: it loads Pillow
 

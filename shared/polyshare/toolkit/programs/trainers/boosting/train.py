@@ -42,7 +42,7 @@ FIXED: dict[str, dict[str, Any]] = {
 
 
 @dataclass(frozen=True)
-class Plan:
+class BoostingPlan:
     """`classes` is None for a regressor, and `base` is the signature of the model to continue."""
 
     name: str
@@ -52,7 +52,7 @@ class Plan:
     classes: np.ndarray | None
     base: dict[str, Any]
 
-    def fit(self, attempt: validation.Attempt) -> validation.Fitted:
+    def fit(self, attempt: validation.FitRequest) -> validation.Fitted:
         trained = attempt.trained
         held_out = attempt.held_out if self.patience else None
         model, package = make_model(self.name, self._parameters(attempt, stops_early=held_out is not None))
@@ -80,7 +80,7 @@ class Plan:
         class_scores = getattr(model, "predict_proba", None)
         return validation.Fitted(model, predict, rounds, class_scores, derived=_derived(model, package))
 
-    def _parameters(self, attempt: validation.Attempt, *, stops_early: bool) -> dict[str, Any]:
+    def _parameters(self, attempt: validation.FitRequest, *, stops_early: bool) -> dict[str, Any]:
         """The user's parameters, with the number of rounds and the derived parameters of this attempt."""
         found = {**self.parameters, **attempt.derived}
         if "learning_rate" in attempt.derived:
@@ -115,7 +115,7 @@ def train(defaults: Mapping[str, Any] = {}) -> None:
     if package == "catboost":
         data.check_variation(name, rows.train.x.astype(np.float32))
     classes = np.unique(rows.train.y) if classifies else None
-    plan = Plan(name, parameters, patience, class_weight, classes, data.base())
+    plan = BoostingPlan(name, parameters, patience, class_weight, classes, data.base())
     _check_base(plan.base, package, classes)
     print(f"training {name} on {len(rows.train.y)} rows of {rows.train.x.shape[1]} features")
     final, metrics = validation.train(plan.fit, rows, stops_early=patience > 0)

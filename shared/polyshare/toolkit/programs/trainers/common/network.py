@@ -39,7 +39,7 @@ _IGNORED = 1e18
 
 
 @dataclass(frozen=True)
-class Plan:
+class NetworkPlan:
     """The checked parameters. `epochs` adds the validation loss of each epoch to `losses`."""
 
     classifies: bool
@@ -64,7 +64,7 @@ class Base:
 
 
 @dataclass(frozen=True)
-class Rows:
+class NetworkRows:
     """Training rows in float32, or images from 0 to 255. `y` has each label's position in `classes`, or numbers.
 
     The network standardises its inputs by `mean` and `deviation`, and a regressor's answers by `offset` and `factor`.
@@ -91,7 +91,7 @@ T = TypeVar("T")
 Predict = Callable[[np.ndarray], np.ndarray]  # rows → a column per class with its probability, or one of numbers
 
 
-def train(fit: Callable[[Plan, Rows], tuple[Predict, dict[str, Any]]], *, images: bool = False) -> None:
+def train(fit: Callable[[NetworkPlan, NetworkRows], tuple[Predict, dict[str, Any]]], *, images: bool = False) -> None:
     """Train on the job's data. `fit` saves the network, and returns it and its part of signature.json."""
     base = data.base()
     if base and "network" not in base:
@@ -103,7 +103,7 @@ def train(fit: Callable[[Plan, Rows], tuple[Predict, dict[str, Any]]], *, images
     data.check_magnitude("a network", encoded, data.LARGEST_FLOAT32)
     print(f"training on {len(encoded.train.y)} rows of {encoded.train.x[0].size} features")
 
-    def fit_once(attempt: validation.Attempt) -> validation.Fitted:
+    def fit_once(attempt: validation.FitRequest) -> validation.Fitted:
         own_plan = replace(plan, max_iter=attempt.rounds or plan.max_iter, losses=[])
         rows = _rows(attempt, encoded, plan, base)
         outputs, description = fit(own_plan, rows)
@@ -124,7 +124,9 @@ def train(fit: Callable[[Plan, Rows], tuple[Predict, dict[str, Any]]], *, images
     data.save({**final.model, "network": network}, metrics, encoded, "float32")
 
 
-def epochs(plan: Plan, run: Callable[[], float], measure: Callable[[], float] | None, weights: Callable[[], T]) -> T:
+def epochs(
+    plan: NetworkPlan, run: Callable[[], float], measure: Callable[[], float] | None, weights: Callable[[], T]
+) -> T:
     """Train for as many epochs as needed, and return the weights after the best one.
 
     `run` trains for one epoch and returns the loss, `measure` the loss on the rows held out, if there are any.
@@ -147,7 +149,7 @@ def epochs(plan: Plan, run: Callable[[], float], measure: Callable[[], float] | 
     return kept
 
 
-def _plan(parameters: dict[str, Any], dataset: Dataset) -> Plan:
+def _plan(parameters: dict[str, Any], dataset: Dataset) -> NetworkPlan:
     known = {"estimator": ESTIMATORS[0], "seed": 0, "scale": True, **DEFAULTS}
     for unknown in sorted(set(parameters) - set(known)):
         raise Refused(f"there is no parameter {unknown!r}; there are target, {', '.join(known)}")
@@ -177,7 +179,7 @@ def _plan(parameters: dict[str, Any], dataset: Dataset) -> Plan:
             raise Refused(f"{name} is {rule}, not {chosen[name]!r}")
     classifies = dataset.has_classes and chosen["estimator"] == "mlp"
     dataset.check_model(chosen["estimator"], classifies=classifies)
-    return Plan(
+    return NetworkPlan(
         classifies=classifies,
         seed=chosen["seed"],
         scale=chosen["scale"],
@@ -191,7 +193,7 @@ def _plan(parameters: dict[str, Any], dataset: Dataset) -> Plan:
     )
 
 
-def _rows(attempt: validation.Attempt, encoded: Encoded, plan: Plan, base: dict[str, Any]) -> Rows:
+def _rows(attempt: validation.FitRequest, encoded: Encoded, plan: NetworkPlan, base: dict[str, Any]) -> NetworkRows:
     x, labels = attempt.trained.x, attempt.trained.y
     if attempt.held_out:
         x, labels = np.concatenate([x, attempt.held_out.x]), np.concatenate([labels, attempt.held_out.y])
@@ -216,7 +218,7 @@ def _rows(attempt: validation.Attempt, encoded: Encoded, plan: Plan, base: dict[
     y = labels.astype(np.float32) if classes is None else np.searchsorted(classes, labels)
     weights = data.class_weights(labels, plan.class_weight if plan.classifies else None).astype(np.float32)
     start = _start(base, classes, list(x.shape[1:])) if base else None
-    return Rows(x, y, classes, mean, deviation, offset, factor, weights, held_out, start)
+    return NetworkRows(x, y, classes, mean, deviation, offset, factor, weights, held_out, start)
 
 
 def _start(base: dict[str, Any], classes: list[Any] | None, shape: list[int]) -> Base:

@@ -31,7 +31,7 @@ _SHOWN_CLASSES, _LONGEST_CLASS = 5, 50
 
 
 @dataclass(frozen=True)
-class Attempt:
+class FitRequest:
     """One fit. A model that stops early measures its rounds on `held_out`, or else trains for `rounds`, if stated.
 
     `derived` are the parameters with which those rounds were measured.
@@ -59,7 +59,7 @@ class Fitted:
     derived: Mapping[str, Any] = field(default_factory=dict)
 
 
-Fit = Callable[[Attempt], Fitted]
+Fit = Callable[[FitRequest], Fitted]
 
 
 def train(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[str, float]]:
@@ -69,12 +69,12 @@ def train(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[s
         method = f"the {counted(len(rows.validation.y), 'row')} of the validation files"
         rows.report.add(Topic.VALIDATION, method)
         rows.report.scored_on["validation"] = method
-        final = fit(Attempt(rows.train, _with_known_labels(rows.validation, rows)))
+        final = fit(FitRequest(rows.train, _with_known_labels(rows.validation, rows)))
         found["validation"] = _answers(final, rows.train, rows.validation, rows)
     elif stops_early or rows.test is None:
         final, found = _validate(fit, rows, stops_early=stops_early)
     else:
-        final = fit(Attempt(rows.train))
+        final = fit(FitRequest(rows.train))
     if rows.test is not None:
         found["test"] = _answers(final, rows.train, rows.test, rows)
         rows.report.scored_on["test"] = f"the {len(rows.test.y):,} rows of the test files"
@@ -107,17 +107,17 @@ def _validate(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, di
     if not folds:
         why = "there are too few rows, times or groups" if rows.split.holds_out else rows.split.reason
         rows.report.add(Topic.VALIDATION, f"none; {why}")
-        return fit(Attempt(rows.train)), {}
+        return fit(FitRequest(rows.train)), {}
     parts, rounds = [], []
     for at, fold in enumerate(folds):
         trained, held_out = rows.train.take(fold.trained), rows.train.take(fold.held_out)
         print(f"validation {at + 1} of {len(folds)}: training on {len(trained.y)} rows")
         try:
             with _quiet() if at else nullcontext():  # the log's curves are those of the first fold
-                fitted = fit(Attempt(trained, held_out if stops_early else None))
+                fitted = fit(FitRequest(trained, held_out if stops_early else None))
         except Refused as error:
             rows.report.warn(f"there is no validation score, because a part of the rows is not enough: {error}")
-            return fit(Attempt(rows.train)), {}
+            return fit(FitRequest(rows.train)), {}
         # The most frequent class of a fold's own training rows would be too rare among its held-out rows.
         parts.append(_answers(fitted, trained if rows.split.time else rows.train, held_out, rows))
         rounds.append(fitted.rounds)
@@ -133,7 +133,7 @@ def _validate(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, di
     lacks_little = rows.split.is_random and len(folds) == 1  # a random tenth is not worth a second long training
     if not (stops_early and lacks_little):
         print(f"training on all {len(rows.train.y)} rows")
-        final = Attempt(rows.train)
+        final = FitRequest(rows.train)
         if stops_early:
             final = replace(final, rounds=int(np.median(rounds)), derived=fitted.derived)
         with _quiet():

@@ -18,7 +18,7 @@ from polyshare.toolkit.programs.trainers.common import data, network
 from polyshare.toolkit.programs.trainers.jax import mlp
 
 
-def fit(plan: network.Plan, rows: network.Rows) -> tuple[network.Predict, dict[str, Any]]:
+def fit(plan: network.NetworkPlan, rows: network.NetworkRows) -> tuple[network.Predict, dict[str, Any]]:
     """Train the network and save it with its source."""
     random = np.random.default_rng(plan.seed)
     fixed: dict[str, Any] = {"mean": jnp.asarray(rows.mean), "deviation": jnp.asarray(rows.deviation)}

@@ -100,7 +100,7 @@ def train() -> None:
     if words and name == "logistic_regression" and "C" not in parameters:
         estimator.set_params(C=_C_FOR_WORDS)
 
-    def fit(attempt: validation.Attempt) -> validation.Fitted:
+    def fit(attempt: validation.FitRequest) -> validation.Fitted:
         try:
             unused = seasons.misleading(attempt.trained, rows) if name in _LINEAR else []
             model = _fit(clone(estimator), attempt.trained, words, unused, scale=scale)

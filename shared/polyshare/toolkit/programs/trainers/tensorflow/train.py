@@ -22,7 +22,7 @@ from polyshare.toolkit.programs.trainers.common import data, network
 ACTIVATIONS = {"relu": "relu", "tanh": "tanh", "logistic": "sigmoid", "identity": "linear"}
 
 
-def fit(plan: network.Plan, rows: network.Rows) -> tuple[network.Predict, dict[str, Any]]:
+def fit(plan: network.NetworkPlan, rows: network.NetworkRows) -> tuple[network.Predict, dict[str, Any]]:
     """Train the network and save it."""
     tf.config.threading.set_intra_op_parallelism_threads(1)
     tf.config.threading.set_inter_op_parallelism_threads(1)
@@ -50,7 +50,7 @@ def fit(plan: network.Plan, rows: network.Rows) -> tuple[network.Predict, dict[s
     return lambda x: np.asarray(model(x, training=False)), description
 
 
-def _network(plan: network.Plan, rows: network.Rows) -> Any:
+def _network(plan: network.NetworkPlan, rows: network.NetworkRows) -> Any:
     inputs = keras.Input((rows.x.shape[1],), name="X")
     hidden = layers.Normalization(mean=rows.mean.tolist(), variance=(rows.deviation**2).tolist())(inputs)
     for size in plan.hidden_layer_sizes:

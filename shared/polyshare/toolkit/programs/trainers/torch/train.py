@@ -21,7 +21,7 @@ from polyshare.toolkit.programs.trainers.torch import mlp
 _BATCH = 128  # rows that are answered at once
 
 
-def fit(plan: network.Plan, rows: network.Rows) -> tuple[network.Predict, dict[str, Any]]:
+def fit(plan: network.NetworkPlan, rows: network.NetworkRows) -> tuple[network.Predict, dict[str, Any]]:
     """Train the network and save it with its source."""
     torch.set_num_threads(1)  # the thread count changes the order of sums, and so the weights
     torch.use_deterministic_algorithms(True)

@@ -11,7 +11,7 @@ import numpy as np
 
 from polyshare.toolkit.model_files.formats import BOOSTERS, format_of
 from polyshare.toolkit.programs.translators.boosting.booster_estimator import BoosterEstimator
-from polyshare.toolkit.programs.translators.boosting.forest import Converted
+from polyshare.toolkit.programs.translators.boosting.forest import ConvertedBooster
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 from polyshare.toolkit.programs.translators.sklearn import (
     boosted_trees,
@@ -22,14 +22,14 @@ from polyshare.toolkit.programs.translators.sklearn import (
     tables,
 )
 from polyshare.toolkit.programs.translators.sklearn.builder import Block, Builder, Table
-from polyshare.toolkit.programs.translators.sklearn.categories import Categories, is_missing
-from polyshare.toolkit.programs.translators.sklearn.description import Description
+from polyshare.toolkit.programs.translators.sklearn.categories import FittedCategories, is_missing
+from polyshare.toolkit.programs.translators.sklearn.description import EstimatorDescription
 from polyshare.toolkit.programs.translators.sklearn.estimator_parts import package_of
 from polyshare.toolkit.programs.translators.sklearn.saved_objects import SavedObjects, with_parameters
 
 
 @dataclass
-class Model:
+class LoadedBooster:
     """A loaded model."""
 
     package: str  # one of boosted_trees.PACKAGES; empty if only other models of the file have boosted trees
@@ -59,7 +59,7 @@ def read(path: Path) -> tuple[Any, dict[str, Any]]:
     return model, {"loaded_by": package, "untrusted_types": [], "limits": []}
 
 
-def load(saved: SavedObjects, file: str, described: Description) -> Model:
+def load(saved: SavedObjects, file: str, described: EstimatorDescription) -> LoadedBooster:
     """Load a model with the steps of its description. Raises Unsupported."""
     saved.read(file, read)
     model = saved.model(file, described.key)
@@ -78,10 +78,10 @@ def load(saved: SavedObjects, file: str, described: Description) -> Model:
         model = chaining.as_described(model, described, saved)
     elif described.columns:
         chaining.check_columns("the model", _as_estimator(trees), [one.name for one in described.columns])
-    return Model(package, model, trees, is_file, limits)
+    return LoadedBooster(package, model, trees, is_file, limits)
 
 
-def _only_trees(model: Any, described: Description, *, is_file: bool) -> Any:
+def _only_trees(model: Any, described: EstimatorDescription, *, is_file: bool) -> Any:
     """The booster or estimator, if the model has no other parts and takes only an array of numbers."""
     if (
         described.steps
@@ -110,7 +110,7 @@ def _format_of(path: Path) -> str:
     return str(saved_as) if saved_as in BOOSTERS else ""
 
 
-def converted(trees: Any, classes: list[Any], dtype: str, opset: int) -> Converted:
+def converted(trees: Any, classes: list[Any], dtype: str, opset: int) -> ConvertedBooster:
     """The trees of a booster or estimator, with features of `dtype` if the package compares in it."""
     module = _module(trees)
     if package_of(trees) != "lightgbm":
@@ -137,14 +137,14 @@ def facts(estimator: Any, width: int) -> list[dict[str, Any]]:
     found = []
     for at in range(width):
         if at in known:
-            found.append({"used": True, "values": Categories(coded=known[at])})
+            found.append({"used": True, "values": FittedCategories(coded=known[at])})
         else:
             found.append({"used": True, "range": [ranges[at]]})
     return found
 
 
 def answers(
-    build: Builder, estimator: Any, table: Table, trees: Converted | None = None, *, raw: bool = False
+    build: Builder, estimator: Any, table: Table, trees: ConvertedBooster | None = None, *, raw: bool = False
 ) -> dict[str, str]:
     """The answers of an estimator by native method; `raw` ones include decision_function."""
     if estimator_parts.hashed_columns(estimator):

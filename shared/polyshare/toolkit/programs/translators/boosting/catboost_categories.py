@@ -23,7 +23,7 @@ from polyshare.toolkit.programs.translators.boosting.catboost_counters import Co
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 from polyshare.toolkit.programs.translators.sklearn import tables
 from polyshare.toolkit.programs.translators.sklearn.builder import Block, Builder, Table
-from polyshare.toolkit.programs.translators.sklearn.categories import Categories
+from polyshare.toolkit.programs.translators.sklearn.categories import FittedCategories
 
 _CATEGORY, _THRESHOLD = "cat_feature_value", "float_feature"  # the third kind of element in a combination is a flag
 _MAX_LISTED = 20  # columns in a message
@@ -40,11 +40,11 @@ def facts(model: catboost.CatBoost, width: int) -> list[dict[str, Any]]:
     return found
 
 
-def _values(model: catboost.CatBoost, column: int, names: Sequence[str]) -> Categories:
+def _values(model: catboost.CatBoost, column: int, names: Sequence[str]) -> FittedCategories:
     """The values that the stated names of a column's categories stand for."""
     if set(names) == {"False", "True"} and _has_booleans(model, column):
-        return Categories(seen=[np.False_, np.True_])
-    return Categories(seen=names, filled=[""])  # CatBoost refuses NaN as a category, but takes the empty text
+        return FittedCategories(seen=[np.False_, np.True_])
+    return FittedCategories(seen=names, filled=[""])  # CatBoost refuses NaN as a category, but takes the empty text
 
 
 def _has_booleans(model: catboost.CatBoost, column: int) -> bool:

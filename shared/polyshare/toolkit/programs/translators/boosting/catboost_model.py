@@ -12,7 +12,7 @@ import numpy as np
 import onnx
 from onnx import helper
 
-from polyshare.toolkit.programs.translators.boosting.forest import Converted, outputs_of, ranges
+from polyshare.toolkit.programs.translators.boosting.forest import ConvertedBooster, outputs_of, ranges
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 from polyshare.toolkit.programs.translators.sklearn import class_labels, tree_nodes
 from polyshare.toolkit.programs.translators.sklearn.builder import Builder
@@ -44,10 +44,10 @@ def inner(estimator: catboost.CatBoost) -> catboost.CatBoost:
     return estimator
 
 
-def convert(model: catboost.CatBoost, _: list[Any], __: str, opset: int) -> Converted:
+def convert(model: catboost.CatBoost, _: list[Any], __: str, opset: int) -> ConvertedBooster:
     """Convert a model. Raises Unsupported."""
     graph, classes = _graph(model, opset), _classes(model)
-    return Converted(graph, outputs_of(bool(classes)), classes, _ranges(graph, model), "float32")
+    return ConvertedBooster(graph, outputs_of(bool(classes)), classes, _ranges(graph, model), "float32")
 
 
 def _classes(model: catboost.CatBoost) -> list[Any]:
@@ -153,13 +153,13 @@ def _exact_sums(build: Builder, model: catboost.CatBoost, exported: onnx.NodePro
     return build.node("Add", build.node("Mul", sums, build.number(scale)), build.number(bias))
 
 
-def _trees(exported: onnx.NodeProto) -> list[tree_nodes.Tree]:
+def _trees(exported: onnx.NodeProto) -> list[tree_nodes.DecisionTree]:
     """The comparisons of the exported trees. Their leaves have the order of `get_leaf_values`."""
     named = {one.name: np.array(helper.get_attribute_value(one)) for one in exported.attribute}
     is_leaf = named["nodes_modes"] == b"LEAF"
     starts = np.flatnonzero(np.diff(named["nodes_treeids"])) + 1
     return [
-        tree_nodes.Tree(
+        tree_nodes.DecisionTree(
             feature=np.where(is_leaf[nodes], -1, named["nodes_featureids"][nodes]),
             equal=np.zeros(len(nodes), dtype=bool),
             value=named["nodes_values"][nodes],

@@ -17,7 +17,7 @@ from onnx import TensorProto, helper
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 from polyshare.toolkit.programs.translators.sklearn import tree_nodes
 from polyshare.toolkit.programs.translators.sklearn.builder import Builder
-from polyshare.toolkit.programs.translators.sklearn.tree_nodes import Ensemble, Tree, Weights
+from polyshare.toolkit.programs.translators.sklearn.tree_nodes import DecisionTree, Ensemble, LeafWeights
 
 CONVERTER = ("polyshare", "1")  # the name and version of this converter, for certificates
 ZERO = float(np.float32(1e-35))  # LightGBM treats smaller numbers as zero
@@ -27,7 +27,7 @@ Columns = dict[str, list[Any]]  # the fields of Tree except the last, while it i
 
 
 @dataclass
-class Converted:
+class ConvertedBooster:
     """A booster as ONNX with the input `features` [rows, features], and its part of the signature."""
 
     model: onnx.ModelProto
@@ -42,7 +42,7 @@ class Converted:
 class Forest:
     """The trees of a booster. `link` is a key of LINKS."""
 
-    trees: list[Tree]
+    trees: list[DecisionTree]
     width: int  # features
     order: str  # BRANCH_LT or BRANCH_LEQ
     dtype: str  # of the native model's comparisons: float32 or float64
@@ -55,16 +55,16 @@ class Forest:
     limits: list[str] = field(default_factory=list)
 
 
-def convert(forest: Forest, dtype: str, opset: int) -> Converted:
+def convert(forest: Forest, dtype: str, opset: int) -> ConvertedBooster:
     """Convert a forest with features of `dtype`. Raises Unsupported."""
     for tree in forest.trees:
         _check(tree, forest.width)
     inner = [(tree.feature[tree.feature >= 0], tree.value[tree.feature >= 0]) for tree in forest.trees]
     graph, outputs = _graph(forest, dtype, opset), outputs_of(forest.link in CLASSES)
-    return Converted(graph, outputs, forest.classes, ranges(forest.width, inner), dtype, forest.limits)
+    return ConvertedBooster(graph, outputs, forest.classes, ranges(forest.width, inner), dtype, forest.limits)
 
 
-def _check(tree: Tree, width: int) -> None:
+def _check(tree: DecisionTree, width: int) -> None:
     """Raises Unsupported if the nodes don't form a tree; nodes of one set of categories may share children."""
     inner = tree.feature >= 0
     children = np.concatenate([tree.true[inner], tree.false[inner]])
@@ -136,9 +136,9 @@ def chain(
                 tree[name].append(value)
 
 
-def tree_of(columns: Columns, target: int) -> Tree:
+def tree_of(columns: Columns, target: int) -> DecisionTree:
     kinds = {"feature": int, "equal": bool, "value": float, "true": int, "false": int, "missing": bool}
-    return Tree(**{name: np.array(columns[name], dtype=kind) for name, kind in kinds.items()}, target=target)
+    return DecisionTree(**{name: np.array(columns[name], dtype=kind) for name, kind in kinds.items()}, target=target)
 
 
 def _graph(forest: Forest, dtype: str, opset: int) -> onnx.ModelProto:
@@ -176,9 +176,9 @@ def _sums(build: Builder, forest: Forest) -> str:
     return build.node("Mul", sums, build.constant(np.array(forest.factor, dtype)))
 
 
-def _weights(tree: Tree) -> Weights:
+def _weights(tree: DecisionTree) -> LeafWeights:
     leaves = tree.leaves
-    return Weights(leaves, np.full(len(leaves), tree.target), tree.value[leaves])
+    return LeafWeights(leaves, np.full(len(leaves), tree.target), tree.value[leaves])
 
 
 def _columns(build: Builder, forest: Forest, dtype: str) -> str:

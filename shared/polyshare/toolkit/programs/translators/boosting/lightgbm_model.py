@@ -11,7 +11,7 @@ import lightgbm
 import numpy as np
 
 from polyshare.toolkit.programs.translators.boosting import forest
-from polyshare.toolkit.programs.translators.boosting.forest import Columns, Converted, Forest, chain, tree_of
+from polyshare.toolkit.programs.translators.boosting.forest import Columns, ConvertedBooster, Forest, chain, tree_of
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 
 NAME, VERSION = "LightGBM", lightgbm.__version__
@@ -51,7 +51,7 @@ def categories(booster: lightgbm.Booster) -> dict[int, list[Any]]:
     return dict(zip(_category_columns(booster)[0], booster.pandas_categorical or [], strict=True))
 
 
-def convert(booster: lightgbm.Booster, classes: list[Any], dtype: str, opset: int) -> Converted:
+def convert(booster: lightgbm.Booster, classes: list[Any], dtype: str, opset: int) -> ConvertedBooster:
     """Convert a booster with features of `dtype`. Raises Unsupported."""
     found = forest.convert(trees(booster, classes), dtype, opset)
     columns, is_certain = _category_columns(booster)

@@ -7,7 +7,7 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.boosting import boosters
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.sklearn import (
@@ -24,14 +24,14 @@ def load(folder: Path, file: str) -> harness.Ready:
     saved = SavedObjects(folder)
     saved.read(file, boosters.read)  # while the converter is still running
 
-    def ready(signature: Conversion) -> harness.Answer:
+    def ready(signature: ConvertedModel) -> harness.Answer:
         found = boosters.load(saved, file, description.read(signature.native["stated"]))
         return class_names.naming(_answer(found, signature), signature.native["labels"])
 
     return ready
 
 
-def _answer(found: boosters.Model, signature: Conversion) -> harness.Answer:
+def _answer(found: boosters.LoadedBooster, signature: ConvertedModel) -> harness.Answer:
     def features(arrays: harness.Arrays) -> np.ndarray:
         return estimator_inputs.widened(arrays[signature.inputs[0]["name"]])
 

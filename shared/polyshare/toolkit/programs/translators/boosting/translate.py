@@ -7,7 +7,7 @@ from typing import Any
 
 import skl2onnx
 
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.boosting import boosters
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.sklearn import (
@@ -27,7 +27,7 @@ WHY = {
 }
 
 
-def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Conversion]:
+def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, ConvertedModel]:
     described = description.read(options["stated"])
     saved = SavedObjects(folder)
     found = boosters.load(saved, file, described)
@@ -41,7 +41,7 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Co
     return data, signature
 
 
-def _about(found: boosters.Model) -> dict[str, str]:
+def _about(found: boosters.LoadedBooster) -> dict[str, str]:
     """The framework and the converter."""
     if not found.package:
         return estimator_to_onnx.ABOUT
@@ -58,8 +58,11 @@ def _about(found: boosters.Model) -> dict[str, str]:
 
 
 def _alone(
-    found: boosters.Model, described: description.Description, options: dict[str, Any], origin: dict[str, Any]
-) -> tuple[bytes, Conversion]:
+    found: boosters.LoadedBooster,
+    described: description.EstimatorDescription,
+    options: dict[str, Any],
+    origin: dict[str, Any],
+) -> tuple[bytes, ConvertedModel]:
     opset, stated = options.get("opset") or estimator_to_onnx.NEWEST_OPSET, options["stated"]
     estimator_to_onnx.check_opset(opset)
     native = "float64" if found.package == "lightgbm" else "float32"
@@ -77,7 +80,7 @@ def _alone(
     typed = _typed_classes(found, classes) if trees.classes else []
     named = class_names.named(build, answers, typed or trees.classes, stated)
     graph = estimator_to_onnx.finished(build, inputs, trees.outputs, named.answers, named.classes)
-    signature = Conversion(
+    signature = ConvertedModel(
         **origin,
         model=type(found.trees).__name__,
         dtype=dtype,
@@ -92,7 +95,7 @@ def _alone(
     return graph.SerializeToString(deterministic=True), signature
 
 
-def _typed_classes(found: boosters.Model, stated: list[Any]) -> list[Any]:
+def _typed_classes(found: boosters.LoadedBooster, stated: list[Any]) -> list[Any]:
     """The classes in their own type, such as booleans. Files of XGBoost and LightGBM have only the stated ones."""
     if found.is_file and found.package != "catboost":
         return stated

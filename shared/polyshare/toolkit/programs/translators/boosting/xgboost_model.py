@@ -11,7 +11,7 @@ import numpy as np
 import xgboost
 
 from polyshare.toolkit.programs.translators.boosting import forest
-from polyshare.toolkit.programs.translators.boosting.forest import Columns, Converted, Forest, chain, tree_of
+from polyshare.toolkit.programs.translators.boosting.forest import Columns, ConvertedBooster, Forest, chain, tree_of
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 
 NAME, VERSION = "XGBoost", xgboost.__version__
@@ -109,7 +109,7 @@ def categories(booster: xgboost.Booster) -> dict[int, list[Any]]:
     return {feature: known for feature, known in found.items() if known}
 
 
-def convert(booster: xgboost.Booster, classes: list[Any], dtype: str, opset: int) -> Converted:
+def convert(booster: xgboost.Booster, classes: list[Any], dtype: str, opset: int) -> ConvertedBooster:
     """Convert a booster with features of `dtype`. Raises Unsupported."""
     found = forest.convert(trees(booster, classes), dtype, opset)
     if "c" in (booster.feature_types or []) and not categories(booster):

@@ -17,7 +17,7 @@ import numpy as np
 
 from polyshare.toolkit.programs import answer_scale, reconstruction
 from polyshare.toolkit.programs.reconstruction import RECEIVED
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 
 if TYPE_CHECKING:
     import onnx
@@ -31,7 +31,7 @@ _ABOVE = 1 + 1e-5  # a threshold is often the error of one registered row, which
 _UNCHANGED = ("Identity", "Cast", "Reshape", "Squeeze", "Unsqueeze", "Flatten")
 
 
-def appended(data: bytes, signature: Conversion, stated: dict[str, Any]) -> bytes:
+def appended(data: bytes, signature: ConvertedModel, stated: dict[str, Any]) -> bytes:
     """The ONNX model with the steps, which `signature` gets too. Raises ValueError if the outputs don't fit."""
     if not any(map(stated.get, ("answer_scale", "threshold", "alarm", "own_outputs"))):
         return data
@@ -52,7 +52,7 @@ def appended(data: bytes, signature: Conversion, stated: dict[str, Any]) -> byte
     return bytes(model.SerializeToString(deterministic=True))
 
 
-def answering(ready: Callable[[Conversion], Answer], signature: Conversion) -> Answer:
+def answering(ready: Callable[[ConvertedModel], Answer], signature: ConvertedModel) -> Answer:
     """The native model with the same steps."""
     own_outputs = signature.native.get("outputs", signature.outputs)
     answer = ready(replace(signature, outputs=own_outputs))
@@ -95,7 +95,7 @@ def _add_scale(graph: onnx.GraphProto, scale: dict[str, Any]) -> None:
     _rename(graph, value, name)
 
 
-def _add_threshold(graph: onnx.GraphProto, signature: Conversion, threshold: float, stated: Any) -> dict[str, Any]:
+def _add_threshold(graph: onnx.GraphProto, signature: ConvertedModel, threshold: float, stated: Any) -> dict[str, Any]:
     """Replace or add the label. Returns the rule for the native run."""
     from onnx import helper
 
@@ -129,7 +129,7 @@ def _add_threshold(graph: onnx.GraphProto, signature: Conversion, threshold: flo
     return {"scores": scores.name, "is_difference": is_difference, "bound": bound, "classes": names.tolist()}
 
 
-def _add_alarm(model: onnx.ModelProto, signature: Conversion, alarm: dict[str, Any]) -> None:
+def _add_alarm(model: onnx.ModelProto, signature: ConvertedModel, alarm: dict[str, Any]) -> None:
     """The first output has the reconstruction; a variational autoencoder has further ones."""
     from onnx import helper
 
@@ -171,7 +171,7 @@ def _reduced(model: onnx.ModelProto, operator: str, rows: str) -> str:
     return _node(model.graph, operator, rows, axes=[1], keepdims=0)
 
 
-def _rename_outputs(graph: onnx.GraphProto, signature: Conversion) -> None:
+def _rename_outputs(graph: onnx.GraphProto, signature: ConvertedModel) -> None:
     for output, described in zip(graph.output, signature.outputs, strict=True):
         if name := _OWN_NAMES.get(output.name):
             _rename(graph, output.name, name)

@@ -17,13 +17,13 @@ from typing import Any
 import numpy as np
 
 from polyshare.toolkit.programs import exchange, paths
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common import answer_steps
 
 Arrays = dict[str, np.ndarray]
 Answer = Callable[[Arrays], dict[str, Any]]  # inputs of a batch → outputs
-Ready = Callable[[Conversion], Answer]
-Convert = Callable[[Path, str, dict[str, Any]], tuple[bytes, Conversion]]  # see `translate`
+Ready = Callable[[ConvertedModel], Answer]
+Convert = Callable[[Path, str, dict[str, Any]], tuple[bytes, ConvertedModel]]  # see `translate`
 Load = Callable[[Path, str], Ready]  # folder, file → ready
 
 # Beside the arrays of a batch: the cells of its rows in their file, if the signature has `reads_cells`. Beside
@@ -87,13 +87,13 @@ def predict(load: Load, stages: Load | None = None) -> None:
             raise Unsupported("this translator can't return intermediate values")
         ready = opened(Path(args.model), args.file)
         exchange.wait_for(inputs / "signature.json")
-        signature = Conversion.of(json.loads((inputs / "signature.json").read_text("utf-8")))
+        signature = ConvertedModel.of(json.loads((inputs / "signature.json").read_text("utf-8")))
         answer = ready(signature) if args.stages else answer_steps.answering(ready, signature)
         for number in exchange.requests(inputs, "npz"):
             _round(answer, signature, inputs / f"{number}.npz", out, all_outputs=args.stages)
 
 
-def _round(answer: Answer, signature: Conversion, inputs: Path, out: Path, *, all_outputs: bool) -> None:
+def _round(answer: Answer, signature: ConvertedModel, inputs: Path, out: Path, *, all_outputs: bool) -> None:
     outputs: dict[str, Any] = {}
     errors: dict[str, str] = {}
     with np.load(inputs, allow_pickle=False) as arrays:

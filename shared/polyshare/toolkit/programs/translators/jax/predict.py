@@ -8,7 +8,7 @@ from typing import Any
 import jax
 import numpy as np
 
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.jax import loading
 from polyshare.toolkit.programs.translators.networks import first_step, last_step
@@ -18,7 +18,7 @@ def load(folder: Path, file: str) -> harness.Ready:
     return lambda signature: _answer(folder, file, signature)
 
 
-def _answer(folder: Path, file: str, signature: Conversion) -> harness.Answer:
+def _answer(folder: Path, file: str, signature: ConvertedModel) -> harness.Answer:
     model = jax.jit(loading.load(folder, file, signature.native))
 
     def answer(arrays: harness.Arrays) -> dict[str, Any]:

@@ -13,7 +13,7 @@ import onnx
 from jax import export
 from onnx import numpy_helper
 
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common import exact_scales, harness
 from polyshare.toolkit.programs.translators.jax import loading
 from polyshare.toolkit.programs.translators.networks import first_step, last_step, purity
@@ -21,7 +21,7 @@ from polyshare.toolkit.programs.translators.networks import first_step, last_ste
 NEWEST_OPSET = 23  # of jax2onnx 0.17.1
 
 
-def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Conversion]:
+def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, ConvertedModel]:
     opset = options["opset"]
     if opset > NEWEST_OPSET:
         raise harness.Unsupported(f"jax2onnx supports opsets up to {NEWEST_OPSET}, not {opset}")
@@ -50,7 +50,7 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Co
     del made.graph.value_info[:]  # jax2onnx leaves wrong shapes after a BatchNorm
     _narrow_biases(made)
     exact_scales.protect(made)
-    signature = Conversion(
+    signature = ConvertedModel(
         translator="jax",
         framework="JAX",
         framework_version=jax.__version__,

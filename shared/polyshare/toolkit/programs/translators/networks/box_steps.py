@@ -22,7 +22,7 @@ from onnx import helper
 
 from polyshare.toolkit.programs.box_sets import overlaps
 from polyshare.toolkit.programs.onnx_files.graph_builder import KINDS, GraphBuilder
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 
 _OUTPUTS: dict[str, tuple[str, list[str | int]]] = {
@@ -48,7 +48,7 @@ def rule_of(stated: Mapping[str, Any]) -> Rule:
     return _DEFAULTS[stated["layout"]] | {name: value for name, value in stated.items() if value is not None}
 
 
-def append(model: onnx.ModelProto, signature: Conversion, rule: Rule, classes: list[Any] | None) -> None:
+def append(model: onnx.ModelProto, signature: ConvertedModel, rule: Rule, classes: list[Any] | None) -> None:
     """Also lets the model take one image at a time. Raises Unsupported if it doesn't fit the layout."""
     if model.graph.input[0].type.tensor_type.shape.dim[0].dim_value > 1:
         raise Unsupported('"boxes" needs a model whose only input is one image, such as [1, 3, 640, 640]')

@@ -17,14 +17,14 @@ from onnx import helper, numpy_helper
 
 from polyshare.toolkit.programs.onnx_files.onnx_graph import graphs
 from polyshare.toolkit.programs.reconstruction import RECEIVED
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common import harness
 
 
 def converter(convert: harness.Convert) -> harness.Convert:
     """A converter whose ONNX model starts with the step."""
 
-    def with_step(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Conversion]:
+    def with_step(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, ConvertedModel]:
         data, signature = convert(folder, file, options)
         steps, image_shape = (options["stated"].get(name) for name in ("steps", "image_shape"))
         window_values = options["stated"].get("window_values")
@@ -46,7 +46,7 @@ def converter(convert: harness.Convert) -> harness.Convert:
 def loader(load: harness.Load) -> harness.Load:
     """A loader whose native model does the same."""
 
-    def with_step(answer: harness.Answer, signature: Conversion) -> harness.Answer:
+    def with_step(answer: harness.Answer, signature: ConvertedModel) -> harness.Answer:
         if signature.native.get("steps"):
             name, mean, std = _scale(signature)
             return lambda arrays: _with_received(answer, name, (arrays[name] - mean) / std)
@@ -65,7 +65,7 @@ def _with_received(answer: harness.Answer, name: str, scaled: np.ndarray) -> dic
     return answer({name: scaled}) | {RECEIVED: scaled}
 
 
-def _scale(signature: Conversion) -> tuple[str, np.ndarray, np.ndarray]:
+def _scale(signature: ConvertedModel) -> tuple[str, np.ndarray, np.ndarray]:
     """The input's name, and the mean and the deviation in the shape of its rows. Raises harness.Unsupported."""
     try:
         (step,) = signature.native["steps"]

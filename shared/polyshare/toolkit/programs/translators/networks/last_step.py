@@ -13,7 +13,7 @@ import numpy as np
 import onnx
 
 from polyshare.toolkit.data.image_plan import ImagePlan, takes_images
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.networks import box_steps
 from polyshare.toolkit.programs.translators.networks.graph import INTEGERS
@@ -22,7 +22,7 @@ from polyshare.toolkit.programs.translators.networks.graph import INTEGERS
 def converter(convert: harness.Convert) -> harness.Convert:
     """A converter whose ONNX model ends with the step."""
 
-    def with_step(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Conversion]:
+    def with_step(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, ConvertedModel]:
         data, signature = convert(folder, file, options)
         boxes, mask, classes = (options["stated"].get(name) for name in ("boxes", "mask", "classes"))
         if not (boxes or mask) or not takes_images(signature.inputs):
@@ -42,7 +42,7 @@ def converter(convert: harness.Convert) -> harness.Convert:
 def loader(load: harness.Load) -> harness.Load:
     """A loader whose native model does the same."""
 
-    def with_step(ready: harness.Ready, signature: Conversion) -> harness.Answer:
+    def with_step(ready: harness.Ready, signature: ConvertedModel) -> harness.Answer:
         if "box_rule" not in signature.native:
             return ready(signature)
         outputs = signature.native["box_outputs"]
@@ -61,7 +61,7 @@ def loader(load: harness.Load) -> harness.Load:
     return loaded
 
 
-def _check_mask(output: onnx.ValueInfoProto, signature: Conversion, rule: str) -> None:
+def _check_mask(output: onnx.ValueInfoProto, signature: ConvertedModel, rule: str) -> None:
     """The output has its channels where the input has them. A size of 0 is unknown. Raises harness.Unsupported."""
     shape = [size.dim_value for size in output.type.tensor_type.shape.dim[1:]]
     if len(shape) not in (2, 3):

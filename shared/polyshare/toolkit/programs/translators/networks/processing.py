@@ -16,7 +16,7 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 
 KINDS = {"input_ids": "text", "pixel_values": "image", "input_values": "sound", "input_features": "sound"}
@@ -94,7 +94,7 @@ def lengths(folder: Path, config: dict[str, Any], about: dict[str, Any], accepts
     about |= {"positions": found, "max_length": int(min(found, cut)), "tested_length": min(found, affordable)}
 
 
-def describe(signature: Conversion, about: dict[str, Any], classes: list[str]) -> None:
+def describe(signature: ConvertedModel, about: dict[str, Any], classes: list[str]) -> None:
     """Add the description to a signature, with the roles of outputs and the certificate's sentences."""
     task = about["task"]
     for output in signature.outputs:
@@ -112,7 +112,7 @@ def describe(signature: Conversion, about: dict[str, Any], classes: list[str]) -
     signature.processing = about
 
 
-def of_exported(signature: Conversion, model: Any, folder: Path | None, call: Call) -> None:
+def of_exported(signature: ConvertedModel, model: Any, folder: Path | None, call: Call) -> None:
     """Describe an ONNX `model` that the user exported, if it has the inputs of transformers. `call` runs the original.
 
     `folder` has its configuration, if there is one.
@@ -177,7 +177,7 @@ def _accepts(call: Call, inputs: list[dict[str, Any]], length: int) -> bool:
     return True
 
 
-def _lacks_pooling(signature: Conversion, folder: Path | None) -> bool:
+def _lacks_pooling(signature: ConvertedModel, folder: Path | None) -> bool:
     """Whether the folder is one of sentence-transformers, but the model returns no embedding of the sentence."""
     if folder is None or not (folder / "modules.json").is_file():
         return False

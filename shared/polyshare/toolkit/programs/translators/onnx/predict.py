@@ -9,7 +9,7 @@ import numpy as np
 import onnxruntime
 
 from polyshare.toolkit.programs.onnx_files.weights import Weights
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.networks import first_step, last_step
 from polyshare.toolkit.programs.translators.onnx import onnx_file
@@ -21,7 +21,7 @@ def load(folder: Path, file: str) -> harness.Ready:
     return lambda signature: _answer(session, signature, aborts=aborts)
 
 
-def _answer(session: onnxruntime.InferenceSession, signature: Conversion, *, aborts: bool) -> harness.Answer:
+def _answer(session: onnxruntime.InferenceSession, signature: ConvertedModel, *, aborts: bool) -> harness.Answer:
     names = [one["name"] for one in signature.outputs]
     maps = signature.native["maps"]
     dtypes = {one["name"]: one["dtype"] for one in signature.inputs}

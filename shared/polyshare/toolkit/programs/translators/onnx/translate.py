@@ -10,14 +10,14 @@ import onnx
 from onnx import version_converter
 
 from polyshare.toolkit.programs.onnx_files.weights import Weights
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.networks import first_step, graph, last_step, processing
 from polyshare.toolkit.programs.translators.onnx import onnx_file
 from polyshare.toolkit.programs.translators.onnx.constant_branches import without_known_branches
 
 
-def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Conversion]:
+def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, ConvertedModel]:
     weights = Weights()
     model = onnx_file.load(folder / file, weights)
     version = next((one.version for one in model.opset_import if one.domain in ("", "ai.onnx")), 0)
@@ -44,7 +44,7 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Co
     floats = [one["dtype"] for one in inputs if one["dtype"].startswith("float")]
     if options["dtype"] and set(floats) - {options["dtype"]}:
         raise harness.Unsupported(f"the file's inputs are {floats[0]}: the types of an ONNX file can't be changed")
-    signature = Conversion(
+    signature = ConvertedModel(
         translator="onnx",
         framework="ONNX",
         framework_version=f"IR {ir}, opset {version}",

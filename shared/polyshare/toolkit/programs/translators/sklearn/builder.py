@@ -13,7 +13,7 @@ from onnx import TensorProto, compose, helper
 from polyshare.toolkit.programs.onnx_files.graph_builder import GraphBuilder
 from polyshare.toolkit.programs.translators.common import exact_scales
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
-from polyshare.toolkit.programs.translators.sklearn.categories import Categories
+from polyshare.toolkit.programs.translators.sklearn.categories import FittedCategories
 
 ML = 3  # the version of ai.onnx.ml: skl2onnx 1.20.0 does not know version 4
 
@@ -27,7 +27,7 @@ class Block:
     kind: str  # a key of KINDS
     sparse: bool = False  # in scikit-learn; XGBoost takes the zeros of a sparse table for missing values
     column: str = ""  # the name of the model's input column that it passes on, if it is a single one
-    values: Categories = field(default_factory=Categories)  # of that column
+    values: FittedCategories = field(default_factory=FittedCategories)  # of that column
 
 
 Table = Sequence[Block]

@@ -28,7 +28,7 @@ _LARGEST_EXACT = 2**53  # float64 has all integers up to it
 
 
 @dataclass(frozen=True)
-class Categories:
+class FittedCategories:
     """What a fitted model knows about the values of a column."""
 
     seen: Sequence[Any] = ()  # in training, including missing values
@@ -37,8 +37,8 @@ class Categories:
     replaced: Sequence[Any] = ()  # the other values that imputers replace, such as -1
     is_closed: bool = False  # whether an encoder raises an error for any further value
 
-    def __add__(self, other: Categories) -> Categories:
-        return Categories(
+    def __add__(self, other: FittedCategories) -> FittedCategories:
+        return FittedCategories(
             [*self.seen, *other.seen],
             [*self.filled, *other.filled],
             self.coded or other.coded,

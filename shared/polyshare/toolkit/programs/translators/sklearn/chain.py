@@ -20,7 +20,7 @@ _FACTS = ("classes_", "_estimator_type", "__sklearn_tags__")
 
 
 @dataclass(frozen=True)
-class Step:
+class ChainStep:
     """A fitted transformer that replaces some or all columns of a table."""
 
     transformer: Any
@@ -47,12 +47,12 @@ class Step:
 
 
 @dataclass(frozen=True)
-class Chain:
+class ChainedEstimator:
     """It has the methods and the classes of its `estimator`."""
 
     columns: Sequence[StatedColumn]  # empty if their names are unknown
     n_features_in_: int
-    before: Sequence[Step]
+    before: Sequence[ChainStep]
     model: Any  # the saved object
     estimator: Any  # the model with the interface of scikit-learn
     feed: Feed

@@ -14,20 +14,20 @@ from sklearn.preprocessing import StandardScaler
 
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 from polyshare.toolkit.programs.translators.sklearn import boosted_trees, column_facts, estimator_parts
-from polyshare.toolkit.programs.translators.sklearn.chain import Chain, Step, as_frame
-from polyshare.toolkit.programs.translators.sklearn.description import Description, StatedColumn, StatedStep
+from polyshare.toolkit.programs.translators.sklearn.chain import ChainedEstimator, ChainStep, as_frame
+from polyshare.toolkit.programs.translators.sklearn.description import EstimatorDescription, StatedColumn, StatedStep
 from polyshare.toolkit.programs.translators.sklearn.float32_scaler import Float32Scaler
 from polyshare.toolkit.programs.translators.sklearn.saved_objects import SavedObjects, with_parameters
 
 
-def as_described(model: Any, described: Description, saved: SavedObjects) -> Any:
+def as_described(model: Any, described: EstimatorDescription, saved: SavedObjects) -> Any:
     """The model itself, or a Chain if its description has columns or steps. Raises Unsupported."""
     if described.columns or described.steps or described.sparse:
         return chained(model, model, described, saved)
     return model
 
 
-def chained(model: Any, estimator: Any, described: Description, saved: SavedObjects) -> Chain:
+def chained(model: Any, estimator: Any, described: EstimatorDescription, saved: SavedObjects) -> ChainedEstimator:
     """`estimator` is the model with the interface of scikit-learn. Raises Unsupported."""
     transformers = [saved.transformer(one) if one.file else _scaler(one) for one in described.steps]
     first = transformers[0] if transformers else estimator
@@ -42,7 +42,7 @@ def chained(model: Any, estimator: Any, described: Description, saved: SavedObje
     if described.sparse is None:
         _check_zeros(model, steps)
     feed = _as_sparse if described.sparse else partial(_as_fitted, estimator)
-    return Chain(columns, width, steps, model, estimator, feed, bool(described.sparse))
+    return ChainedEstimator(columns, width, steps, model, estimator, feed, bool(described.sparse))
 
 
 def check_columns(title: str, estimator: Any, names: Sequence[str]) -> None:
@@ -75,7 +75,7 @@ def _scaler(stated: StatedStep) -> Any:
     return scaler
 
 
-def _step(stated: StatedStep, transformer: Any, names: list[str]) -> Step:
+def _step(stated: StatedStep, transformer: Any, names: list[str]) -> ChainStep:
     for name in stated.columns:
         if not name or name not in names:
             raise Unsupported(
@@ -91,10 +91,10 @@ def _step(stated: StatedStep, transformer: Any, names: list[str]) -> Step:
             f"{stated.title}, a {type(transformer).__name__}, can't transform a row of a table "
             f"({type(error).__name__}: {str(error)[:300]}): use another transformer"
         ) from error
-    return Step(transformer, partial(_as_fitted, transformer), len(names), positions, outputs)
+    return ChainStep(transformer, partial(_as_fitted, transformer), len(names), positions, outputs)
 
 
-def _names_after(step: Step, names: list[str], stated: StatedStep) -> list[str]:
+def _names_after(step: ChainStep, names: list[str], stated: StatedStep) -> list[str]:
     if stated.columns and step.outputs == len(step.positions):
         return names
     return [names[at] if at < len(names) else "" for at in step.order]
@@ -114,7 +114,7 @@ def _sample_value(facts: column_facts.Facts) -> Any:
     return seen[-1] if seen else 1.0
 
 
-def _check_zeros(model: Any, steps: list[Step]) -> None:
+def _check_zeros(model: Any, steps: list[ChainStep]) -> None:
     """Raises Unsupported if the answers depend on whether the training made a sparse matrix dense."""
     if "xgboost" not in map(estimator_parts.package_of, with_parameters(model)):
         return
@@ -129,7 +129,7 @@ def _check_zeros(model: Any, steps: list[Step]) -> None:
         )
 
 
-def _stays_sparse(step: Step) -> bool:
+def _stays_sparse(step: ChainStep) -> bool:
     if len(step.positions) < step.width:
         return True
     try:

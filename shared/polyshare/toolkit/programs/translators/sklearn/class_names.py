@@ -15,7 +15,7 @@ _MAX_CODE = 10_000
 
 
 @dataclass(frozen=True)
-class Named:
+class NamedClasses:
     """A classifier's answers in the graph and its classes, after the codes got their names."""
 
     answers: dict[str, str]
@@ -23,7 +23,7 @@ class Named:
     labels: list[Any]  # the name of each code; empty if the model keeps its own classes
 
 
-def named(build: Builder, answers: dict[str, str], classes: list[Any], stated: dict[str, Any]) -> Named:
+def named(build: Builder, answers: dict[str, str], classes: list[Any], stated: dict[str, Any]) -> NamedClasses:
     """Apply "labels" or "classes" of the description to a model with these classes. Raises Unsupported."""
     labels = list(stated.get("labels") or ())
     if labels:
@@ -31,9 +31,9 @@ def named(build: Builder, answers: dict[str, str], classes: list[Any], stated: d
     else:
         labels = _stated_classes(build, classes, stated.get("classes"))
     if not labels:
-        return Named(answers, classes, [])
+        return NamedClasses(answers, classes, [])
     label = build.node("Gather", build.constant(labels), build.cast(answers["predict"], "int64"))
-    return Named({**answers, "predict": label}, [labels[int(code)] for code in classes], labels)
+    return NamedClasses({**answers, "predict": label}, [labels[int(code)] for code in classes], labels)
 
 
 def naming(answer: harness.Answer, labels: list[Any]) -> harness.Answer:

@@ -13,8 +13,8 @@ import numpy as np
 
 from polyshare.toolkit.programs import sklearn_internals
 from polyshare.toolkit.programs.translators.sklearn import boosted_trees
-from polyshare.toolkit.programs.translators.sklearn.categories import Categories, is_missing
-from polyshare.toolkit.programs.translators.sklearn.chain import Chain, Step
+from polyshare.toolkit.programs.translators.sklearn.categories import FittedCategories, is_missing
+from polyshare.toolkit.programs.translators.sklearn.chain import ChainedEstimator, ChainStep
 from polyshare.toolkit.programs.translators.sklearn.description import StatedColumn
 from polyshare.toolkit.programs.translators.sklearn.estimator_parts import (
     column_names,
@@ -55,7 +55,7 @@ def columns_of(model: Any, width: int | None = None) -> list[Facts]:
         origins = [None if at is None else origins[at] for at in passed_columns(step, len(origins))]
         if all(origin is None for origin in origins):
             break
-    if isinstance(model, Chain):
+    if isinstance(model, ChainedEstimator):
         for facts, column in zip(found, model.columns, strict=False):
             _add_stated(facts, column)
     return found
@@ -65,8 +65,8 @@ def width_of(model: Any) -> int:
     return fitted_width(model) or 1  # text, or the single column of IsotonicRegression
 
 
-def categories_of(facts: Facts) -> Categories:
-    found: Categories = facts.get("values", Categories())
+def categories_of(facts: Facts) -> FittedCategories:
+    found: FittedCategories = facts.get("values", FittedCategories())
     return found
 
 
@@ -98,7 +98,7 @@ def _add_stated(facts: Facts, column: StatedColumn) -> None:
 
 
 def _of_step(step: Any, width: int) -> list[Facts]:
-    if isinstance(step, Step):
+    if isinstance(step, ChainStep):
         taken = dict(zip(step.positions, columns_of(step.transformer, len(step.positions)), strict=True))
         return [taken.get(at, {"used": True}) for at in range(width)]
     if hasattr(step, "transformers_"):
@@ -110,12 +110,12 @@ def _of_step(step: Any, width: int) -> list[Facts]:
         return [{"used": True, "text": some(sorted(getattr(step, "vocabulary_", {})))}] * width
     if hasattr(step, "categories_"):
         is_closed = getattr(step, "handle_unknown", None) == "error"
-        return [{"used": True, "values": Categories(list(one), is_closed=is_closed)} for one in step.categories_]
+        return [{"used": True, "values": FittedCategories(list(one), is_closed=is_closed)} for one in step.categories_]
     if type(step).__name__ in ("LabelEncoder", "LabelBinarizer"):
         is_closed = type(step).__name__ == "LabelEncoder"
-        return [{"used": True, "values": Categories(list(step.classes_), is_closed=is_closed)}]
+        return [{"used": True, "values": FittedCategories(list(step.classes_), is_closed=is_closed)}]
     if type(step).__name__ == "CategoricalNB":
-        return [{"used": True, "values": Categories(seen=range(count))} for count in step.n_categories_]
+        return [{"used": True, "values": FittedCategories(seen=range(count))} for count in step.n_categories_]
     if type(step).__name__ == "SimpleImputer":
         return [{"used": True, "values": _of_imputer(step.missing_values, one)} for one in step.statistics_]
     if _needs_positive_numbers(step):
@@ -149,12 +149,12 @@ def _of_inner_estimators(step: Any, width: int) -> list[Facts]:
     return found
 
 
-def _of_imputer(replaced: Any, fill: Any) -> Categories:
+def _of_imputer(replaced: Any, fill: Any) -> FittedCategories:
     """Only texts count as seen: a column of floats can be filled with an integer."""
     texts = [one for one in (replaced, fill) if isinstance(one, str)]
     if is_missing(replaced):
-        return Categories(seen=texts, filled=[replaced])
-    return Categories(seen=texts, replaced=[replaced])
+        return FittedCategories(seen=texts, filled=[replaced])
+    return FittedCategories(seen=texts, replaced=[replaced])
 
 
 def _needs_positive_numbers(step: Any) -> bool:

@@ -34,7 +34,7 @@ class StatedStep:
 
 
 @dataclass(frozen=True)
-class Description:
+class EstimatorDescription:
     key: Key
     columns: tuple[StatedColumn, ...]
     steps: tuple[StatedStep, ...]
@@ -44,11 +44,13 @@ class Description:
     missing: float | None = None  # the number that XGBoost takes for a missing value
 
 
-def read(stated: dict[str, Any]) -> Description:
+def read(stated: dict[str, Any]) -> EstimatorDescription:
     columns = tuple(map(_column, stated.get("columns") or ()))
     steps = tuple(_step(one, number) for number, one in enumerate(stated.get("steps") or (), 1))
     key, labels = _items(stated, "key"), _items(stated, "labels")
-    return Description(key, columns, steps, stated.get("sparse"), labels, stated.get("rounds"), stated.get("missing"))
+    return EstimatorDescription(
+        key, columns, steps, stated.get("sparse"), labels, stated.get("rounds"), stated.get("missing")
+    )
 
 
 def own_fields(stated: dict[str, Any]) -> dict[str, Any]:

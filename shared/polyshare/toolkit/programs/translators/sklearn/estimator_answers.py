@@ -7,13 +7,13 @@ from typing import Any
 import numpy as np
 
 from polyshare.toolkit.programs.reconstruction import RECEIVED
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.sklearn import estimator_inputs, estimator_outputs, user_table
-from polyshare.toolkit.programs.translators.sklearn.chain import Chain
+from polyshare.toolkit.programs.translators.sklearn.chain import ChainedEstimator
 
 
-def answer(model: Any, signature: Conversion) -> harness.Answer:
+def answer(model: Any, signature: ConvertedModel) -> harness.Answer:
     """A function from a batch to the model's outputs. If the batch has the cells of a file, pandas reads them."""
     columns = estimator_inputs.columns(model, signature.inputs)
 
@@ -28,7 +28,7 @@ def answer(model: Any, signature: Conversion) -> harness.Answer:
         for one in signature.outputs:
             found[one["name"]] = estimator_outputs.native_answer(model, one["method"], data)
         if "alarm" in signature.native:
-            found[RECEIVED] = np.asarray(model.prepared(data) if isinstance(model, Chain) else data)
+            found[RECEIVED] = np.asarray(model.prepared(data) if isinstance(model, ChainedEstimator) else data)
         return found
 
     return outputs

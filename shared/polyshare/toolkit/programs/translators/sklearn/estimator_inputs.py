@@ -9,8 +9,8 @@ import numpy as np
 import pandas as pd
 
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
-from polyshare.toolkit.programs.translators.sklearn.categories import EMPTY, MISSING, Categories, is_duration
-from polyshare.toolkit.programs.translators.sklearn.chain import Step
+from polyshare.toolkit.programs.translators.sklearn.categories import EMPTY, MISSING, FittedCategories, is_duration
+from polyshare.toolkit.programs.translators.sklearn.chain import ChainStep
 from polyshare.toolkit.programs.translators.sklearn.column_facts import (
     MOST_HINTS,
     Facts,
@@ -30,13 +30,13 @@ _HINTS = ("range", "between", "text")
 
 
 @dataclass(frozen=True)
-class Column:
+class InputColumn:
     """A column of the training data, and its place among the inputs."""
 
     name: str  # empty if the model knows no names
     input: dict[str, Any] | None  # None if the column is unused
     position: int  # in the input
-    values: Categories
+    values: FittedCategories
     is_separate: bool  # whether each column is an input of its own
 
 
@@ -70,7 +70,7 @@ def check_stated(stated: list[dict[str, Any]], derived: list[dict[str, Any]]) ->
         )
 
 
-def columns(model: Any, inputs: list[dict[str, Any]]) -> list[Column]:
+def columns(model: Any, inputs: list[dict[str, Any]]) -> list[InputColumn]:
     """The columns of the training data."""
     facts = columns_of(model)
     names = trained_names(model) or [""] * len(facts)
@@ -78,18 +78,18 @@ def columns(model: Any, inputs: list[dict[str, Any]]) -> list[Column]:
     found = []
     for at, (name, one) in enumerate(zip(names, facts, strict=True)):
         if is_separate:
-            found.append(Column(name, next(given) if one else None, 0, categories_of(one), is_separate))
+            found.append(InputColumn(name, next(given) if one else None, 0, categories_of(one), is_separate))
         else:
-            found.append(Column(name, inputs[0], at, categories_of(one), is_separate))
+            found.append(InputColumn(name, inputs[0], at, categories_of(one), is_separate))
     return found
 
 
-def are_plain(found: list[Column]) -> bool:
+def are_plain(found: list[InputColumn]) -> bool:
     """Whether the model takes its only input as it is: numbers without categories, or free text."""
     return not any(one.is_separate or one.values.known for one in found)
 
 
-def text_rules(found: list[Column]) -> dict[str, list[dict[str, Any]]]:
+def text_rules(found: list[InputColumn]) -> dict[str, list[dict[str, Any]]]:
     """For each input of texts, how its columns are read from files (polyshare.toolkit.data.text_inputs)."""
     rules: dict[str, list[dict[str, Any]]] = {}
     for one in found:
@@ -110,7 +110,7 @@ def text_rules(found: list[Column]) -> dict[str, list[dict[str, Any]]]:
     return rules
 
 
-def allowed_values(found: list[Column]) -> dict[str, list[Any]]:
+def allowed_values(found: list[InputColumn]) -> dict[str, list[Any]]:
     """For each input with a column that takes only certain values, `Categories.allowed` of each of its columns."""
     by_input: dict[str, list[Any]] = {}
     for one in found:
@@ -119,7 +119,7 @@ def allowed_values(found: list[Column]) -> dict[str, list[Any]]:
     return {name: own for name, own in by_input.items() if any(own)}
 
 
-def limits(found: list[Column]) -> list[str]:
+def limits(found: list[InputColumn]) -> list[str]:
     """Sentences for the certificate about the spelling of values."""
     used = {one.name or str(at): one.values for at, one in enumerate(found) if one.input}
     sentences = {
@@ -139,12 +139,12 @@ def limits(found: list[Column]) -> list[str]:
     return [f"{sentence}: {', '.join(names)}." for sentence, names in sentences.items() if names]
 
 
-def split(found: list[Column], arrays: dict[str, np.ndarray]) -> list[np.ndarray]:
+def split(found: list[InputColumn], arrays: dict[str, np.ndarray]) -> list[np.ndarray]:
     """The arrays of a batch as one for each used column."""
     return [arrays[one.input["name"]][:, one.position] for one in found if one.input]
 
 
-def native_batch(found: list[Column], arrays: list[np.ndarray]) -> Any:
+def native_batch(found: list[InputColumn], arrays: list[np.ndarray]) -> Any:
     """The used columns of a batch in the form that the model's user passes; unused columns are empty."""
     if are_plain(found):
         joined = widened(np.column_stack(arrays))
@@ -192,7 +192,7 @@ def _derived_inputs(model: Any, dtype: str) -> list[dict[str, Any]]:
     return [{"name": name, "dtype": dtype, "shape": [None, 1], **_described(one)} for name, one in used]
 
 
-def _check_values(name: str, values: Categories) -> None:
+def _check_values(name: str, values: FittedCategories) -> None:
     """Raises Unsupported if files can't carry the categories of a column."""
     if len(values.gaps) > 1:
         raise Unsupported(
@@ -243,11 +243,11 @@ def _joint_input(facts: list[Facts], dtype: str) -> dict[str, Any]:
 def _is_separate(model: Any, facts: list[Facts]) -> bool:
     """Whether each column is an input of its own: they differ in type, or the model selects some by name."""
     kinds = {_described(one).get("dtype") for one in facts if one}
-    parts = [*parts_of(model), *(one for one in steps(model) if isinstance(one, Step))]
+    parts = [*parts_of(model), *(one for one in steps(model) if isinstance(one, ChainStep))]
     return len(kinds) > 1 or (trained_names(model) is not None and any(map(_selects, parts)))
 
 
 def _selects(step: Any) -> bool:
-    if isinstance(step, Step):
+    if isinstance(step, ChainStep):
         return len(step.positions) < step.width or any(map(_selects, parts_of(step.transformer)))
     return hasattr(step, "transformers_") or bool(pandas_categories(step))

@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 
 from polyshare.toolkit.programs.translators.sklearn import boosted_trees
-from polyshare.toolkit.programs.translators.sklearn.chain import Chain, Step
+from polyshare.toolkit.programs.translators.sklearn.chain import ChainedEstimator, ChainStep
 
 
 def steps(model: Any) -> list[Any]:
@@ -16,7 +16,7 @@ def steps(model: Any) -> list[Any]:
 
     Samplers of imbalanced-learn are left out: they act only in training.
     """
-    if isinstance(model, Chain):
+    if isinstance(model, ChainedEstimator):
         return [*model.before, *steps(model.model)]
     if hasattr(model, "best_estimator_"):
         return steps(model.best_estimator_)
@@ -26,7 +26,7 @@ def steps(model: Any) -> list[Any]:
 
 
 def name_of(step: Any) -> str:
-    return type(step.transformer if isinstance(step, Step) else step).__name__
+    return type(step.transformer if isinstance(step, ChainStep) else step).__name__
 
 
 def package_of(model: Any) -> str:
@@ -61,7 +61,7 @@ def passed_columns(step: Any, width: int) -> list[int | None]:
 
     The list is empty if the step passes on no column.
     """
-    if isinstance(step, Step):
+    if isinstance(step, ChainStep):
         outputs = _passed_by_all(steps(step.transformer), step.positions) or [None] * step.outputs
         origins = [*range(width), *outputs]
         return [origins[at] for at in step.order]
@@ -113,7 +113,7 @@ def fitted_width(model: Any) -> int | None:
 
 def trained_names(model: Any) -> list[str] | None:
     """The names of the columns that the model was trained with, if it knows them."""
-    if isinstance(model, Chain):
+    if isinstance(model, ChainedEstimator):
         return [one.name for one in model.columns] or None
     for one in parts_of(model):
         if package_of(one) not in boosted_trees.PACKAGES or pandas_categories(one):
@@ -125,7 +125,7 @@ def trained_names(model: Any) -> list[str] | None:
 
 def feature_names(model: Any) -> list[str]:
     """The names of the columns that a model or a booster was fitted on; none if they are only numbers."""
-    if isinstance(model, Chain):
+    if isinstance(model, ChainedEstimator):
         return [one.name for one in model.columns]
     own = (getattr(model, name, None) for name in ("feature_names_in_", "feature_names", "feature_names_"))
     names: Any = next((one for one in own if one is not None), [])

@@ -15,7 +15,7 @@ from onnx import helper
 
 from polyshare.toolkit.programs.onnx_files.graph_builder import KINDS
 from polyshare.toolkit.programs.reconstruction import RECEIVED
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.sklearn import (
     chaining,
@@ -40,7 +40,7 @@ ABOUT = {
 }
 
 
-def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Conversion]:
+def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, ConvertedModel]:
     described = description.read(options["stated"])
     saved = SavedObjects(folder)
     model = chaining.as_described(saved.model(file, described.key), described, saved)
@@ -49,7 +49,7 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Co
     return data, signature
 
 
-def add_files(signature: Conversion, saved: SavedObjects, stated: dict[str, Any]) -> None:
+def add_files(signature: ConvertedModel, saved: SavedObjects, stated: dict[str, Any]) -> None:
     """Add the facts about the loaded files, and the description that the native run needs."""
     signature.limits += saved.limits()
     signature.unused = saved.unused(signature.native["labels"] or signature.classes)
@@ -61,7 +61,7 @@ def add_files(signature: Conversion, saved: SavedObjects, stated: dict[str, Any]
     signature.native["stated"] = description.own_fields(stated)
 
 
-def converted(model: Any, options: dict[str, Any], origin: dict[str, Any]) -> tuple[bytes, Conversion]:
+def converted(model: Any, options: dict[str, Any], origin: dict[str, Any]) -> tuple[bytes, ConvertedModel]:
     """The ONNX file of a fitted model, and its signature. `origin` has the fields that depend on the framework."""
     opset = options.get("opset") or NEWEST_OPSET
     check_opset(opset)
@@ -82,7 +82,7 @@ def converted(model: Any, options: dict[str, Any], origin: dict[str, Any]) -> tu
     reason = "requested" if options["dtype"] else "the native model computes in float64"
     if build.narrow:
         reason += f"; the converter supports only float32 for {', '.join(dict.fromkeys(build.narrow))}"
-    signature = Conversion(
+    signature = ConvertedModel(
         **origin,
         model=" > ".join(map(estimator_parts.name_of, estimator_parts.steps(model)))[:500],
         dtype=dtype,
@@ -102,7 +102,7 @@ def converted(model: Any, options: dict[str, Any], origin: dict[str, Any]) -> tu
     return graph.SerializeToString(deterministic=True), signature
 
 
-def _table(build: Builder, inputs: list[dict[str, Any]], columns: list[estimator_inputs.Column]) -> Table:
+def _table(build: Builder, inputs: list[dict[str, Any]], columns: list[estimator_inputs.InputColumn]) -> Table:
     """The inputs as a block for each column of the training data, or as one if their numbers need no distinction."""
     whole = {one["name"]: Block(one["name"], one["shape"][1], one["dtype"]) for one in inputs}
     if estimator_inputs.are_plain(columns):

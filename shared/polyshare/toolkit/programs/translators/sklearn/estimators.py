@@ -25,7 +25,7 @@ from polyshare.toolkit.programs.translators.sklearn import (
     tree_classifiers,
 )
 from polyshare.toolkit.programs.translators.sklearn.builder import Builder, Table
-from polyshare.toolkit.programs.translators.sklearn.chain import Chain
+from polyshare.toolkit.programs.translators.sklearn.chain import ChainedEstimator
 from polyshare.toolkit.programs.translators.sklearn.class_labels import (
     Answers,
 )
@@ -34,7 +34,7 @@ from polyshare.toolkit.programs.translators.sklearn.tables import naming, transf
 
 def answers(build: Builder, model: Any, table: Table, *, raw: bool = False) -> Answers:
     """The answers of a fitted model; `raw` ones include decision_function. Raises Unsupported."""
-    if isinstance(model, Chain):
+    if isinstance(model, ChainedEstimator):
         return answers(build, model.model, prepared(build, model, table), raw=raw)
     if type(model).__name__ == "FrozenEstimator":
         return answers(build, model.estimator, table, raw=raw)
@@ -47,7 +47,7 @@ def answers(build: Builder, model: Any, table: Table, *, raw: bool = False) -> A
 
 def prepared(build: Builder, model: Any, table: Table) -> Table:
     """The table after the steps of a model's description."""
-    if not isinstance(model, Chain):
+    if not isinstance(model, ChainedEstimator):
         return table
     for step in model.before:
         table = transform(build, step, table)

@@ -7,14 +7,14 @@ from typing import Any
 
 import numpy as np
 
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.sklearn import estimator_answers
-from polyshare.toolkit.programs.translators.sklearn.estimator_inputs import Column
+from polyshare.toolkit.programs.translators.sklearn.estimator_inputs import InputColumn
 
-_MOST_TRIALS = 32  # the neighbouring columns of a wider table share a trial
+_MOST_PROBES = 32  # the neighbouring columns of a wider table share a probe
 
 
-def needed_inputs(model: Any, signature: Conversion, columns: Sequence[Column]) -> list[str]:
+def needed_inputs(model: Any, signature: ConvertedModel, columns: Sequence[InputColumn]) -> list[str]:
     """Try the model on a row with gaps. For a model with a single input, the gate does that."""
     unfilled = [one.input for one in columns if one.input and one.is_separate and not one.values.takes_gaps]
     names = [one["name"] for one in unfilled if one["dtype"].startswith("float")]
@@ -32,7 +32,7 @@ def needed_inputs(model: Any, signature: Conversion, columns: Sequence[Column]) 
 
     if refuses([]) or not refuses(names):
         return []
-    groups = [group.tolist() for group in np.array_split(names, min(len(names), _MOST_TRIALS))]
+    groups = [group.tolist() for group in np.array_split(names, min(len(names), _MOST_PROBES))]
     return [name for group in groups if refuses(group) for name in group]
 
 

@@ -20,15 +20,15 @@ from polyshare.toolkit.programs import sklearn_internals
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 from polyshare.toolkit.programs.translators.sklearn import estimator_parts, float32_scaler, leaves, texts
 from polyshare.toolkit.programs.translators.sklearn.builder import Block, Builder, Table
-from polyshare.toolkit.programs.translators.sklearn.categories import Categories, is_missing, missing_name
-from polyshare.toolkit.programs.translators.sklearn.chain import Step, as_frame
+from polyshare.toolkit.programs.translators.sklearn.categories import FittedCategories, is_missing, missing_name
+from polyshare.toolkit.programs.translators.sklearn.chain import ChainStep, as_frame
 
 
 def transform(build: Builder, step: Any, table: Table) -> Table:
     """The table after a fitted transformer. Raises Unsupported."""
     if step is None or isinstance(step, str):  # "passthrough"
         return table
-    if isinstance(step, Step):
+    if isinstance(step, ChainStep):
         outputs = transform(build, step.transformer, build.pick(table, step.positions))
         dense = [replace(block, sparse=False) for block in outputs]
         return build.pick([*table, *dense], step.order)
@@ -180,7 +180,7 @@ def _looked_up(build: Builder, answers: np.ndarray, index: str) -> Block:
     if block.width != 1:
         return block
     codes = [int(one) for one in np.unique(answers) if float(one).is_integer()]
-    return replace(block, values=Categories(seen=codes))
+    return replace(block, values=FittedCategories(seen=codes))
 
 
 def _label_encoded(build: Builder, step: Any, table: Table) -> Table:

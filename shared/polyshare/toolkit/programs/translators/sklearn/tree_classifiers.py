@@ -15,7 +15,7 @@ from polyshare.toolkit.programs import sklearn_internals
 from polyshare.toolkit.programs.translators.sklearn import class_labels, tree_nodes
 from polyshare.toolkit.programs.translators.sklearn.builder import Builder, Table
 from polyshare.toolkit.programs.translators.sklearn.class_labels import Answers
-from polyshare.toolkit.programs.translators.sklearn.tree_nodes import Ensemble, Tree, Weights
+from polyshare.toolkit.programs.translators.sklearn.tree_nodes import DecisionTree, Ensemble, LeafWeights
 
 
 def forest(build: Builder, model: Any, table: Table) -> Answers:
@@ -66,18 +66,18 @@ def hist_gradient_boosting(build: Builder, model: Any, table: Table) -> Answers 
     return _boosted(build, tree_nodes.exact_boosted_sums(build, ensemble, base), model.classes_, "Greater")
 
 
-def _votes(tree: Tree, shares: np.ndarray) -> Weights:
+def _votes(tree: DecisionTree, shares: np.ndarray) -> LeafWeights:
     leaves, classes = np.nonzero(shares)
-    return Weights(tree.leaves[leaves], classes, shares[leaves, classes])
+    return LeafWeights(tree.leaves[leaves], classes, shares[leaves, classes])
 
 
-def _shrunk(tree: Tree, rate: float) -> Tree:
+def _shrunk(tree: DecisionTree, rate: float) -> DecisionTree:
     return replace(tree, value=np.where(tree.feature < 0, rate * tree.value, tree.value))
 
 
-def _of_histograms(nodes: np.ndarray) -> Tree:
+def _of_histograms(nodes: np.ndarray) -> DecisionTree:
     is_leaf = nodes["is_leaf"].astype(bool)
-    return Tree(
+    return DecisionTree(
         feature=np.where(is_leaf, -1, nodes["feature_idx"].astype(int)),
         equal=np.zeros(len(nodes), dtype=bool),
         value=np.where(is_leaf, nodes["value"], nodes["num_threshold"]),

@@ -21,7 +21,7 @@ _VALUES_AT_ONCE = 32  # each takes memory for every row of a batch
 
 
 @dataclass
-class Tree:
+class DecisionTree:
     """Nodes by index, starting with the root. A node with a feature compares it with `value` and continues at `true` or
     `false`. A node with a negative feature is a leaf with the answer `value`."""
 
@@ -39,7 +39,7 @@ class Tree:
 
 
 @dataclass(frozen=True)
-class Weights:
+class LeafWeights:
     """The leaves of one tree: each of the `nodes` adds one of the `values` to one of the `targets`."""
 
     nodes: np.ndarray
@@ -51,17 +51,17 @@ class Weights:
 class Ensemble:
     """Trees that compare the graph's value `rows`, which has this `dtype`, by an `order` such as BRANCH_LT."""
 
-    trees: Sequence[Tree]
+    trees: Sequence[DecisionTree]
     rows: str
     dtype: str
     order: str = "BRANCH_LEQ"
 
 
-def of_sklearn(tree: Any) -> Tree:
+def of_sklearn(tree: Any) -> DecisionTree:
     """The comparisons of a `tree_` of scikit-learn, with the first value of each leaf."""
     is_inner = tree.children_left >= 0
     never = np.zeros(tree.node_count, dtype=bool)
-    return Tree(
+    return DecisionTree(
         feature=np.where(is_inner, tree.feature, -1),
         equal=never,
         value=np.where(is_inner, tree.threshold, tree.value[:, 0, 0]),
@@ -71,7 +71,7 @@ def of_sklearn(tree: Any) -> Tree:
     )
 
 
-def needs_exact_sums(trees: Sequence[Tree], values_per_leaf: int = 1) -> bool:
+def needs_exact_sums(trees: Sequence[DecisionTree], values_per_leaf: int = 1) -> bool:
     """Whether a classifier has so few different splits that a tie can concern a large share of all rows."""
     if len(trees) * values_per_leaf > _MAX_EXACT_VALUES:
         return False
@@ -84,7 +84,7 @@ def needs_exact_sums(trees: Sequence[Tree], values_per_leaf: int = 1) -> bool:
     return True
 
 
-def sums(build: Builder, ensemble: Ensemble, weights: Sequence[Weights], base: np.ndarray) -> str:
+def sums(build: Builder, ensemble: Ensemble, weights: Sequence[LeafWeights], base: np.ndarray) -> str:
     """The sums of the leaves' weights and the `base` of each target, in float32 [rows, targets]."""
     attributes = _comparisons(ensemble)
     attributes["target_treeids"] = _tree_numbers([len(one.nodes) for one in weights])
@@ -138,7 +138,7 @@ def _reached_values(build: Builder, ensemble: Ensemble, values: Sequence[np.ndar
     distinct, positions = np.unique(np.concatenate(values), axis=0, return_inverse=True)
     by_tree = np.split(positions.ravel(), np.cumsum([len(one) for one in values])[:-1])
     weights = [
-        Weights(tree.leaves, np.full(len(own), number), own)
+        LeafWeights(tree.leaves, np.full(len(own), number), own)
         for number, (tree, own) in enumerate(zip(ensemble.trees, by_tree, strict=True))
     ]
     reached = build.cast(sums(build, ensemble, weights, np.zeros(len(weights))), "int64")

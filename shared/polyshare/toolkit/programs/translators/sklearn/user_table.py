@@ -10,12 +10,12 @@ import numpy as np
 import pandas as pd
 import pyarrow as pa
 
-from polyshare.toolkit.programs.translators.sklearn.categories import Categories
+from polyshare.toolkit.programs.translators.sklearn.categories import FittedCategories
 
 _NUMBERS = ("floating", "integer", "mixed-integer-float", "decimal", "boolean", "empty")  # by pandas' infer_dtype
 
 
-def read(data: np.ndarray, columns: Sequence[Categories], ours: Sequence[np.ndarray]) -> list[np.ndarray]:
+def read(data: np.ndarray, columns: Sequence[FittedCategories], ours: Sequence[np.ndarray]) -> list[np.ndarray]:
     """The columns of an Arrow stream as pandas reads them, in the types of `ours`: the same ones as `run` reads them.
 
     Where pandas needs help, as with units or local spellings of dates, its user's values are unknown. Such a column is
@@ -55,18 +55,18 @@ def _parsed(cells: Any, decimal: str, ours: Sequence[np.ndarray]) -> Any:
     return pd.read_csv(file, dtype=texts, decimal=decimal, float_precision="round_trip", skip_blank_lines=False)
 
 
-def _with_known_words(parsed: Any, cells: Any, known: Categories) -> list[Any]:
+def _with_known_words(parsed: Any, cells: Any, known: FittedCategories) -> list[Any]:
     """Keep categories such as NA or " a": a model has them only if its user's reader keeps them."""
     texts = [one for one in known.known if isinstance(one, str) and one]
     words = {text.lstrip(" "): text for text in sorted(texts) if text.strip()} | {text: text for text in texts}
     return [words.get(cell, value) for cell, value in zip(cells, parsed, strict=True)]
 
 
-def _texts(values: Any, known: Categories) -> np.ndarray:
+def _texts(values: Any, known: FittedCategories) -> np.ndarray:
     return np.array([known.text(one) for one in values])
 
 
-def _dates(values: Any, known: Categories, ours: np.ndarray) -> np.ndarray:
+def _dates(values: Any, known: FittedCategories, ours: np.ndarray) -> np.ndarray:
     try:
         moments = [pd.to_datetime(value, format="ISO8601") for value in values]
         if known.zone:

@@ -31,14 +31,14 @@ tf.config.threading.set_inter_op_parallelism_threads(1)
 
 
 @dataclass(frozen=True)
-class Converted:
+class ConvertedGraph:
     model: onnx.ModelProto
     limits: list[str]  # sentences for the certificate
     hints: dict[str, dict[str, Any]]  # for generating values, by input
 
 
 @dataclass(frozen=True)
-class Loaded:
+class LoadedFunction:
     """A model. `call` maps the inputs' arrays to the outputs', both in order. `convert` takes an opset."""
 
     kind: str
@@ -46,11 +46,11 @@ class Loaded:
     inputs: list[dict[str, Any]]  # name, dtype, shape; None is a free size
     outputs: list[str]
     call: Callable[[list[np.ndarray]], list[np.ndarray]]
-    convert: Callable[[int], Converted]
+    convert: Callable[[int], ConvertedGraph]
     half_type: str = ""  # that it used before it was widened to float32
 
 
-def load(path: Path, stated: dict[str, Any]) -> Loaded:
+def load(path: Path, stated: dict[str, Any]) -> LoadedFunction:
     """The model in `path`: a SavedModel folder, a Keras file or a TFLite file. Raises harness.Unsupported.
 
     `stated` is its description.
@@ -75,7 +75,7 @@ def _has_state(layer: Any) -> bool:
     return getattr(layer, "stateful", False) or any(map(_has_state, getattr(layer, "layers", [])))
 
 
-def _saved_model(path: Path) -> Loaded:
+def _saved_model(path: Path) -> LoadedFunction:
     model, half_type = widening.load(path)
     signatures = dict(model.signatures)
     if "serving_default" not in signatures and len(signatures) != 1:
@@ -106,7 +106,7 @@ def _from_function(
     outputs: list[str],
     kind: str,
     loaded_by: str,
-) -> Loaded:
+) -> LoadedFunction:
     specs = [tf.TensorSpec(one["shape"], one["dtype"], name=f"input_{i}") for i, one in enumerate(inputs)]
 
     def named(*values: Any) -> dict[str, Any]:
@@ -118,7 +118,7 @@ def _from_function(
         answers = function(*[tf.constant(array, one.dtype) for array, one in zip(arrays, specs, strict=True)])
         return [answers[f"output_{i}"].numpy() for i in range(len(outputs))]
 
-    def convert(opset: int) -> Converted:
+    def convert(opset: int) -> ConvertedGraph:
         substitutes = Substitutes(opset)
         with substitutes.installed():
             concrete = tf.function(named, input_signature=specs).get_concrete_function()
@@ -127,9 +127,11 @@ def _from_function(
         onnx_nodes.restore(model)
         names = {f"input_{i}": one["name"] for i, one in enumerate(inputs)}
         graph.rename(model, names, {f"output_{i}": name for i, name in enumerate(outputs)})
-        return Converted(model, limits, {name: substitutes.hints.get(traced, {}) for traced, name in names.items()})
+        return ConvertedGraph(
+            model, limits, {name: substitutes.hints.get(traced, {}) for traced, name in names.items()}
+        )
 
-    return Loaded(kind, loaded_by, inputs, outputs, native, convert)
+    return LoadedFunction(kind, loaded_by, inputs, outputs, native, convert)
 
 
 def _check(graph: Any) -> list[str]:
@@ -176,7 +178,7 @@ def _converted(concrete: Any, opset: int) -> onnx.ModelProto:
         )[0]
 
 
-def _lite(path: Path) -> Loaded:
+def _lite(path: Path) -> LoadedFunction:
     try:
         interpreter = tf.lite.Interpreter(model_path=str(path), num_threads=1)
     except (ValueError, RuntimeError) as error:
@@ -204,7 +206,7 @@ def _lite(path: Path) -> Loaded:
         interpreter.invoke()
         return [interpreter.get_tensor(one["index"]) for one in output_details]
 
-    def convert(opset: int) -> Converted:
+    def convert(opset: int) -> ConvertedGraph:
         _refuse_hybrid(interpreter)
         inputs_before, outputs_before = (
             [one["name"] for one in details] for details in (input_details, output_details)
@@ -213,9 +215,9 @@ def _lite(path: Path) -> Loaded:
         graph.rename(
             model, dict(zip(inputs_before, names, strict=True)), dict(zip(outputs_before, outputs, strict=True))
         )
-        return Converted(model, [], {})
+        return ConvertedGraph(model, [], {})
 
-    return Loaded("TFLite", "tf.lite.Interpreter", inputs, outputs, call, convert)
+    return LoadedFunction("TFLite", "tf.lite.Interpreter", inputs, outputs, call, convert)
 
 
 def _refuse_hybrid(interpreter: Any) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.networks import first_step, last_step
 from polyshare.toolkit.programs.translators.tensorflow import loading
@@ -15,7 +15,7 @@ def load(folder: Path, file: str) -> harness.Ready:
     return lambda signature: _answer(loading.load(folder / file, signature.native), signature)
 
 
-def _answer(loaded: loading.Loaded, signature: Conversion) -> harness.Answer:
+def _answer(loaded: loading.LoadedFunction, signature: ConvertedModel) -> harness.Answer:
     outputs = [one["name"] for one in signature.outputs]  # Keras can name a subclassed model anew on each load
 
     def answer(arrays: harness.Arrays) -> dict[str, Any]:

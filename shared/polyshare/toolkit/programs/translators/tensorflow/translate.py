@@ -8,7 +8,7 @@ from typing import Any
 import tensorflow as tf
 import tf2onnx
 
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common import exact_scales, harness
 from polyshare.toolkit.programs.translators.networks import first_step, fourier, graph, last_step
 from polyshare.toolkit.programs.translators.tensorflow import converter_fixes, loading
@@ -16,7 +16,7 @@ from polyshare.toolkit.programs.translators.tensorflow import converter_fixes, l
 NEWEST_OPSET = 18  # of tf2onnx 1.17.0
 
 
-def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Conversion]:
+def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, ConvertedModel]:
     opset = options["opset"]
     if opset > NEWEST_OPSET:
         raise harness.Unsupported(f"tf2onnx supports opsets up to {NEWEST_OPSET}, not {opset}")
@@ -29,7 +29,7 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Co
     has_spectrum = fourier.replace_transforms(converted)
     exact_scales.protect(converted)
     graph.check_operators(converted, "tf2onnx")
-    signature = Conversion(
+    signature = ConvertedModel(
         translator="tensorflow",
         framework="tensorflow",
         framework_version=tf.__version__,

@@ -42,7 +42,7 @@ STATED = (
 
 
 @dataclass(frozen=True)
-class Loaded:
+class LoadedModule:
     """A model. `module` maps the inputs' tensors to a list of the outputs' tensors, both in order.
 
     `program` is converted by torch.export ("export") or by tracing ("trace"); `ways` lists which to try.
@@ -79,7 +79,7 @@ class Flat(torch.nn.Module):
 SELF_DESCRIBING = (Format.KERAS, Format.HDF5, Format.TORCH_EXPORT)  # these need no signature.json
 
 
-def load(folder: Path, file: str, stated: dict[str, Any]) -> Loaded:
+def load(folder: Path, file: str, stated: dict[str, Any]) -> LoadedModule:
     """Load the model in `folder`; `stated` is its description. Raises harness.Unsupported."""
     path = folder / file
     match format_of(path):
@@ -113,7 +113,7 @@ def examples(inputs: list[dict[str, Any]]) -> list[torch.Tensor]:
     return found
 
 
-def _exported(path: Path) -> Loaded:
+def _exported(path: Path) -> LoadedModule:
     program = on_cpu.exported(path)
     names = program.graph_signature.user_inputs
     nodes = {node.name: node.meta.get("val") for node in program.graph.nodes if node.op == "placeholder"}
@@ -140,7 +140,7 @@ def _exported(path: Path) -> Loaded:
     untrusted = ["any: torch.export.load reads pickles"]
     written = ", ".join(sorted(program.graph_signature.buffers_to_mutate.values()))
     limits = [purity.MEMORY.format(written)] if written else []
-    loaded = Loaded(
+    loaded = LoadedModule(
         "ExportedProgram", "torch.export.load", untrusted, inputs, outputs, call, program, ("export",), found, limits
     )
     parts = (part for part in program.graph_module.modules() if isinstance(part, torch.fx.GraphModule))
@@ -171,7 +171,7 @@ def sizes(limits: Any) -> list[int]:
     return sorted({min(max(size, low), high) for size in (8, 12, 16)})
 
 
-def _script(path: Path, stated: dict[str, Any]) -> Loaded:
+def _script(path: Path, stated: dict[str, Any]) -> LoadedModule:
     module = on_cpu.script(path)
     name = getattr(module, "original_name", "module")
     loaded = _module(module, f"TorchScript {name}", "torch.jit.load", ["any: TorchScript is a program"], stated)
@@ -186,7 +186,7 @@ def _script(path: Path, stated: dict[str, Any]) -> Loaded:
     return loaded
 
 
-def _state_dict(folder: Path, path: Path, stated: dict[str, Any]) -> Loaded:
+def _state_dict(folder: Path, path: Path, stated: dict[str, Any]) -> LoadedModule:
     by = "safetensors" if format_of(path) is Format.SAFETENSORS else "torch.load, weights only"
     state = _state(path, stated)
     if graph.keeps_float16(stated.get("inputs") or []):
@@ -198,7 +198,7 @@ def _state_dict(folder: Path, path: Path, stated: dict[str, Any]) -> Loaded:
     return replace(loaded, half_type=loaded.half_type or half_type)
 
 
-def _with_weights(folder: Path, state: torch_weights.State, by: str, stated: dict[str, Any]) -> Loaded:
+def _with_weights(folder: Path, state: torch_weights.State, by: str, stated: dict[str, Any]) -> LoadedModule:
     source, kind = stated.get("source"), stated.get("class")
     if observed := stated.get("skeleton"):
         called = skeleton.build(folder / observed, state)
@@ -294,12 +294,14 @@ def _equal(one: list[torch.Tensor], other: list[torch.Tensor]) -> bool:
     return all(np.allclose(a, b, rtol=1e-2, atol=1e-4, equal_nan=True) for a, b in zip(one, other, strict=True))
 
 
-def _keras(path: Path) -> Loaded:
+def _keras(path: Path) -> LoadedModule:
     from polyshare.toolkit.programs.translators.keras import keras_file
 
     opened = keras_file.open_model(path)
     module = Flat(_Called(opened.model, opened.call)).eval().requires_grad_(False)
-    loaded = Loaded(opened.kind, "keras, safe mode", [], opened.inputs, opened.outputs, module, module, ("export",), {})
+    loaded = LoadedModule(
+        opened.kind, "keras, safe mode", [], opened.inputs, opened.outputs, module, module, ("export",), {}
+    )
     return replace(loaded, half_type=opened.half_type)
 
 
@@ -314,7 +316,7 @@ class _Called(torch.nn.Module):
         return self.call(values)
 
 
-def _module(module: Any, kind: str, by: str, untrusted: list[str], stated: dict[str, Any]) -> Loaded:
+def _module(module: Any, kind: str, by: str, untrusted: list[str], stated: dict[str, Any]) -> LoadedModule:
     """Load a module that does not know its inputs: they are those in signature.json. One run counts its outputs."""
     inputs = list(map(_widened_input, _stated_inputs(stated, kind)))
     module.eval()
@@ -322,8 +324,8 @@ def _module(module: Any, kind: str, by: str, untrusted: list[str], stated: dict[
         one.requires_grad = False
     if (stated.get("boxes") or {}).get("layout") == "torchvision":
         detector.check_classes(module, stated.get("classes"))
-        called = detector.Detector(module.module if isinstance(module, skeleton.Called) else module).eval()
-        return Loaded(kind, by, untrusted, inputs, detector.OUTPUTS, called, called, ("trace",), {})
+        called = detector.Detector(module.module if isinstance(module, skeleton.TemplateCall) else module).eval()
+        return LoadedModule(kind, by, untrusted, inputs, detector.OUTPUTS, called, called, ("trace",), {})
     limits = _zero_padding(module)
     is_script = isinstance(module, torch.jit.ScriptModule)
     if graph.keeps_float16(inputs):
@@ -342,8 +344,8 @@ def _module(module: Any, kind: str, by: str, untrusted: list[str], stated: dict[
     outputs = _outputs(len(answers), [one["name"] for one in inputs])
     tried = {axis: own for one in inputs for axis, own in one.get("sizes", {}).items()}
     if is_script:
-        return Loaded(kind, by, untrusted, inputs, outputs, flat, module, ("trace",), tried, limits, half_type)
-    return Loaded(kind, by, untrusted, inputs, outputs, flat, flat, ("export", "trace"), tried, limits, half_type)
+        return LoadedModule(kind, by, untrusted, inputs, outputs, flat, module, ("trace",), tried, limits, half_type)
+    return LoadedModule(kind, by, untrusted, inputs, outputs, flat, flat, ("export", "trace"), tried, limits, half_type)
 
 
 def _stated_inputs(stated: dict[str, Any], kind: str) -> list[dict[str, Any]]:

@@ -7,7 +7,7 @@ from pathlib import Path
 import torch
 
 from polyshare.toolkit.model_files.formats import format_of
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common import harness
 from polyshare.toolkit.programs.translators.networks import first_step, last_step
 from polyshare.toolkit.programs.translators.torch import adapter, loading, pretrained
@@ -23,7 +23,7 @@ def load(folder: Path, file: str) -> harness.Ready:
     if format_of(folder / file) in loading.SELF_DESCRIBING:
         early = loading.load(folder, file, {})
 
-    def ready(signature: Conversion) -> harness.Answer:
+    def ready(signature: ConvertedModel) -> harness.Answer:
         loaded = early or loading.load(folder, file, signature.native)
         return lambda arrays: dict(
             zip(loaded.outputs, loaded.call([arrays[one["name"]] for one in loaded.inputs]), strict=True)
@@ -32,7 +32,7 @@ def load(folder: Path, file: str) -> harness.Ready:
     return ready
 
 
-def _answer(model: pretrained.Pretrained) -> harness.Answer:
+def _answer(model: pretrained.LoadedPretrained) -> harness.Answer:
     return lambda arrays: model.call(model.module, {name: torch.from_numpy(one) for name, one in arrays.items()})
 
 

@@ -24,7 +24,7 @@ _OWN_CODE = "polyshare runs no remote code: export the model yourself, and impor
 
 
 @dataclass(frozen=True)
-class Pretrained:
+class LoadedPretrained:
     """A model in float32. `call` takes and returns tensors by name."""
 
     library: str
@@ -38,7 +38,7 @@ class Pretrained:
     missing: list[str] = field(default_factory=list)  # weights that the files lack; they are NaN
 
 
-def load(folder: Path, stated: dict[str, Any]) -> Pretrained:
+def load(folder: Path, stated: dict[str, Any]) -> LoadedPretrained:
     """Load the model with the library that saved it. Raises Unsupported."""
     torch.seed()  # weights that a library draws at random must differ between the converter and the native run
     config = processing.read(folder / "config.json")
@@ -69,7 +69,7 @@ def _class(config: dict[str, Any]) -> Any:
     return found
 
 
-def _transformer(folder: Path, config: dict[str, Any]) -> Pretrained:
+def _transformer(folder: Path, config: dict[str, Any]) -> LoadedPretrained:
     options = {"dtype": torch.float32, "trust_remote_code": False, "output_loading_info": True}
     model, found = _class(config).from_pretrained(folder, **options)
     missing = [name for name, _ in model.named_parameters() if name in found["missing_keys"]]
@@ -78,7 +78,7 @@ def _transformer(folder: Path, config: dict[str, Any]) -> Pretrained:
     return _of_transformer(model, missing)
 
 
-def _of_transformer(model: Any, missing: list[str]) -> Pretrained:
+def _of_transformer(model: Any, missing: list[str]) -> LoadedPretrained:
     kind, parameters = type(model).__name__, inspect.signature(model.forward).parameters
     config = model.config.to_dict() | {"architectures": [kind]}
     unused = {"position_ids"}
@@ -92,10 +92,12 @@ def _of_transformer(model: Any, missing: list[str]) -> Pretrained:
     def call(module: Any, inputs: Tensors) -> Any:
         return module(**inputs, **flags)
 
-    return Pretrained("transformers", kind, model.eval(), call, names, config, processing.labels(config), {}, missing)
+    return LoadedPretrained(
+        "transformers", kind, model.eval(), call, names, config, processing.labels(config), {}, missing
+    )
 
 
-def _sentence_transformer(folder: Path, kind: str) -> Pretrained:
+def _sentence_transformer(folder: Path, kind: str) -> LoadedPretrained:
     import sentence_transformers
 
     for one in json.loads((folder / "modules.json").read_bytes()):
@@ -118,10 +120,10 @@ def _sentence_transformer(folder: Path, kind: str) -> Pretrained:
         return {"sentence_embedding": module(dict(inputs))["sentence_embedding"][:, : model.truncate_dim]}
 
     steps = ", ".join(type(one).__name__ for one in (inner, *list(model)[1:]))
-    return Pretrained("sentence-transformers", steps, model, call, names, inner.config.to_dict(), about=about)
+    return LoadedPretrained("sentence-transformers", steps, model, call, names, inner.config.to_dict(), about=about)
 
 
-def _timm(folder: Path, config: dict[str, Any]) -> Pretrained:
+def _timm(folder: Path, config: dict[str, Any]) -> LoadedPretrained:
     import timm
     from timm import data
 
@@ -140,4 +142,4 @@ def _timm(folder: Path, config: dict[str, Any]) -> Pretrained:
         return {"logits" if classes else "features": module(inputs["pixel_values"])}
 
     about = {"task": task, "timm": data.resolve_model_data_config(model)}
-    return Pretrained("timm", config["architecture"], model, call, ["pixel_values"], {}, classes, about)
+    return LoadedPretrained("timm", config["architecture"], model, call, ["pixel_values"], {}, classes, about)

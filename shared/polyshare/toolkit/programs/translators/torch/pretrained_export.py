@@ -11,12 +11,12 @@ import torch
 from torch.export import Dim
 
 from polyshare.toolkit.inference.pretrained import synthetic
-from polyshare.toolkit.inference.pretrained.preprocessing import Preprocessor, Row, Unusable
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.inference.pretrained.preprocessing import NoPreprocessor, Preprocessor, Row
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 from polyshare.toolkit.programs.translators.networks import graph, processing
 from polyshare.toolkit.programs.translators.torch import pretrained
-from polyshare.toolkit.programs.translators.torch.pretrained import Pretrained, Tensors
+from polyshare.toolkit.programs.translators.torch.pretrained import LoadedPretrained, Tensors
 
 _ROWS = 2
 
@@ -24,7 +24,7 @@ _ROWS = 2
 class _Selected(torch.nn.Module):
     """A model with only some of its outputs."""
 
-    def __init__(self, model: Pretrained, outputs: list[str]) -> None:
+    def __init__(self, model: LoadedPretrained, outputs: list[str]) -> None:
         super().__init__()
         self.module, self.call, self.outputs = model.module, model.call, outputs
 
@@ -33,7 +33,7 @@ class _Selected(torch.nn.Module):
         return {name: found[name] for name in self.outputs}
 
 
-def export(folder: Path, options: dict[str, Any]) -> tuple[Any, Conversion]:
+def export(folder: Path, options: dict[str, Any]) -> tuple[Any, ConvertedModel]:
     """The model in onnx_ir, and its signature. The options are those of harness.translate."""
     processor, opset = options["processor"], options["opset"]
     model = pretrained.load(folder, options["stated"])
@@ -60,7 +60,7 @@ def export(folder: Path, options: dict[str, Any]) -> tuple[Any, Conversion]:
         exported = OnnxExporter().export_program(_Selected(model, outputs).eval(), example, config)[0]
     stored = processing.read(folder / "config.json")
     half = {str(stored.get(field)) for field in ("dtype", "torch_dtype")} & {"float16", "bfloat16"}
-    signature = Conversion(
+    signature = ConvertedModel(
         translator="torch",
         framework=model.library,
         framework_version=version(model.library),
@@ -78,11 +78,11 @@ def export(folder: Path, options: dict[str, Any]) -> tuple[Any, Conversion]:
     return exported, signature
 
 
-def _classes(model: Pretrained, stated: object) -> list[str]:
+def _classes(model: LoadedPretrained, stated: object) -> list[str]:
     return list(map(str, stated)) if isinstance(stated, list) and len(stated) == len(model.classes) else model.classes
 
 
-def _check_preprocessor(model: Pretrained, about: dict[str, Any], processor: Path) -> None:
+def _check_preprocessor(model: LoadedPretrained, about: dict[str, Any], processor: Path) -> None:
     if not about["takes"]:
         raise Unsupported(f"{model.kind} takes no texts, images or sounds: export it with torch.export.save")
     if about["takes"] != ["text"] and "timm" not in about and not processing.has_preprocessor(processor):
@@ -93,10 +93,10 @@ def _free_axes(shape: list[int | None]) -> dict[int, Any]:
     return {axis: Dim.DYNAMIC for axis, size in enumerate(shape) if not isinstance(size, int)}
 
 
-def _row(model: Pretrained, preprocessor: Preprocessor, length: int) -> Row:
+def _row(model: LoadedPretrained, preprocessor: Preprocessor, length: int) -> Row:
     try:
         row = synthetic.row(preprocessor, length, np.random.default_rng(0))
-    except Unusable as error:
+    except NoPreprocessor as error:
         raise Unsupported(str(error)) from error
     if "input_ids" in row and not preprocessor.has_tokenizer:
         row["attention_mask"] = np.ones_like(row["input_ids"])
@@ -111,7 +111,7 @@ def _input(name: str, one: np.ndarray, other: np.ndarray) -> dict[str, Any]:
     return {"name": name, "dtype": str(one.dtype), "shape": [None, *sizes]}
 
 
-def _outputs(model: Pretrained, example: Tensors) -> Tensors:
+def _outputs(model: LoadedPretrained, example: Tensors) -> Tensors:
     """The results that belong to a row, without inner states and without those that depend on missing weights."""
     try:
         found = model.call(model.module, example)
@@ -133,7 +133,7 @@ def _outputs(model: Pretrained, example: Tensors) -> Tensors:
     return {name: found[name] for name in complete}
 
 
-def _noise(model: Pretrained, example: Tensors, answers: Tensors) -> float:
+def _noise(model: LoadedPretrained, example: Tensors, answers: Tensors) -> float:
     """How much the model's own answers change if its inputs change in their last bit, relative to their size."""
     moved = {name: one.nextafter(one * 2) for name, one in example.items() if one.is_floating_point()}
     again = model.call(model.module, example | moved) if moved else answers
@@ -142,7 +142,7 @@ def _noise(model: Pretrained, example: Tensors, answers: Tensors) -> float:
     return float(f"{max((gap.nan_to_num(0, 0) for gap in gaps), default=0):.0e}")
 
 
-def _positions(model: Pretrained) -> float:
+def _positions(model: LoadedPretrained) -> float:
     """The positions in a table that starts after the padding token's number, if the model has one."""
     tables = (one for name, one in model.module.named_modules() if name.endswith("position_embeddings"))
     sizes = (

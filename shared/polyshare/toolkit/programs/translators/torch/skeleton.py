@@ -32,7 +32,7 @@ _WAY_OUT = 'Describe the model with "source", "class" and "arguments", and trans
 _TOLERANCE = 5e-3  # a GPU may have given the recorded answers
 
 
-class Called(torch.nn.Module):
+class TemplateCall(torch.nn.Module):
     """Calls a module as its training did. `template` has its arguments, as for `blueprint.argument`."""
 
     def __init__(self, module: torch.nn.Module, template: Any) -> None:
@@ -49,11 +49,11 @@ class Called(torch.nn.Module):
         return [output.transpose(0, 1) if at in self.swapped else output for at, output in enumerate(outputs)]
 
 
-def build(path: Path, state: State) -> Called:
+def build(path: Path, state: State) -> TemplateCall:
     """Raises Unsupported."""
     try:
         content = _of_blueprint(path, state) if path.suffix == ".json" else _of_pickle(path, state)
-        called = Called(content["module"], content["template"])
+        called = TemplateCall(content["module"], content["template"])
         was_probed_in_float16 = any(dtype == torch.float16 for _, dtype in content["inputs"])
         with nullcontext() if was_probed_in_float16 else pytorch.in_float32():
             is_recorded_checkpoint = content["marks"] == sorted(marks_of(state.values()))
@@ -69,7 +69,7 @@ def build(path: Path, state: State) -> Called:
 def _of_blueprint(path: Path, state: State) -> dict[str, Any]:
     content = json.loads(path.read_bytes())
     load = marshal.loads if _is_this_python(content["python"]) else _from_source
-    module, *template = blueprint.Builder(content["nodes"], state, load).build([0])
+    module, *template = blueprint.BlueprintBuilder(content["nodes"], state, load).build([0])
     inputs = [(shape, getattr(torch, dtype)) for shape, dtype in content["inputs"]]
     return {**content, "module": module, "template": template, "inputs": inputs}
 
@@ -80,7 +80,7 @@ def _of_pickle(path: Path, state: State) -> dict[str, Any]:
         return _Unpickler(file, state, is_foreign=not _is_this_python(python)).load()
 
 
-def _with_batch_second(called: Called, inputs: list[tuple[list[int], torch.dtype]]) -> list[int]:
+def _with_batch_second(called: TemplateCall, inputs: list[tuple[list[int], torch.dtype]]) -> list[int]:
     def answers(rows: int) -> Any:
         return called(*(blueprint.made_up([rows, *shape[1:]], dtype) for shape, dtype in inputs))
 
@@ -96,13 +96,13 @@ def _from_source(marshalled: bytes) -> CodeType:
     return foreign_code.recompiled(foreign_code.origin_of(marshalled), training_source.FOLDER)
 
 
-def _pickled_origin(*fields: Any) -> foreign_code.Origin:
+def _pickled_origin(*fields: Any) -> foreign_code.Definition:
     """Takes the arguments of CodeType."""
     names, _variables, file, name, _qualified, line = fields[8:14]
-    return foreign_code.Origin(file, name, line, frozenset(names))
+    return foreign_code.Definition(file, name, line, frozenset(names))
 
 
-def _pickled_function(make: Callable[..., Any], origin: foreign_code.Origin, variables: Any, *rest: Any) -> Any:
+def _pickled_function(make: Callable[..., Any], origin: foreign_code.Definition, variables: Any, *rest: Any) -> Any:
     """cloudpickle hides the file of a function's code. Its global variables name the file, except in the main one."""
     source = training_source.FOLDER
     found = []
@@ -115,7 +115,7 @@ def _pickled_function(make: Callable[..., Any], origin: foreign_code.Origin, var
     return make(found[0], variables, *rest)
 
 
-def _check(called: Called, content: dict[str, Any]) -> None:
+def _check(called: TemplateCall, content: dict[str, Any]) -> None:
     """Raises ValueError unless the module answers as it did at the end of its training."""
     inputs = [blueprint.made_up(shape, dtype) for shape, dtype in content["inputs"]]
     for answer, recorded in zip(called(*inputs), content["answers"], strict=True):

@@ -17,7 +17,7 @@ import torch
 from torch.export import Dim
 
 from polyshare.toolkit.programs.onnx_files import weights
-from polyshare.toolkit.programs.signature import Conversion
+from polyshare.toolkit.programs.signature import ConvertedModel
 from polyshare.toolkit.programs.translators.common import exact_scales, harness
 from polyshare.toolkit.programs.translators.networks import first_step, fourier, graph, last_step, processing
 from polyshare.toolkit.programs.translators.torch import converter_fixes, detector, loading, pretrained_export
@@ -29,7 +29,7 @@ _FOR_LOADING = ("inputs", "source", "class", "arguments", "key", "skeleton", "cl
 _PYTORCH = str(Path(torch.__file__).parent)  # the start of torchvision's path too
 
 
-def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Conversion]:
+def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, ConvertedModel]:
     logging.disable(logging.WARNING)
     converter_fixes.small_constants()
     opset = options["opset"]
@@ -48,7 +48,7 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Co
     return converted.SerializeToString(deterministic=True), signature
 
 
-def _of_folder(folder: Path, file: str, options: dict[str, Any]) -> tuple[onnx.ModelProto, Conversion]:
+def _of_folder(folder: Path, file: str, options: dict[str, Any]) -> tuple[onnx.ModelProto, ConvertedModel]:
     try:
         exported, signature = pretrained_export.export(folder / file, options)
     except torch.onnx.errors.OnnxExporterError as error:
@@ -56,14 +56,14 @@ def _of_folder(folder: Path, file: str, options: dict[str, Any]) -> tuple[onnx.M
     return _without_weights(exported, options["out"]), signature
 
 
-def _of_file(folder: Path, file: str, options: dict[str, Any]) -> tuple[onnx.ModelProto, Conversion]:
+def _of_file(folder: Path, file: str, options: dict[str, Any]) -> tuple[onnx.ModelProto, ConvertedModel]:
     loaded = loading.load(folder, file, options["stated"])
     converted, way = _converted(loaded, options["opset"], options["out"])
     converter_fixes.rounding(converted)
     converter_fixes.masked_attention(converted)
     has_spectrum = fourier.replace_transforms(converted)
     exact_scales.protect(converted)
-    signature = Conversion(
+    signature = ConvertedModel(
         translator="torch",
         framework="pytorch",
         framework_version=torch.__version__,
@@ -93,7 +93,7 @@ def _without_weights(model: onnx_ir.Model, out: Path) -> onnx.ModelProto:
     return onnx.load(out / "candidate.onnx", load_external_data=False)
 
 
-def _converted(loaded: loading.Loaded, opset: int, out: Path) -> tuple[onnx.ModelProto, str]:
+def _converted(loaded: loading.LoadedModule, opset: int, out: Path) -> tuple[onnx.ModelProto, str]:
     """The ONNX model and its exporter. A model that torch.export can't handle is traced, unless that loses a branch."""
     ways: dict[str, Any] = {"export": (partial(_exported, out=out), NEWEST_EXPORTED), "trace": (_traced, NEWEST_TRACED)}
     newest = max(ways[way][1] for way in loaded.ways)
@@ -125,7 +125,7 @@ def _reason(error: Exception) -> str:
     return f"torch.onnx can't convert the model: {': '.join(causes)}"[:1000]
 
 
-def _exported(loaded: loading.Loaded, opset: int, out: Path) -> onnx.ModelProto:
+def _exported(loaded: loading.LoadedModule, opset: int, out: Path) -> onnx.ModelProto:
     named: dict[str, Any] = {}
     if isinstance(loaded.program, torch.nn.Module):
         # The module has a single parameter: the tuple of its inputs.
@@ -145,7 +145,7 @@ def _exported(loaded: loading.Loaded, opset: int, out: Path) -> onnx.ModelProto:
     return _named(_without_weights(program.model, out), loaded)
 
 
-def _check_sizes(program: torch.export.ExportedProgram, loaded: loading.Loaded) -> None:
+def _check_sizes(program: torch.export.ExportedProgram, loaded: loading.LoadedModule) -> None:
     """Refuse a model that takes another path for large batches; note the sizes that other free axes can have."""
     tensors = [node.meta["val"] for node in program.graph.nodes if node.op == "placeholder"][-len(loaded.inputs) :]
     for one, tensor in zip(loaded.inputs, tensors, strict=True):
@@ -172,7 +172,7 @@ def _lost_branch(file: str, line: int) -> harness.Unsupported:
     )
 
 
-def _traced(loaded: loading.Loaded, opset: int) -> onnx.ModelProto:
+def _traced(loaded: loading.LoadedModule, opset: int) -> onnx.ModelProto:
     names = [f"input_{i}" for i in range(len(loaded.inputs))]
     axes = {
         name: {axis: f"{name}_{axis}" for axis in _free(one["shape"], None)}
@@ -202,7 +202,7 @@ def _traced(loaded: loading.Loaded, opset: int) -> onnx.ModelProto:
     return _named(onnx.load_model_from_string(out.getvalue()), loaded)
 
 
-def _named(model: onnx.ModelProto, loaded: loading.Loaded) -> onnx.ModelProto:
+def _named(model: onnx.ModelProto, loaded: loading.LoadedModule) -> onnx.ModelProto:
     """Give the model our names; both exporters keep the order of inputs and outputs."""
     for kept, expected in ((model.graph.input, loaded.inputs), (model.graph.output, loaded.outputs)):
         if len(kept) != len(expected):

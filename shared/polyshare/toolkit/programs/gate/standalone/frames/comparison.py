@@ -25,11 +25,12 @@ from polyshare.toolkit.data.report import ReadingReport, Refused, Unreadable
 from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.inference.network import Network
 from polyshare.toolkit.inference.pretrained import media
-from polyshare.toolkit.inference.pretrained.preprocessing import Preprocessor, Unusable
-from polyshare.toolkit.inference.session import Session
+from polyshare.toolkit.inference.pretrained.preprocessing import NoPreprocessor, Preprocessor
+from polyshare.toolkit.inference.session import RuntimeSession
 from polyshare.toolkit.inference.tensors import fitted
+from polyshare.toolkit.model_files.onnx_operators import OperatorRefused
 from polyshare.toolkit.programs import box_sets
-from polyshare.toolkit.programs.gate import admit, gate
+from polyshare.toolkit.programs.gate import gate
 from polyshare.toolkit.programs.gate.standalone.assembly import INNER, Impossible, Made, description_of, tensor
 from polyshare.toolkit.programs.gate.standalone.frames import model, pretrained
 from polyshare.toolkit.programs.gate.standalone.frames.model import FRAME, Frames
@@ -45,7 +46,7 @@ _PATTERN = 9_973  # values of the test's frame, which repeat until it is full. A
 Arrays = dict[str, np.ndarray]
 
 
-def make(session: Session, rules: Rules, data: Path | None) -> Made:
+def make(session: RuntimeSession, rules: Rules, data: Path | None) -> Made:
     """Raises Impossible."""
     if any(output.shape[:1] not in ((None,), (1,)) or not output.is_array for output in session.outputs):
         raise Impossible("the model doesn't answer one image on its own")
@@ -109,7 +110,7 @@ def _as_file(frame: np.ndarray) -> Source:
 class _Predictor:
     """The two halves of the predictor."""
 
-    def __init__(self, session: Session, rules: Rules) -> None:
+    def __init__(self, session: RuntimeSession, rules: Rules) -> None:
         if len(session.inputs) > 1:
             raise Impossible("the model takes more than an image")
         self.session = session
@@ -146,7 +147,7 @@ class _Predictor:
             try:
                 channels_first = (self.session.inputs[0].shape[1] or 3, *self.session.inputs[0].shape[2:])
                 return ImagePlan(pretrained.steps_of(self._preprocessor), channels_first, is_upright=True)
-            except (Unusable, LookupError, TypeError, ValueError) as error:
+            except (NoPreprocessor, LookupError, TypeError, ValueError) as error:
                 raise Impossible("the steps of the model's preprocessor are unknown") from error
         if self._reader.image_plan is None:
             raise Impossible("the range of the model's pixels is unknown")
@@ -165,7 +166,7 @@ class _Pair:
         built.graph.output.append(tensor(self._pixels, wanted.dtype, [None] * len(wanted.shape)))
         try:
             self._session = gate.open_session(built.SerializeToString())
-        except admit.Refused as error:
+        except OperatorRefused as error:
             raise Impossible(str(error)) from error
 
     def can_take(self, file: Source) -> bool:

@@ -12,7 +12,7 @@ from polyshare.toolkit.data.image_plan import ImagePlan
 from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.inference.answers import unused_name
 from polyshare.toolkit.inference.objects import finds_objects
-from polyshare.toolkit.inference.session import Session
+from polyshare.toolkit.inference.session import RuntimeSession
 from polyshare.toolkit.inference.tensors import Tensor
 from polyshare.toolkit.programs.gate.facts import MOVES, PROBABILITIES
 from polyshare.toolkit.programs.gate.standalone.assembly import Assembly, described, dtype_of, tensor
@@ -44,7 +44,7 @@ class Frames:
         return found | {"upright": self.plan.is_upright} | limits
 
 
-def build(session: Session, rules: Rules, frames: Frames) -> onnx.ModelProto:
+def build(session: RuntimeSession, rules: Rules, frames: Frames) -> onnx.ModelProto:
     inner = onnx.load(session.path)
     scores = scores_of(session, rules)
     are_probabilities = scores is not None and _last_operator(inner.graph, scores.name) in PROBABILITIES
@@ -69,7 +69,7 @@ def build(session: Session, rules: Rules, frames: Frames) -> onnx.ModelProto:
 
 
 def _with_label(
-    session: Session, rules: Rules, values: dict[str, Value], *, are_probabilities: bool
+    session: RuntimeSession, rules: Rules, values: dict[str, Value], *, are_probabilities: bool
 ) -> dict[Tensor, Value]:
     answers = {output: values[output.name] for output in session.outputs}
     if (scores := scores_of(session, rules)) is None:
@@ -85,7 +85,7 @@ def _with_label(
 
 
 def _objects(
-    session: Session, rules: Rules, frames: Frames, values: dict[str, Value], placed: steps.Placed, flag: str
+    session: RuntimeSession, rules: Rules, frames: Frames, values: dict[str, Value], placed: steps.Placed, flag: str
 ) -> list[onnx.ValueInfoProto]:
     graph, first = placed.frame.graph, session.outputs[0]
 
@@ -98,7 +98,7 @@ def _objects(
     return objects.add_boxes(values, placed, rules, refused())
 
 
-def scores_of(session: Session, rules: Rules) -> Tensor | None:
+def scores_of(session: RuntimeSession, rules: Rules) -> Tensor | None:
     """The only output with a score for each class."""
     count = len(rules.get("classes") or ())
     fitting = [output for output in session.outputs if output.shape[1:] == (count,) and output.dtype != "string"]

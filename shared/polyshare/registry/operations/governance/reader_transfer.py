@@ -13,7 +13,7 @@ import sqlalchemy as sa
 from msgspec.structs import replace
 
 from polyshare.core.domain.assets import Access, Caller, Visibility
-from polyshare.core.domain.row_values import Finding, Reveal, kinds_of
+from polyshare.core.domain.row_values import Reveal, RowValueFinding, kinds_of
 from polyshare.errors import Conflict
 from polyshare.registry.catalogue.assets import Asset, get_asset
 from polyshare.registry.context import Ports
@@ -26,14 +26,14 @@ from polyshare.registry.operations.readers import Audience, keeps_choice, read_g
 
 
 @dataclass(frozen=True, slots=True)
-class Succession:
-    """An alias moves from `holder` to the locked `successor`, whose values of rows are the `findings`."""
+class ReaderTransfer:
+    """An alias moves from `current` to the locked `successor`, whose values of rows are the `findings`."""
 
     connection: sa.Connection
     alias: str
-    holder: Asset
+    current: Asset
     successor: Asset
-    findings: Sequence[Finding]
+    findings: Sequence[RowValueFinding]
     now: float
 
     def for_partners(self) -> list[Change]:
@@ -46,18 +46,18 @@ class Succession:
         return changes
 
     def for_all_readers(self) -> list[Change]:
-        """The changes that give the successor the holder's readers. Raises Conflict if it would reveal more."""
-        holder, successor = self.holder, self.successor
+        """The changes that give the successor the version's readers. Raises Conflict if it would reveal more."""
+        current, successor = self.current, self.successor
         changes: list[Change] = []
-        is_default = holder.access == Access.INPUTS
-        if holder.visibility != Visibility.PRIVATE:
-            audience = Audience.of(holder.visibility, holder.organisation)
+        is_default = current.access == Access.INPUTS
+        if current.visibility != Visibility.PRIVATE:
+            audience = Audience.of(current.visibility, current.organisation)
             self._check_data(audience, is_chosen=not is_default)
             changes += self._confirmation(audience)
-        elif holder.owner != successor.owner:
-            raise Conflict(f"{holder.reference} is private, so its owner would lose the alias")
-        if (successor.visibility, successor.access == Access.INPUTS) != (holder.visibility, is_default):
-            changes.append(VisibilitySet(at=self.now, visibility=holder.visibility, access=holder.access))
+        elif current.owner != successor.owner:
+            raise Conflict(f"{current.reference} is private, so its owner would lose the alias")
+        if (successor.visibility, successor.access == Access.INPUTS) != (current.visibility, is_default):
+            changes.append(VisibilitySet(at=self.now, visibility=current.visibility, access=current.access))
         for grant in self._grants():
             follows_alias = self.alias in (grant.aliases or ())
             self._check_data(Audience(grant.organisation), is_chosen=True, for_any_name=follows_alias)
@@ -65,7 +65,7 @@ class Succession:
         return changes
 
     def _grants(self) -> list[Shared]:
-        found = read_grants(self.connection, self.holder.id).values()
+        found = read_grants(self.connection, self.current.id).values()
         return [grant for grant in found if grant.expires is None or grant.expires > self.now]
 
     def _for_partner(self, grant: Shared) -> list[Change]:
@@ -80,15 +80,15 @@ class Succession:
         if audience.reads_data(self.connection, self.successor.id, self.now):
             return
         is_kept = is_chosen and keeps_choice(
-            self.connection, audience, self.holder, self.successor.id, self.now, for_any_name=for_any_name
+            self.connection, audience, self.current, self.successor.id, self.now, for_any_name=for_any_name
         )
         if not is_kept:
             raise self._refusal(audience, "they can't read its data")
 
     def _confirmation(self, audience: Audience) -> list[Change]:
-        """The holder's confirmation of row values passes on, if it was for readers who can't read the data."""
-        was_needed = not audience.reads_data(self.connection, self.holder.id, self.now)
-        confirmed = set(self.holder.revealed or () if was_needed else ())
+        """The version's confirmation of row values passes on, if it was for readers who can't read the data."""
+        was_needed = not audience.reads_data(self.connection, self.current.id, self.now)
+        confirmed = set(self.current.revealed or () if was_needed else ())
         kinds = kinds_of(revealed_to(self.connection, self.successor, audience, self.findings, self.now))
         if not confirmed.issuperset(kinds) and not audience.reads(self.connection, self.successor.id, self.now):
             raise self._refusal(audience, f"it contains {' and '.join(kinds)} of its data")
@@ -98,7 +98,7 @@ class Succession:
         return [RowValuesConfirmed(at=self.now, kinds=[kind for kind in Reveal if kind in confirmed | own])]
 
     def _refusal(self, audience: Audience, cause: str) -> Conflict:
-        is_partner = audience.organisation not in (None, self.holder.organisation)
+        is_partner = audience.organisation not in (None, self.current.organisation)
         readers, command = ("a partner", "share") if is_partner else (audience, "visibility")
         return Conflict(
             f"{self.successor.reference} would reveal more than was confirmed to {readers}, because {cause}:"
@@ -107,7 +107,7 @@ class Succession:
 
 
 def give_readers(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset, plan: Sequence[Change]) -> None:
-    """Apply the changes of a `Succession` to its successor."""
+    """Apply the changes of a `ReaderTransfer` to its successor."""
     for change in plan:
         detail = {"with": change.organisation, "expires": change.expires} if isinstance(change, Shared) else None
         note(connection, caller, change.tag(), asset, ports.clock.now(), detail=detail)

@@ -5,7 +5,7 @@ import sys
 
 PROGRAM = """
 import logging
-from polyshare import bootstrap
+from polyshare.registry import bootstrap
 from polyshare.errors import Misconfigured
 logging.basicConfig()
 own = list(logging.getLogger().handlers)

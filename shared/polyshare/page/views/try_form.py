@@ -40,7 +40,7 @@ class BrowserPreprocessing:
 
 
 @dataclass(frozen=True, slots=True)
-class BrowserTrial:
+class TryForm:
     standalone: Mapping[str, Any] | None  # the content of standalone.json, if the browser runs that file
     examples: Mapping[str, Sequence[float | str | None]]  # its inputs, from a table that the caller can read
     classes: Sequence[str | float | bool]
@@ -63,7 +63,7 @@ def model_of(document: AssetDocument) -> str | None:
     return "model.onnx" if "model.onnx" in small else next(iter(small), None)
 
 
-def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial:
+def form_of(ports: Ports, caller: Caller, document: AssetDocument) -> TryForm:
     """Raises NotFound if the asset has no ONNX file that a browser can run, and Conflict if that lacks a step."""
     model = model_of(document)
     if model is None:
@@ -76,10 +76,10 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial
         raise Conflict(str(error)) from error
     classes = rules.get("classes") or _stated_classes(ports, caller, document)
     if certificate is None:
-        return BrowserTrial(None, {}, classes, _preprocessing(rules))
+        return TryForm(None, {}, classes, _preprocessing(rules))
     if model != _STANDALONE_MODEL:
         _refuse_raw_inputs(certificate, document)
-        return BrowserTrial(None, {}, classes, _preprocessing(rules))
+        return TryForm(None, {}, classes, _preprocessing(rules))
     if _window_values(certificate) > _MOST_FIELDS:
         raise Conflict(f"its form would have over {_MOST_FIELDS:,} fields: use polyshare run")
     described = read_file(ports, caller, document.id, _STANDALONE_DESCRIPTION, limit=_LARGEST_JSON)
@@ -88,7 +88,7 @@ def trial(ports: Ports, caller: Caller, document: AssetDocument) -> BrowserTrial
     except (ValueError, RecursionError) as error:
         raise Conflict(f"its {_STANDALONE_DESCRIPTION} can't be read: {error}") from error
     examples = {} if _takes_images(certificate) else _examples(ports, caller, document, certificate)
-    return BrowserTrial(standalone, examples, classes, _preprocessing(rules), usual_values(rules))
+    return TryForm(standalone, examples, classes, _preprocessing(rules), usual_values(rules))
 
 
 def _certificate(ports: Ports, caller: Caller, document: AssetDocument) -> Certificate | None:

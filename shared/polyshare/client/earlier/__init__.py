@@ -1,0 +1,1 @@
+"""Keeps the profiles that earlier releases saved usable."""
