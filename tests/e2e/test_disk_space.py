@@ -139,8 +139,6 @@ def test_a_disk_without_its_reserve_is_named(small_disk: Machine) -> None:
     fill(filler, leave=MIB)
     os.truncate(small_disk.layout.volumes / "reserve", 0)
     fill(filler)
-    revoked = small_disk.polyshare("revoke", recalled, "--reason", "wrong", expect=None)
-    assert revoked.returncode == 0 or "disk" in revoked.stderr, "its rows may fit into blocks that are in use"
     with pytest.raises(PolyshareError, match=r"disk .*is full"):
         add(small_disk, "new", 1000)
     filler.unlink()

@@ -70,6 +70,12 @@ def test_right_model_keeps_serving_and_one_check_lists_the_others(tmp_path):
             new.polyshare("translate", f"local/{name}", "--wait")
         new.polyshare("translate", "local/logarithm", "--own-outputs", "--wait")
         assert suspects(new).keys() == PROBLEMS.keys() - {"encoder", "copy", "logarithm"}
+
+        assert "model add --like" in found["boosted"]["problems"][0]["remedy"]
+        new.polyshare("model", "add", "--like", "local/boosted", "--name", "boosted", "--follow")
+        new.polyshare("translate", "local/boosted@2", "--wait")
+        new.polyshare("alias", "set", "local/boosted@2", "production")
+        assert "local/boosted@2" not in [suspect["model"] for suspect in new.json("check")["suspect"]]
     finally:
         new.discard()
 

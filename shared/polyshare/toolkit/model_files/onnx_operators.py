@@ -7,6 +7,8 @@ them with `check_translation`, which reads protobuf's wire format and skips the 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
 from typing import NamedTuple
 
 _DATA = "model.onnx.data"  # the only file that a translation's tensors can refer to
@@ -22,7 +24,8 @@ _VARINT, _LENGTH_DELIMITED = 0, 2
 _FIXED_BYTES = {1: 8, 5: 4}
 _LONGEST_HEAD = 20  # bytes of a field's tag and length
 _WINDOW = 256 * 1024  # bytes that are read at once
-_LONGEST_TEXT = 200  # bytes; no accepted name is as long
+_LONGEST_TEXT = 4096  # bytes; no operator and no path is as long
+_PROTOBUF_DEPTH = 100  # no parser of protobuf reads deeper messages
 # The fields of each message that hold nested messages (onnx.proto); other fields are skipped.
 _NESTING: Mapping[str, Mapping[int, str]] = {
     "model": {7: "graph", 20: "training", 25: "function"},
@@ -63,7 +66,7 @@ class Message(NamedTuple):
 
 
 def check_translation(read: Read, size: int) -> None:
-    """Raises Refused if a finished translation has an operator or an external file that the gate doesn't accept."""
+    """Raises OperatorRefused if a translation has an operator or an external file that the gate doesn't accept."""
     has_graph = False
     for kind, texts in messages(read, size):
         has_graph |= kind == "graph"
@@ -78,33 +81,48 @@ def check_translation(read: Read, size: int) -> None:
 
 
 def check_operator(domain: str, operator: str) -> None:
-    """Raises Refused."""
+    """Raises OperatorRefused."""
     if domain not in _DOMAINS and (domain, operator) not in RUNTIME_ONLY:
         raise OperatorRefused(
-            f"operator {operator!r} is of the domain {domain[:100]!r}: only ai.onnx and ai.onnx.ml run "
+            f"operator {operator[:100]!r} is of the domain {domain[:100]!r}: only ai.onnx and ai.onnx.ml run "
             "everywhere; convert without custom operators"
         )
     if operator in RANDOM:
         raise OperatorRefused(f"operator {operator!r} draws random numbers: its outputs can't be compared")
 
 
+def external_files(model: Path) -> set[str]:
+    """The paths of the files in which an ONNX model keeps its tensors. Of a damaged model, those before the damage."""
+    found = set()
+    with model.open("rb") as file, suppress(OperatorRefused):
+
+        def read(position: int, length: int) -> bytes:
+            file.seek(position)
+            return file.read(length)
+
+        for _, texts in _walk(_Wire(read), 0, model.stat().st_size, "model", _PROTOBUF_DEPTH):
+            if texts.get("key") == "location":
+                found.add(texts.get("value", ""))
+    return found
+
+
 def messages(read: Read, size: int) -> Iterator[Message]:
-    """The nested messages of a model, each after those inside it. Raises Refused for too many or too deep ones."""
-    for count, message in enumerate(_walk(_Wire(read), 0, size, "model", 0), 1):
+    """The nested messages of a model, each after those inside it. Raises OperatorRefused for too many or too deep."""
+    for count, message in enumerate(_walk(_Wire(read), 0, size, "model", MAX_DEPTH), 1):
         if count > MAX_MESSAGES:
             raise OperatorRefused(f"the ONNX file has more than {MAX_MESSAGES} nodes, attributes and types")
         yield message
 
 
-def _walk(wire: _Wire, start: int, end: int, kind: str, depth: int) -> Iterator[Message]:
-    if depth > MAX_DEPTH:
+def _walk(wire: _Wire, start: int, end: int, kind: str, levels_left: int) -> Iterator[Message]:
+    if levels_left < 0:
         raise OperatorRefused(f"the ONNX file nests graphs or types more than {MAX_DEPTH} deep")
     nesting, text_fields = _NESTING.get(kind, {}), _TEXTS.get(kind, {})
     texts = {}
     for field, at, length in wire.delimited_fields(start, end):
         if inner := nesting.get(field):
             is_deeper = (kind == "attribute" and inner == "graph") or kind in ("element", "map")
-            yield from _walk(wire, at, at + length, inner, depth + is_deeper)
+            yield from _walk(wire, at, at + length, inner, levels_left - is_deeper)
         elif field in text_fields:
             texts[text_fields[field]] = wire.text(at, length)
     yield Message(kind, texts)

@@ -39,7 +39,7 @@ from polyshare.verify.checks.delivery_files import is_delivery
 from polyshare.verify.checks.freshness import with_freshness
 from polyshare.verify.checks.local_files import LocalFiles as LocalFiles
 from polyshare.verify.checks.local_files import identify
-from polyshare.verify.checks.lookup import DocumentSource, TrustedProfile
+from polyshare.verify.checks.lookup import DocumentSource, ProfileLike
 from polyshare.verify.checks.proof import ProofSource as ProofSource
 from polyshare.verify.checks.proof import ProvenState, Rewritten, Vouched, check_block
 from polyshare.verify.checks.report import Check as Check
@@ -89,13 +89,13 @@ def prove_with(url: str, trust_root: TrustRoot, address: bytes, move: bytes | No
 
 def verify(
     path: Path,
-    trust_root: TrustRoot | TrustedProfile | None = None,
+    trust_root: TrustRoot | ProfileLike | None = None,
     *,
     client: DocumentSource | None = None,
     source: ProofSource | None = None,
     proof: Path | None = None,
     progress: Progress | None = None,
-    profile: TrustedProfile | None = None,
+    profile: ProfileLike | None = None,
     rpc: str | None = None,
     partial: bool = False,
     allow_revoked: bool = False,
@@ -142,11 +142,11 @@ def verify(
 
 def verify_document(
     found: LocalFiles,
-    trust_root: TrustRoot | TrustedProfile | None = None,
+    trust_root: TrustRoot | ProfileLike | None = None,
     *,
     source: ProofSource | None = None,
     path: str = "",
-    profile: TrustedProfile | None = None,
+    profile: ProfileLike | None = None,
     rpc: str | None = None,
     allow_revoked: bool = False,
 ) -> Report:
@@ -199,7 +199,7 @@ def _of_origin(document: AssetDocument) -> list[Check]:
     return check_origin(document)
 
 
-def _root_and_node(trusted: TrustRoot | TrustedProfile | None, rpc: str | None) -> tuple[TrustRoot | None, str | None]:
+def _root_and_node(trusted: TrustRoot | ProfileLike | None, rpc: str | None) -> tuple[TrustRoot | None, str | None]:
     """A profile supplies its trust root, and a default node."""
     if trusted is None or isinstance(trusted, TrustRoot):
         return trusted, rpc

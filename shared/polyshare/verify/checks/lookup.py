@@ -10,7 +10,7 @@ if TYPE_CHECKING:
     from polyshare.core.domain.trust_root import TrustRoot
 
 
-class TrustedProfile(Protocol):
+class ProfileLike(Protocol):
     """The part of `polyshare.client.Profile` that verification uses."""
 
     @property
@@ -21,9 +21,9 @@ class TrustedProfile(Protocol):
 
 class DocumentSource(Protocol):
     @property
-    def profile(self) -> TrustedProfile: ...
+    def profile(self) -> ProfileLike: ...
 
-    def trusted(self) -> TrustedProfile: ...
+    def trusted(self) -> ProfileLike: ...
 
     def document(self, ref: str) -> api.AssetDocument: ...
 

@@ -1,13 +1,8 @@
-"""Finds the files that a model's format needs, or that the program's own description names.
-
-Most environments lack the package onnx, so this module searches an ONNX file for the field that names external data.
-"""
+"""Finds the files that a model's format needs, or that the program's own description names."""
 
 from __future__ import annotations
 
 import json
-import mmap
-import os
 import re
 from collections.abc import Collection
 from pathlib import Path, PurePath
@@ -15,6 +10,7 @@ from typing import Any
 
 from polyshare.toolkit.model_files import content
 from polyshare.toolkit.model_files.formats import PRETRAINED_PROCESSOR, PRETRAINED_WEIGHTS, Format, format_of
+from polyshare.toolkit.model_files.onnx_operators import external_files
 
 DESCRIPTION = "signature.json"
 _MAX_JSON = 16 * 1024**2  # bytes, as in translation.stated_description
@@ -30,9 +26,6 @@ _MODEL_FOLDERS = {  # a file that marks a folder as a model, and the paths of th
 }
 _TENSORFLOW_CHECKPOINT = b"_CHECKPOINTABLE_OBJECT_GRAPH"
 _OF_TRANSFORMERS = {"transformers_version", "peft_type", "tokenizer_class", "pretrained_cfg"}  # keys of a configuration
-_ONNX_LOCATION = re.compile(
-    rb"\x0a\x08location\x12([\x80-\xff]?[\x00-\x7f])"
-)  # with the length of the path, as a varint
 
 
 def is_in_model_folder(root: Path, path: PurePath, written: Collection[PurePath]) -> bool:
@@ -71,9 +64,7 @@ def external_data(root: Path, path: PurePath) -> set[PurePath]:
     """The files in which an ONNX model keeps its tensors."""
     if format_of(root / path) is not Format.ONNX:
         return set()
-    with (root / path).open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as graph:
-        names = [graph[field.end() : field.end() + _varint(field[1])] for field in _ONNX_LOCATION.finditer(graph)]
-    return {path.parent / os.fsdecode(name) for name in names}
+    return {path.parent / name for name in external_files(root / path)}
 
 
 def _own_modules(configuration: dict[str, Any]) -> set[str]:
@@ -91,7 +82,3 @@ def _json_object(file: Path) -> dict[str, Any]:
     except (OSError, ValueError, RecursionError):
         return {}
     return found if isinstance(found, dict) else {}
-
-
-def _varint(encoded: bytes) -> int:
-    return sum((byte & 0x7F) << 7 * position for position, byte in enumerate(encoded))
