@@ -1,4 +1,7 @@
-"""Undoes a step on a model's targets, by the "answer_scale" of its description: function(output × std + mean)."""
+"""Converts a model's outputs back to the units of the target, if its training scaled the targets.
+
+The field "answer_scale" of the model's description defines the conversion: function(output × std + mean).
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,11 @@ def numbers(scale: Mapping[str, Any], row_shape: list[int]) -> tuple[np.ndarray,
 
 
 def _shaped(stated: list[float], row_shape: list[int]) -> np.ndarray:
-    """The numbers are for all values of a row, for each value, or for its last axis. A size of 0 is unknown."""
+    """Shape the stated means or deviations so that they broadcast over one row of the answer.
+
+    There can be one number for the whole row, one for each value, or one for each position on the last axis. In
+    `row_shape`, a size of 0 means unknown.
+    """
     if len(stated) == 1:
         return np.array(stated[0])
     if len(stated) == math.prod(row_shape):

@@ -1,4 +1,4 @@
-"""Compares two answers of a detector to one image. Their order means nothing, so they are compared as sets.
+"""Compares two answers of an object detector to one image. The order of boxes means nothing, so it is ignored.
 
 A rounding error can change which of two overlapping boxes is suppressed, or which of several is the last to be kept.
 That needs two nearly equal scores, so such a box counts as *tied*, and not as wrong.
@@ -15,21 +15,22 @@ _CORNER_TOLERANCE = 0.1  # pixels
 _SCORE_TOLERANCE = 1e-3
 _TIE = 1e-5  # between two scores, relative
 _LEAST_OVERLAP = 0.3  # of two boxes of which one can suppress the other
-_MOST_OTHER = 0.05  # of an image's boxes, because there can be ties among boxes that no answer shows
-_OTHERS_PER_TIE = 2  # a tie can change the suppression of further boxes
+# The share of an image's boxes that may be unmatched, because there can be ties among boxes that no answer shows.
+_MOST_OTHER = 0.05
+_OTHERS_PER_TIE = 2  # unmatched boxes allowed per tied box: a tie can change the suppression of further boxes
 
 Answer = Mapping[str, np.ndarray]  # `boxes` [n, 4] as x1, y1, x2, y2 in pixels; `labels` [n]; `scores` [n]
 
 
 @dataclass(frozen=True)
 class BoxMatch:
-    """The counts are those of both answers together."""
+    """The numbers of matching, tied and unmatched (`other`) boxes, summed over both answers."""
 
     same: int
     tied: int
     other: int
-    pixels: float  # the largest difference between the same boxes
-    score: float  # likewise
+    pixels: float  # the largest difference between the corners of matching boxes
+    score: float  # the largest difference between their scores
 
     @property
     def differs(self) -> bool:

@@ -9,7 +9,10 @@ from polyshare.toolkit.starting import lasting_imports
 
 
 def enter(name: str, module: str) -> None:
-    """Run the module's `main` if the file was started as a program. If it was imported, let `name` be the module."""
+    """Run the `main` of `module` if the small file was started as a program.
+
+    `name` is that file's `__name__`. If the file was imported, make `name` an alias of `module` instead.
+    """
     if name != "__main__":
         sys.modules[name] = importlib.import_module(module)
         return

@@ -1,4 +1,4 @@
-"""How a program in a sandbox exchanges files with its job. translation/dialogue.py is the other side."""
+"""Lets a program in a sandbox exchange files with its job. runner/translation/dialogue.py is the job's side."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The folders of a run. A sandbox without mounts has them below a folder of links: see sandbox.isolation.process."""
+"""Locates /opt/ml, the folder with a run's inputs and outputs.
+
+A sandbox that can't mount folders provides it below a folder of links: see polyshare.runner.sandbox.isolation.process.
+"""
 
 import os
 from pathlib import Path
@@ -7,5 +10,8 @@ ROOT = Path(os.environ.get("POLYSHARE_SANDBOX_ROOT", "/"), "opt/ml")
 
 
 def real(path: str) -> Path:
-    """A path from a file of options. The sandbox itself replaces only those in arguments and variables."""
+    """The real location of a path that was read from a file of options.
+
+    The sandbox itself rewrites only the paths in arguments and environment variables.
+    """
     return ROOT / path.removeprefix("/opt/ml/") if path.startswith("/opt/ml/") else Path(path)

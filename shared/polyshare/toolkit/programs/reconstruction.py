@@ -1,4 +1,7 @@
-"""The error of an autoencoder, by the "alarm" of its description. It compares the model's own inputs and outputs."""
+"""Computes an autoencoder's reconstruction error for each row: how far its output is from its own input.
+
+The field "alarm" of the model's description chooses one of the FORMULAS.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-RECEIVED = "answer/received"  # the model's own input after the description's steps, in a graph and in a native answer
+# Names the model's own input after the description's preprocessing, both in an ONNX graph and in a native answer.
+RECEIVED = "answer/received"
 
 
 class Formula(NamedTuple):

@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 import sklearn
 
-CHECKED_VERSION = "1.9"  # that of the locks; before raising it, read its source for each name below
+CHECKED_VERSION = "1.9"  # the version in the locks; before raising it, read its source for each name below
 
 
 def check_parameters(estimator: Any) -> None:
@@ -26,12 +26,12 @@ def raise_intercepts(svc: Any, amount: float) -> None:
 
 
 def gamma(svm: Any) -> float:
-    """The number that `scale` or `auto` has become."""
+    """The kernel's gamma as a number, even if the parameter is `scale` or `auto`."""
     return _read(svm, "_gamma")
 
 
 def old_estimator_type(model: Any) -> str | None:
-    """Before version 1.6, this attribute had what the tags have now."""
+    """The kind of estimator, such as "classifier", as stated before scikit-learn 1.6 moved it to the tags."""
     return getattr(model, "_estimator_type", None)
 
 
@@ -57,7 +57,7 @@ def keep_one_target(neighbours: Any, target: int) -> None:
 
 
 def search_method(neighbours: Any) -> str:
-    """The algorithm that `auto` has become."""
+    """The search algorithm that the model uses, even if the parameter is `auto`."""
     return _read(neighbours, "_fit_method")
 
 

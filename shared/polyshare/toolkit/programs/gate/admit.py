@@ -1,4 +1,4 @@
-"""Checks an ONNX file from outside before anything runs it."""
+"""Checks the size, versions, operators and tensors of an untrusted ONNX file, before anything runs it."""
 
 from __future__ import annotations
 

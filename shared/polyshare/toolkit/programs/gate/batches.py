@@ -1,7 +1,11 @@
-"""Batches of inputs for both models: registered test data, and rows generated from the signature.
+"""Builds the batches on which a translation (an ONNX model) is compared with its original, the native model.
 
-Rows of all origins are shuffled together, so that the native model can't tell test rows from others. Rows that a model
-may rightly refuse (NaN, infinities, unknown words) have their own batches.
+Each row has an *origin*: "test" for registered data, or a kind of generated row, such as "random" or "edge". Rows of
+these origins are shuffled together, so that the native model can't tell test rows from others. Rows that a model may
+rightly refuse (NaN, infinities, unknown words) have their own batches.
+
+Test rows are cast to the types of the model's inputs. An *uncast* copy of a batch keeps their numbers as they were
+read, which shows how much the cast changes the native model's answers.
 """
 
 from __future__ import annotations
@@ -40,7 +44,11 @@ class Batches:
         again_of: Sequence[str] = (),
         names: Sequence[str] = (),
     ) -> None:
-        """`names` say where each row is from, without quoting it or the name of its file."""
+        """Add one batch. `names` say where each row is from, without quoting it or the name of its file.
+
+        `uncast_of` names the batch of which this is the uncast copy. `again_of` names the batches whose rows it
+        repeats.
+        """
         name = f"b{len(self.plan):05d}"
         for key, array in columns.items():
             self.arrays[f"{name}/{key}"] = array
@@ -53,7 +61,10 @@ class Batches:
         self.add(joined, ["again"] * len(joined[names[0]]), again_of=batches)
 
     def cut(self, space: InputSpace, columns: Columns, origins: list[str], sizes: tuple[int, ...]) -> list[slice]:
-        """Add rows in batches of these sizes, or of the model's own, filling up the last. Returns the rows of each."""
+        """Add the rows in batches of these sizes, and return the slice of the rows in each batch.
+
+        If the model fixes its batch size, all batches have that size, and the last is filled up with repeated rows.
+        """
         sizes = (space.batch,) if space.batch else tuple(map(space.at_once, sizes))
         count, at = len(origins), 0
         found: list[slice] = []
@@ -68,7 +79,7 @@ class Batches:
 
 
 def make(space: InputSpace, test: Columns | None, seed: int, rows: int | None) -> Batches:
-    """All batches of the first round. `test` has the registered test rows, not yet cast."""
+    """All batches of the first round of the comparison. `test` has the registered test rows, not yet cast."""
     random = np.random.Generator(np.random.PCG64(seed))
     limit = _row_limit(space)
     pieces: dict[str, Columns] = {}  # by origin

@@ -63,7 +63,7 @@ class Branches:
         return self.describe()
 
     def watch(self, columns: Columns) -> None:
-        """Note the outcomes on a batch."""
+        """Run a batch, and record which outcomes each comparison has."""
         for name, outcome in self._outcomes(columns).items():
             self.seen[name][True] |= bool(outcome.any())
             self.seen[name][False] |= not outcome.all()

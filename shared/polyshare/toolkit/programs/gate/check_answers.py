@@ -1,9 +1,11 @@
-"""Runs the predictor on examples, and on the inputs of the live model.
+"""Checks a translation's predictions against the user's examples, and against recorded calls of the live model.
+
+The live model is the original model in the memory of the training program.
 
 `check_answers.py --model FOLDER --rules FILE [--examples FOLDER] [--live FILE --steps JSON] --out FOLDER`
 
-Writes checked.json, with the fields of polyshare.runner.translation.answers.Results. Nothing is printed: a log has more
-readers than the examples.
+Writes checked.json, with the fields of polyshare.runner.translation.answers.AnswerResults. Nothing is printed: a log
+has more readers than the examples.
 """
 
 from __future__ import annotations

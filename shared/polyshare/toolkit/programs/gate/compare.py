@@ -1,4 +1,9 @@
-"""Runs the ONNX model on the inputs and measures how far its answers differ from the native ones. It does not judge."""
+"""Runs the ONNX model, and measures how far its answers differ from those of the original (native) model.
+
+The inputs come in *rounds*: first the batches of batches.py, then those of each step of the search in search.py. A
+*ratio* is a difference as a multiple of its tolerance, so a row with a ratio above 1 is *outside* the tolerance. This
+module only measures; its caller decides whether the translation passes.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +19,8 @@ from polyshare.toolkit.programs.gate.file_rows import MISREAD
 from polyshare.toolkit.programs.gate.rows import Columns
 from polyshare.toolkit.programs.signature import Signature
 
-JUDGED = ("test", "file", "resized", "random", "edge", "branch", "searched")  # apart from rows that a model may refuse
+# The origins of the rows on which both models must agree. Rows that a model may refuse have other origins.
+JUDGED = ("test", "file", "resized", "random", "edge", "branch", "searched")
 MAX_ERRORS, MAX_NAMED = 5, 8
 KEPT = 16  # rows with the largest differences, where the search continues
 
@@ -42,16 +48,19 @@ class GateComparison:
             self.measures[one["name"]] = measures.OutputMeasures(one, tolerances, classes)
         self.answered: dict[str, dict[str, int]] = {}
         self.errors: dict[str, list[str]] = {"native": [], "onnx": []}
-        self.stability = {"rows": 0, "repeated": 0, "regrouped": 0}  # of the native model
+        # The number of rows sent again, and of those that the native model then answered differently: in the same batch
+        # ("repeated"), or in a larger one ("regrouped").
+        self.stability = {"rows": 0, "repeated": 0, "regrouped": 0}
         self.ratios: list[float] = []  # per round, the largest difference as a multiple of the tolerance
         self.settled = False  # a row of a continuous output is outside, so the search can end
         self.worst: list[tuple[float, Columns]] = []  # rows with the largest differences, in descending order
-        self._outside: tuple[list[Columns], list[Columns]] = [], []  # some rows outside the tolerance; edge cases apart
+        # Some rows outside the tolerance: ordinary ones in the first list, and edge cases in the second.
+        self._outside: tuple[list[Columns], list[Columns]] = [], []
         self._ahead: list[ComparedBatch] = []
         self._differing: dict[str, bool] = {}  # the names of rows without agreement, and whether they are generated
 
     def ahead(self, plan: list[dict[str, Any]], inputs: Any) -> None:
-        """Answer the next round's batches now, while the native model answers them too."""
+        """Run the ONNX model on the next round's batches now, while the native model answers them too."""
         self._ahead = [ComparedBatch(one, inputs, self.session, self.outputs) for one in plan]
 
     def add(self, plan: list[dict[str, Any]], inputs: Any, native: Any, errors: dict[str, str]) -> None:
@@ -122,7 +131,7 @@ class GateComparison:
             self._differing[name or f"{origin} {first} of shape {list(array.shape)}"] = origin not in ("test", "file")
 
     def _compare_again(self, batch: ComparedBatch, earlier: list[ComparedBatch]) -> None:
-        """Count the rows that the native model answered differently before."""
+        """Count the repeated rows whose native answers differ from those in the `earlier` batches."""
         count = len(batch.origins)
         before = {name: [one.native[name] for one in earlier if one.native] for name in self.measures}
         rows = {name for name, answers in before.items() if all(one.ndim for one in answers)}

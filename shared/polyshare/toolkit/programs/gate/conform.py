@@ -1,4 +1,4 @@
-"""Answers a certificate's inputs on one execution provider and measures the difference from the reference answers.
+"""Runs a translation on one execution provider, and measures how far its answers differ from those on the CPU.
 `conform.py --onnx FILE --signature FILE --options FILE --expected FOLDER --out FOLDER`
 
 `expected` is the output of reference_answers.py; the options are those of providers.observed and the tolerances.

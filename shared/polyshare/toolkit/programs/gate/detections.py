@@ -1,6 +1,7 @@
-"""The inputs and the comparison for a detector. It gets whole images, one at a time, and also in other sizes.
+"""Makes the inputs for an object detector, and compares the boxes of its translation with the original's.
 
-Random pixels contain no objects, and a traced detector can be right only for the size at which it was traced.
+The detector gets whole registered images, one at a time, because random pixels contain no objects. It also gets them in
+other sizes, because a traced detector may be right only for the size at which it was traced.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ _LONGEST_SIDE = 800  # pixels, before an image is stretched
 _MADE_UP_SIZE = (160, 224)
 _NOISE = 1e-3  # of an image's range. Without it, an even background gives many boxes the same score
 
-_Image = tuple[np.ndarray, str, str]  # its pixels, its origin and its place
+_Image = tuple[np.ndarray, str, str]  # its pixels, its origin ("test" or "resized"), and its name in reports
 
 
 def inputs(seed: int, task: GateTask, folder: Path | None) -> tuple[Batches, int]:
@@ -57,7 +58,7 @@ def inputs(seed: int, task: GateTask, folder: Path | None) -> tuple[Batches, int
 
 
 def _registered(task: GateTask, folder: Path) -> Iterator[_Image]:
-    """Images from all over the data. The first ones share the other sizes."""
+    """Images drawn evenly from the data. The _STRETCHES are divided among the first images, as resized copies."""
     with _skipping_unreadable(task):
         plan, files = _plan_and_files(task, folder)
         files = files[:: math.ceil(len(files) / _MOST_IMAGES)]
@@ -101,7 +102,7 @@ def _in_sizes(file: Source, plan: ImagePlan, name: str, stretches: tuple[tuple[f
 
 
 class BoxComparison(GateComparison):
-    """It has one round, because no search follows."""
+    """Compares two detectors by their sets of boxes. No search for worse inputs follows, so `add` is called once."""
 
     def __init__(
         self,
@@ -117,7 +118,7 @@ class BoxComparison(GateComparison):
         return super().report() | {"boxes": self._boxes}
 
     def _set_scales(self, batches: list[ComparedBatch]) -> None:
-        """The tolerances of boxes are fixed."""
+        """Do nothing: the tolerances of boxes are fixed."""
 
     def _add(self, batch: ComparedBatch) -> float:
         assert batch.native is not None

@@ -1,7 +1,8 @@
 """Locates the first disagreement between a translation and its model by comparing intermediate values.
 
-Converters fuse, split and rename nodes, so each stage of the native model is matched by its numbers against all values
-of the ONNX graph, within the tolerance. The first node whose correct value is found nowhere is the place to look.
+A *stage* is an intermediate value of the original (native) model, such as a layer's output. Converters fuse, split and
+rename nodes, so each stage is matched by its numbers against all values of the ONNX graph, within the tolerance. The
+first node whose output matches no stage is the place to look.
 """
 
 from __future__ import annotations

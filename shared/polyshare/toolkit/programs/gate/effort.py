@@ -11,7 +11,10 @@ Shape = tuple[int, ...]
 
 
 def multiplications(model: onnx.ModelProto, inputs: Mapping[str, Shape]) -> int:
-    """Those of the convolutions, for inputs of these shapes. A size that can't be inferred counts as 1."""
+    """The multiplications in all convolutions, for inputs of these shapes.
+
+    A size that can't be inferred counts as 1.
+    """
     if not any(node.op_type == "Conv" for node in model.graph.node):
         return 0
     shapes = _shapes(model, inputs)

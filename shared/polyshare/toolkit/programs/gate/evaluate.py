@@ -1,7 +1,7 @@
 """Scores a translation on a dataset: `evaluate.py --model FOLDER --data FOLDER --options FILE --out FOLDER`
 
-The options are the fields of polyshare.toolkit.inference.evaluation.request.Request. Writes evaluation.json. If the
-evaluation is refused, the problem and its message go to failure.json, with exit code 1.
+The options are the fields of polyshare.toolkit.inference.evaluation.request.ScoringRequest. Writes evaluation.json.
+If the evaluation is refused, the problem and its message go to failure.json, with exit code 1.
 
 Each `--trained FOLDER` is a dataset of the model's training. seen.json then gets the number of scored rows among them,
 and unseen.json the metrics of the others. With `--rival FOLDER --rival-options FILE` and each `--rival-trained FOLDER`,

@@ -1,4 +1,4 @@
-"""The certificate's facts about an ONNX file, read from its graph."""
+"""Derives facts about an ONNX file from its graph, for the translation's certificate: operators, types, precision."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""Registered rows with the cells of their file, for a native model that reads them itself.
+"""Passes the raw cells of a registered table to the original (native) model, which parses them as its user would.
 
-If both models got only our reading of a file, the comparison couldn't show what that reading loses.
+If both models got only the values that polyshare parsed, the comparison couldn't show what that parsing loses.
 """
 
 from __future__ import annotations
@@ -16,13 +16,14 @@ from polyshare.toolkit.data.cells import numbers
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.table import Table, texts
 
-# Beside the arrays of a batch, as in the translators' harness: the cells, and the native run's report on them.
+# Keys beside the arrays of a batch, as in translators/common/harness.py. CELLS has the raw cells. MISREAD has, for each
+# row, the first column that the native run parsed differently.
 CELLS, MISREAD = ".cells", ".misread"
 
 
 @dataclass(frozen=True)
 class FileRows:
-    """The first registered table. `columns` has its column for each value of the model's inputs."""
+    """The first registered table. `columns` names the table's column for each value of the model's inputs."""
 
     source: Source
     table: Table

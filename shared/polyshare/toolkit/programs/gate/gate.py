@@ -1,4 +1,8 @@
-"""The gate: checks an ONNX file, makes it canonical, runs it once, and generates the inputs for the comparison."""
+"""Prepares a converted ONNX file for the comparison with its original model.
+
+This is the first step of the *gate*, the check that every translation must pass. It validates the file, makes it
+canonical, *reduces* it to float16 or int8 on request, runs it once, and generates the inputs for the comparison.
+"""
 
 from __future__ import annotations
 
@@ -49,7 +53,10 @@ class Folders:
 
 @dataclass(frozen=True)
 class FirstRound:
-    """The first round. Further rows can be generated from `space`, which detectors and pretrained models lack."""
+    """The first inputs of the comparison. Further rows can be generated from `space`.
+
+    Detectors and pretrained models have no `space`.
+    """
 
     space: InputSpace | None
     batches: batches.Batches
@@ -66,7 +73,7 @@ class FirstRound:
 
 @dataclass(frozen=True)
 class Gated:
-    """A model that passed the gate."""
+    """A model that passed the checks of `gate`, with the inputs on which it will be compared."""
 
     facts: dict[str, Any]
     session: onnxruntime.InferenceSession
@@ -238,7 +245,7 @@ def _size(path: Path) -> int:
 
 
 def _row_size(model: onnx.ModelProto, session: onnxruntime.InferenceSession, task: GateTask) -> int:
-    """The numbers in the inputs and outputs of a row, if they are so many that batches must be small; else 0.
+    """The count of numbers in a row's inputs and outputs, if it is so large that batches must be small; else 0.
 
     A row that takes long to compute counts as a large one.
     """

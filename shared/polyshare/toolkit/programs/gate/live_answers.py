@@ -1,4 +1,8 @@
-"""Compares a translation with the answers of its live model, which polyshare.toolkit.observer.check.live has kept."""
+"""Compares a translation with the *live model*: the original model in the memory of the training program.
+
+During the training, polyshare.toolkit.observer.check.live saves the inputs and outputs of some calls to that model. The
+translation job sends the same inputs to the translation, and counts the rows whose answers differ.
+"""
 
 from __future__ import annotations
 
@@ -16,20 +20,27 @@ from polyshare.toolkit.data.report import Refused
 from polyshare.toolkit.inference.predictor import Predictor
 from polyshare.toolkit.programs import answer_scale, box_sets, reconstruction
 
-_OF_SPREAD, _OF_VALUE = 1e-2, 1e-4  # the parts of a number's tolerance
-_MOST_DIFFERING = 0.01  # of the rows: a tree or a label can jump at a rounded value
+# A number's tolerance is the sum of these shares: of the standard deviation of the live answers, and of its own value.
+_OF_SPREAD, _OF_VALUE = 1e-2, 1e-4
+_MOST_DIFFERING = 0.01  # the share of rows that may differ: rounding an input can flip a tree's branch or a label
 
 Arrays = dict[str, np.ndarray]
 
 
 def compare(predictor: Predictor, file: Path, steps: Mapping[str, Any]) -> dict[str, Any]:
-    """The fields of polyshare.runner.translation.answers.Live, for the call that fits best. `steps` follow the model.
+    """Replay the calls in `file`, and describe the one that agrees best. Returns {} if none can be compared.
 
-    A program can call its model in several ways, for example to explain it, so one agreeing call suffices.
+    The result has the fields of polyshare.runner.translation.answers.Live. A program can call its model in several
+    ways, for example to explain it, so one agreeing call suffices.
+
+    `steps` describes the post-processing that the translation adds to the model's outputs. Three kinds are applied to
+    the live outputs too: "answer_scale" restores the target's units, "alarm" computes an autoencoder's reconstruction
+    error, and "boxes" has the lowest score of a detector's boxes. A "threshold" replaces the model's own rule for the
+    label, so labels then count as agreeing.
     """
     found = []
     for call in _calls(file):
-        with suppress(Refused):  # such as for rows with an error code
+        with suppress(Refused):  # skip a call whose inputs the predictor refuses
             own = predictor.predict(_input(predictor, call), AS_GIVEN).outputs
             if predictor.has_objects:
                 found.append(_of_detector(own, call, steps["boxes"]["min_score"] or 0))
@@ -47,7 +58,7 @@ def compare(predictor: Predictor, file: Path, steps: Mapping[str, Any]) -> dict[
 
 
 def _of_detector(own: Arrays, call: Arrays, min_score: float) -> dict[str, Any]:
-    """The live model has answered one image."""
+    """Compare the translation's boxes (`own`) with the live model's boxes above `min_score`, for one image."""
     found = {name: call[f"output/{at}"][0] for at, name in enumerate(("boxes", "labels", "scores"))}
     is_kept = found["scores"] > min_score
     live = {name: values[is_kept] for name, values in found.items()}
@@ -57,13 +68,17 @@ def _of_detector(own: Arrays, call: Arrays, min_score: float) -> dict[str, Any]:
 
 @dataclass(frozen=True)
 class _Result:
-    """An output of the live model, and how far its half type can have moved each number."""
+    """An output of the live model, with a bound on the rounding error of each number.
+
+    The bound is 0 unless the model computed in float16 or bfloat16. It is added to the tolerance.
+    """
 
     values: np.ndarray
     rounding: np.ndarray
 
 
 def _results(call: Arrays, steps: Mapping[str, Any]) -> list[_Result]:
+    """The live model's outputs after the translation's post-processing `steps`."""
     outputs = [array for name, array in call.items() if name.startswith("output/")]
     roundings = call.get("roundings", np.zeros(len(outputs))).tolist()
     if alarm := steps.get("alarm"):
@@ -110,7 +125,8 @@ def _input(predictor: Predictor, call: Arrays) -> object:
 
 
 def _differing(own: Arrays, result: _Result, steps: Mapping[str, Any]) -> Iterator[int]:
-    """The number of differing rows, for each part of the translation's answers that has the form of a result."""
+    """Yield the number of differing rows for each output of the translation (`own`) that can be compared with `result`.
+    """
     live = result.values.reshape(len(result.values), -1)
     has_fractions = live.dtype.kind == "f" and bool((live % 1).any())
     for name, output in own.items():
@@ -130,7 +146,12 @@ def _other_numbers(own: np.ndarray, live: np.ndarray, rounding: np.ndarray) -> i
 
 
 def _other_labels(own: np.ndarray, live: np.ndarray) -> int:
-    """The translation may have named the live model's codes, so each code counts with its usual name."""
+    """The number of rows whose labels differ, allowing for a consistent renaming of the classes.
+
+    The live model may answer codes such as 0 and 1 where the translation answers names. So each label of one side is
+    paired with the label that it most often coincides with, and only the other rows differ. Both directions of this
+    pairing are tried, and the worse one counts.
+    """
     pairs = np.array([np.unique(labels, return_inverse=True)[1].ravel() for labels in (own, live)])
     table = np.zeros(pairs.max(1) + 1, int)
     np.add.at(table, tuple(pairs), 1)

@@ -1,4 +1,7 @@
-"""Measures the loss and the speed of a reduced model on registered rows, one row at a time."""
+"""Measures how far reducing a model to float16 or int8 changes its answers (the *loss*), and how fast it runs.
+
+Both are measured on registered rows, one row at a time.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,10 @@ _TIMED = 9  # rows
 
 
 def real_rows(session: Any, batches: Batches) -> Iterator[tuple[str, int, int, Columns]]:
-    """For each registered row: its batch, its position there, its position in the smallest feed, and that feed."""
+    """Yield (batch name, position in the batch, position in the inputs, inputs) for each registered row.
+
+    The inputs contain only that row, or its whole batch if the model fixes its batch size.
+    """
     inputs = session.get_inputs()
     is_fixed = any(isinstance(one.shape[0], int) for one in inputs)
     for plan in batches.plan:
@@ -47,7 +53,11 @@ def milliseconds(session: Any, batches: Batches) -> float:
 
 
 def with_roles(signature: GateTask) -> list[dict[str, Any]]:
-    """The outputs. If the only one belongs to named classes, it has their scores, even as logits."""
+    """The model's outputs, with the roles by which their loss is measured.
+
+    A segmenter's first output gets the role "mask". If a model has classes and only one output of values, that output
+    gets the role "scores", even if the values are logits.
+    """
     if mask := signature.rules.get("mask"):
         axis = 0 if ImagePlan([], signature.inputs[0]["shape"][1:]).has_channels_first else -1
         return [signature.outputs[0] | {"role": "mask", "mask": mask, "axis": axis}]

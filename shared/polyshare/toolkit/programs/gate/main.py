@@ -1,4 +1,6 @@
-"""Serves requests of the trusted side: checks an ONNX file, compares answers, locates a disagreement.
+"""The gate's program: checks an ONNX file, compares its answers with the original model's, and locates a disagreement.
+
+It runs in a sandbox during a translation job, and serves the requests of the runner outside.
 `main.py --requests FOLDER [--test FOLDER] --out FOLDER`
 
 Request n is a file n.json with the field "do", and files n.<name>. Its answer, in the out folder, is n.json, which is
@@ -14,9 +16,9 @@ written last, and files n.<name>:
 Large tensors of both ONNX files can be in model.onnx.data. The folder `processor` beside that of the requests has
 the tokenizer or preprocessor, if any.
 If the user's example can't be read, the answer to "gate" is {"unreadable": reason}. The other answers have the
-reader's errors in "messages". Like that reason, they are only for the readers of the data.
-If "more" is not empty, there are new inputs.npz: of the requested round of the search ("search"), or rows outside the
-tolerance, for "find" ("where").
+data loader's errors in "messages". Like that reason, they are only for the readers of the data.
+If "more" is not empty, the answer has a new inputs.npz for the native model. With "search", it has the rows of the
+requested round of search.py. With "where", it has rows outside the tolerance, for a following request "find".
 
 The program ends when all requests are answered and there is a file `end`. An error goes to `failure`, with exit code 1.
 """
@@ -132,7 +134,7 @@ class _Work:
         return {"first": first}
 
     def _standalone(self, number: int, request: dict[str, Any]) -> dict[str, Any]:
-        """It needs no earlier request."""
+        """Build the standalone file, which includes the preprocessing. This request needs no earlier one."""
         rules = json.loads(self._file(number, "rules.json").read_text("utf-8"))
         with tempfile.TemporaryDirectory() as folder:  # in which the preprocessor's files have their own names
             for name in ("model.onnx", *(rules["processing"] or {}).get("files", ())):

@@ -1,4 +1,8 @@
-"""Measures how far two sets of answers differ: counts and largest differences, by origin of the inputs."""
+"""Measures how far the answers of an ONNX model differ from those of the original (native) model.
+
+The measures are counts and largest differences for each origin of the input rows, such as "test" or "random". A row is
+*outside* if its difference exceeds the tolerance.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""Generates a certificate's inputs again and answers them with ONNX Runtime on the CPU.
+"""Generates again the inputs on which a translation was certified, and answers them with ONNX Runtime on the CPU.
+
+conform.py compares the answers of another execution provider with these.
 `reference_answers.py --onnx FILE --signature FILE [--test FOLDER] --out FOLDER`
 
 The signature has the certificate's fields about inputs and outputs. Writes inputs.npz, plan.json, answers.npz and

@@ -37,7 +37,7 @@ class InputSpace:
     sizes: dict[str, tuple[int, ...]]  # of free dimensions, by name
     test: Columns | None  # registered test rows, not yet cast
     which: int = 0  # index into the sizes
-    row_size: int = 0  # of a heavy row
+    row_size: int = 0  # the numbers in a row's inputs and outputs, if the row is heavy (see HEAVY); else 0
     has_spectrum: bool = False
 
     @classmethod
@@ -210,7 +210,7 @@ def edges(space: InputSpace, random: np.random.Generator) -> Columns:
         middle, half = (low + high) / 2, (high - low) / 2
         rows = [np.zeros(inner), np.ones(inner), -np.ones(inner), low, high, corner, low + high - corner]
         rows += [middle + 2 * half, tiny, -tiny]
-        if space.has_spectrum:  # that of a constant has only rounding errors, which a logarithm makes large
+        if space.has_spectrum:  # a constant's spectrum is only rounding errors, which a logarithm makes large
             rows = [row if np.ptp(row) else np.zeros(inner) for row in rows]
         out[one["name"]] = space.typed(one, np.stack(rows))
     return out

@@ -1,6 +1,7 @@
-"""The gate's inputs for a model that has a preprocessor: the user's samples, and generated ones of all lengths.
+"""Builds the batches on which a pretrained model with a tokenizer or preprocessor is compared with its translation.
 
-Such models take a thousand times as long for a row as models of tables do, so they get fewer rows.
+They contain the user's samples, and generated samples of all lengths. Such models take a thousand times as long for a
+row as models of tables do, so they get fewer rows.
 """
 
 from __future__ import annotations
@@ -31,7 +32,10 @@ Named = tuple[str, Row]
 
 
 def registered(model: Preprocessor, task: GateTask, folder: Path) -> tuple[list[Named], int, str]:
-    """Registered rows in a random order, the number of all, and a summary. Raises Unreadable for a bad `example`."""
+    """Returns some registered rows in a random order, the number of all samples found, and a summary.
+
+    Raises Unreadable if the user chose these data (`task.example`), and they can't be read.
+    """
     about = model.about
     more = REDUCED_FACTOR if task.reduced else 1
     most = MAX_TEXTS if about["takes"] == ["text"] else MAX_FILES

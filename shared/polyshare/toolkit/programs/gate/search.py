@@ -1,4 +1,7 @@
-"""A bounded search for disagreement: new inputs derived from the rows with the largest differences."""
+"""Searches for inputs on which a translation and its model disagree.
+
+Each round of the search makes a limited number of new rows near the rows with the largest differences so far.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the gate is asked to check."""
+"""The settings of one comparison of a translation with its original model."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ class GateTask(Signature):
         str, Any
     ]  # the whole signature.json, which has the rules for reading data (polyshare.toolkit.data.rules)
     rows: int | None = None  # how many to generate
-    row_size: int = 0  # of a heavy row
+    row_size: int = 0  # the numbers in a row's inputs and outputs, if they are so many that batches are small
     example: bool = False  # whether the user chose the data, which must then be readable
     charset: str | None = None  # of the data, if the request states it
     reduced: str | None = None  # float16 or int8
     calibrated: bool | None = None  # whether some registered rows calibrate the reduction
-    certified: bool = False  # whether it has a certificate already, so that no loss is measured
+    certified: bool = False  # whether the translation has a certificate already, so that no loss is measured
     boxes: Any = None  # of a detector, as certificate.Boxes
-    messages: list[str] = field(default_factory=list)  # collects the reader's errors, which can quote the data
+    messages: list[str] = field(default_factory=list)  # collects the data loader's errors, which can quote the data
 
     @property
     def reading(self) -> dict[str, str]:
-        """The request's parameters for the reader of the data."""
+        """The parameters for parsing the data that the translation request states: at most the charset."""
         return {"charset": self.charset} if self.charset else {}
 
     @classmethod

@@ -1,4 +1,7 @@
-"""The registered rows on which a model and its translation are compared: test data, else training data."""
+"""Loads the registered rows on which a model and its translation are compared: test data, else training data.
+
+The data come from the model's own dataset, or from an *example*: files that the user chose for the translation.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ from polyshare.toolkit.programs.gate.task import GateTask
 
 MAX_ROWS = 200_000
 MAX_IMAGES = 256  # or sounds, drawn evenly
-MAX_WINDOWS, MAX_WINDOW_VALUES = 4096, 20_000_000  # likewise
+MAX_WINDOWS, MAX_WINDOW_VALUES = 4096, 20_000_000  # windows of a time series, and the numbers in them
 MAX_BYTES = 512 * 1024 * 1024  # of a file of arrays, which is read whole
 MAX_VALUES = 200_000_000  # of a table
 MAX_WHOLE = 64 * 1024 * 1024  # bytes of a table that is read whole, exactly as `run` reads it
@@ -34,11 +37,14 @@ UNREADABLE = "none that the model can take"
 
 @dataclass(frozen=True)
 class RealRows:
-    """The uncast rows of each input, or None if nothing can be read; and a summary of counts for the certificate."""
+    """The rows of each input, and a summary of counts for the certificate.
+
+    The rows are not yet cast to the inputs' types. They are None if nothing can be read.
+    """
 
     rows: dict[str, np.ndarray] | None = None
     summary: str = "none"
-    file: FileRows | None = None  # the first rows in their file, if the native model reads cells
+    file: FileRows | None = None  # the first file's raw table, if the original model parses its cells itself
 
 
 @dataclass(frozen=True)
@@ -80,13 +86,20 @@ def read(folder: Path, task: GateTask) -> RealRows:
 
 
 def reader_of(rules: RulesWithInputs, reading: dict[str, str]) -> Reader:
-    """The reader of registered rows. `reading` has the request's parameters."""
+    """The loader of registered rows. `reading` has parsing parameters of the translation request, such as the charset.
+
+    The training's parameters for layout, charset and decimal mark apply only to the model's own dataset (`own`), and
+    not to an example. A further last column is taken for the target (`labelled`).
+    """
     reader = Reader.of(rules, ReadingReport(), AS_GIVEN | reading, own=not rules.get("example"))
     return replace(reader, labelled=True)
 
 
 def _without_gaps(piece: _Piece) -> _Piece:
-    """For a model whose program has filled or dropped the missing values: it may refuse them."""
+    """Remove the rows with missing values.
+
+    The training program filled or dropped them, so the model may refuse them.
+    """
     gaps = [rows == "" if rows.dtype.kind == "U" else np.isnan(rows) for rows in piece.arrays.values()]
     has_gap = np.any([cells.any(tuple(range(1, cells.ndim))) for cells in gaps], axis=0)
     return _Piece({name: rows[~has_gap] for name, rows in piece.arrays.items()}, None) if has_gap.any() else piece
@@ -95,7 +108,10 @@ def _without_gaps(piece: _Piece) -> _Piece:
 def _read_files(
     files: list[sources.Source], reader: Reader, *, is_example: bool, with_cells: bool
 ) -> tuple[list[_Piece], list[str]]:
-    """The rows of each readable file until there are enough, and an error message for each unreadable file."""
+    """The rows of each readable file until there are enough, and an error message for each unreadable file.
+
+    `with_cells` also keeps each file's raw table, for an original model that parses the cells itself.
+    """
     pieces: list[_Piece] = []
     ignored: list[str] = []
     count = 0
@@ -108,7 +124,9 @@ def _read_files(
             if any(piece.arrays[name].shape[1:] != rows.shape[1:] for name, rows in first.items()):
                 raise Unreadable(f"{source.name} has rows of another size than earlier files")
         except Unreadable as error:
-            if is_example and (layout.rank_table(source) != 2 or len(files) == 1):  # a .txt file can be anything
+            # An example must be readable. Only a file such as a .txt (group 2 of layout.TABLES) may be skipped
+            # among other files, because it need not be a table.
+            if is_example and (layout.rank_table(source) != 2 or len(files) == 1):
                 raise
             ignored.append(str(error)[:400])
             continue
@@ -126,8 +144,9 @@ def files(folder: Path, reader: Reader) -> list[sources.Source]:
         if samples and is_taken:
             samples = layout.samples(samples, suffixes).get("test") or samples
             return samples[:: math.ceil(len(samples) / MAX_IMAGES)]
-    is_stated = len(found) == 1
-    with suppress(Unreadable):  # the test channel lacks the files that were chosen for training
+    is_stated = len(found) == 1  # an only file, or one that the parameter `files` selects, is used whatever its name
+    # The training's parameter `files` may match nothing in a folder of test data. Then all files remain candidates.
+    with suppress(Unreadable):
         found, is_stated = layout.chosen(found, reader.options), is_stated or bool(reader.options.files)
     splits = layout.find_tables(found, ReadingReport(), stated=is_stated)
     tables = set(splits.get("test") or splits.get("train") or ())
@@ -142,6 +161,7 @@ def _values(source: sources.Source, reader: Reader, *, with_cells: bool) -> Valu
     if source.suffix in layout.ARRAYS and size > MAX_BYTES:
         raise Unreadable(f"{source.name} has over {MAX_BYTES >> 20} MiB")
     width = sum(math.prod(_inner(one, 1)) for one in reader.inputs)
+    # A CSV file in a subfolder can be one whole sample, such as an image's pixels, unless the model encodes columns.
     can_be_sample = source.folders and source.suffix == ".csv" and len(reader.inputs) == 1 and not reader.encoding
     if (
         can_be_sample
@@ -161,7 +181,7 @@ def _most_windows(reader: Reader) -> int:
 
 
 def _cut(values: Values, window: windows.WindowRule, most: int) -> Values:
-    """Some windows of a table. A file of arrays has whole windows."""
+    """Cut at most `most` windows out of a table's rows. A file of arrays is not cut: it has whole windows already."""
     if not isinstance(values.table, Table):
         return values
     return Values({name: windows.sample(values.table, x, window, most) for name, x in values.arrays.items()})

@@ -1,4 +1,4 @@
-"""Builds an ONNX graph from single operators. A value of the graph is its name."""
+"""Builds an ONNX graph from single operators. The methods take and return values of the graph by their names."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ from polyshare.toolkit.programs.onnx_files.graph_builder import GraphBuilder
 
 
 def split(build: GraphBuilder, text: str, **how: Any) -> str:
-    """Pieces of the texts along a new axis, which has at least one; padded with empty ones."""
+    """Split each text into pieces along a new last axis. Empty pieces pad that axis, so its length is at least 1."""
     pieces = build.node("Tokenizer", text, domain="com.microsoft", mark=0, mincharnum=1, pad_value="", **how)
     typed = build.cast(pieces, "string")  # onnx 1.23.2 knows no type of a Tokenizer's output, and crashes without one
     return padded(build, typed, build.constant(np.array("")))

@@ -1,4 +1,4 @@
-"""Joins a model with the steps before and after it, whatever the file takes."""
+"""Assembles standalone.onnx: joins a model with its preprocessing and post-processing, for tables and for images."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from polyshare.toolkit.programs.gate.standalone.graph import ML, Graph, Value
 from polyshare.toolkit.programs.onnx_files.graph_builder import KINDS
 
 SCHEMA = "polyshare/standalone/1"
-NO_INTEGER = -2_147_483_647  # for a refused row; it fits in 32 bits, and no narrower cast makes it 0
+NO_INTEGER = -2_147_483_647  # the integer answer to a refused row; it fits in 32 bits, and no narrower cast makes it 0
 INNER = "model/"  # starts the names of the model's own values
 _DESCRIPTION = "polyshare"  # the key among the metadata
 _ML_OPSET = 2
@@ -27,7 +27,7 @@ class Impossible(Exception):
 
 
 class Made(NamedTuple):
-    """A file that has passed its comparison."""
+    """A standalone file whose answers agree with those of polyshare's predictor."""
 
     content: bytes
     description: dict[str, Any]  # for standalone.json
@@ -35,16 +35,19 @@ class Made(NamedTuple):
 
 
 class Assembly:
-    """Add the steps to `graph`, `run` the model, `answer` with each output, and then take the `model`."""
+    """Builds a standalone model around an inner model.
+
+    Add the preprocessing to `graph`, then call `run`, `answer` and `model`, in this order.
+    """
 
     def __init__(self, inner: onnx.ModelProto) -> None:
-        """It changes `inner`."""
+        """`inner` may be changed in place."""
         self._inner = opsets.lowest(inner)
         domains = {one.domain: one.version for one in self._inner.opset_import}
         self.graph = Graph(domains | {ML: max(domains.get(ML, 0), _ML_OPSET)})
 
     def run(self, feed: Mapping[str, Value]) -> dict[str, Value]:
-        """The model's outputs by name."""
+        """Add the inner model to the graph, with the values of `feed` as its inputs. Returns its outputs by name."""
         own = self._inner.graph
         compose.add_prefix_graph(own, INNER, inplace=True)
         for name, value in feed.items():
@@ -54,7 +57,11 @@ class Assembly:
         return {one.name.removeprefix(INNER): Value(self.graph, one.name) for one in own.output}
 
     def answer(self, outputs: Mapping[Tensor, Value], is_refused: Value, flag: str) -> None:
-        """A refused row gets no value that a caller who forgets the `flag` could take for an answer."""
+        """Add the outputs, and a boolean output named `flag` that marks the refused rows.
+
+        A row with NaN in an output is refused too. A refused row gets NaN, "" or NO_INTEGER, so that a caller who
+        forgets the flag can't take its values for an answer.
+        """
         for output, value in outputs.items():
             if output.dtype.startswith("float"):
                 is_refused |= value.is_nan().apply("Flatten").any()
@@ -99,7 +106,7 @@ def described(output: Tensor, rules: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def dtype_of(output: Tensor) -> str:
-    """A boolean or a small integer has no room for NO_INTEGER."""
+    """An output's type in the standalone file. Booleans and integers become int64, which has room for NO_INTEGER."""
     return output.dtype if output.dtype.startswith(("string", "float")) else "int64"
 
 

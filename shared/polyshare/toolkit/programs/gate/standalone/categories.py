@@ -1,4 +1,8 @@
-"""Columns of categories. The predictor's own reader says what the usual spellings mean, and the rest is flagged."""
+"""Writes the parsing of categorical columns as nodes of standalone.onnx.
+
+The graph looks up the usual spellings of each category, whose meanings come from polyshare's own parser. It flags a row
+as refused if the cell may be another spelling of a known category.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,7 @@ from polyshare.toolkit.programs.gate.standalone import characters
 from polyshare.toolkit.programs.gate.standalone.graph import Value, containing, literal, one_of
 from polyshare.toolkit.programs.onnx_files import strings
 
-_UNLISTED, _NONE = -2, -1  # instead of the position of a category
+_UNLISTED, _NONE = -2, -1  # in place of a category's position: the spelling is not listed, or means no category
 _SPACE = r"[\pZ\pC]"
 
 
@@ -57,7 +61,7 @@ def texts_of(cells: Value, column: RawColumn, options: Options) -> Value:
 
 
 def is_among(cells: Value, allowed: Sequence[Any]) -> Value:
-    """`allowed` has texts, or else numbers with None for NaN."""
+    """Whether each cell is one of the `allowed` values, which are texts, or else numbers with None for NaN."""
     if isinstance(allowed[0], str):
         return cells.looked_up(dict.fromkeys(allowed, 1), 0).cast("bool")
     precision = precision_of(allowed)

@@ -1,4 +1,8 @@
-"""The characters that Unicode's normal form NFKC changes. No operator of ONNX computes that form."""
+"""Finds the characters that Unicode's normal form NFKC changes, and builds patterns that match them.
+
+polyshare's parser normalises texts, but no ONNX operator can. So standalone.onnx must look such characters up, or
+refuse their rows.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Builds a table's standalone file and the rows of its test, and compares the file with the predictor."""
+"""Builds standalone.onnx for a model of tables, and compares its answers with those of polyshare's predictor.
+
+The file includes the preprocessing of raw columns. Its description gets a few made-up rows with their answers, with
+which a user can test the file in another runtime.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +39,7 @@ Arrays = dict[str, np.ndarray]
 
 
 def make(session: RuntimeSession, rules: Rules, data: Path | None, reading: dict[str, str]) -> Made:
-    """Raises Impossible."""
+    """Build and check the file. Raises Impossible if the model can have none, or if the answers differ."""
     predictor = Predictor.of_session(session, rules)
     if rules.get("sound"):
         raise Impossible("the model takes sounds")
@@ -77,7 +81,10 @@ def _for_numbers(rules: Rules) -> Rules:
 def _plan_and_rows(
     predictor: Predictor, rules: Rules, data: Path | None, reading: dict[str, str]
 ) -> tuple[model.StandalonePlan, Cells]:
-    """The real rows are the first ones of the registered data; for windows, those of the first machine."""
+    """The plan of the file, and real rows for its comparison.
+
+    These are the first rows of the registered data. For a model of windows, they belong to the first series.
+    """
     conversion = predictor.reader(ReadingReport(), {}).conversion
     columns, real = raw_columns.of_model(conversion, None), {}
     with suppress(Unreadable):
@@ -125,7 +132,10 @@ class _Pair:
         return len(answered)
 
     def _groups(self, answered: np.ndarray) -> Iterator[tuple[np.ndarray, np.ndarray]]:
-        """Answers that one call of the predictor gives, and the rows of that call."""
+        """Group the `answered` positions by call of the predictor.
+
+        Yields each group, and the input rows of its call.
+        """
         window = self.plan.conversion.window
         if not len(answered):
             return

@@ -1,4 +1,7 @@
-"""Columns of dates and times in ISO 8601, as polyshare.toolkit.data.converters.Dates reads them."""
+"""Writes the parsing of columns of dates and times in ISO 8601 as nodes of standalone.onnx.
+
+The nodes repeat what polyshare.toolkit.data.converters does in Python. To *flag* a row is to mark it as refused.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,7 @@ _ZONE_SPAN = 20 * 365 * zones.DAY, 110 * 365 * zones.DAY  # minutes since 1970, 
 
 @dataclass(frozen=True)
 class Moments:
-    """The cells of a column, as they are written."""
+    """The parsed cells of a column, before any conversion of time zones. `is_gap` marks the missing values."""
 
     is_gap: Value
     has_time: Value
@@ -67,7 +70,7 @@ class Moments:
 
 
 def read(cells: Value, column: RawColumn, options: Options) -> Moments:
-    """Any other form is flagged, and so is a day that doesn't exist."""
+    """Parse cells in ISO 8601. A row is flagged if its cell has any other form, or names a day that doesn't exist."""
     is_gap = gaps_of(cells, column, options)
     if column.kind == "time":
         is_valid = cells.matches(_CLOCK)
@@ -94,7 +97,10 @@ def read(cells: Value, column: RawColumn, options: Options) -> Moments:
 
 
 def gaps_of(cells: Value, column: RawColumn, options: Options) -> Value:
-    """A day among the words for a missing value stands for all its times."""
+    """Whether each cell is a missing value.
+
+    If a date is listed as meaning "missing", so does every time on that day.
+    """
     absent = {*words.missing_texts(Options()), *(options.for_column(column.name).missing or ())}
     is_gap = is_among(cells, sorted(absent))
     if days := sorted(filter(re.compile(_DAY).fullmatch, absent)):
@@ -103,7 +109,7 @@ def gaps_of(cells: Value, column: RawColumn, options: Options) -> Value:
 
 
 def features_of(cells: Value, column: RawColumn, options: Options) -> Value:
-    """The day and its waves [rows, features]."""
+    """The column's features [rows, features]: parts of the date, and sines and cosines of hour, weekday and month."""
     features = column.features
     written = read(cells, column, options)
     minutes = written.local_minutes(moments.with_stated_zone(features[0], options))
@@ -133,7 +139,7 @@ def features_of(cells: Value, column: RawColumn, options: Options) -> Value:
 
 
 def texts_of(cells: Value, column: RawColumn, options: Options) -> Value:
-    """The texts for a model whose categories are dates in UTC. Another date keeps its text, and stays unknown."""
+    """The texts for a model whose categories are dates in UTC. Any other date becomes one unknown category."""
     feature = column.features[0]
     written = read(cells, column, options)
     known = {-(2**62): ""}  # a table needs an entry
@@ -169,12 +175,12 @@ def _parts(text: Value, separator: str, count: int) -> list[Value]:
 
 
 def _number(digits: Value) -> Value:
-    """0 for an empty text."""
+    """The number that each text of digits spells; 0 for an empty text."""
     return digits.graph.value("0").apply("StringConcat", digits).cast()
 
 
 def _minutes(offset: Value) -> Value:
-    """NaN for an empty text."""
+    """The minutes of each zone offset, such as 01:00; NaN for an empty text."""
     table = {"keys_strings": list(_OFFSETS), "values_floats": list(map(float, _OFFSETS.values()))}
     return offset.apply("LabelEncoder", domain=ML, default_float=np.nan, **table).cast()
 
@@ -186,7 +192,7 @@ def _days_since_1970(year: Value, month: Value, day: Value) -> Value:
 
 
 def _month_of(days: Value) -> Value:
-    """January is 0."""
+    """The month of each day since 1970. January is 0."""
     day = (days + _EPOCH_FROM_MARCH) % _ERA
     without_leap_days = day - day // 1460 + day // 36_524 - day // (_ERA - 1)
     day_of_year = day - _start_of(without_leap_days // 365)

@@ -1,4 +1,7 @@
-"""Rows without a value in any column, which polyshare.toolkit.data.conversion refuses."""
+"""Makes standalone.onnx refuse rows that have no value in any column, as polyshare.toolkit.data.conversion does.
+
+standalone.onnx is a model's ONNX file that includes the preprocessing of raw columns.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +18,7 @@ from polyshare.toolkit.programs.gate.standalone.graph import Graph, Value, liter
 
 
 def flag(graph: Graph, columns: Sequence[RawColumn], conversion: Conversion) -> None:
+    """Add nodes that mark empty rows in the file's output `refused`, unless the model takes empty rows or windows."""
     options = conversion.options
     if options.empty_rows or conversion.window:
         return
@@ -27,12 +31,16 @@ def flag(graph: Graph, columns: Sequence[RawColumn], conversion: Conversion) -> 
 
 
 def _gaps(cells: Value, column: RawColumn, options: Options) -> Value:
+    """Whether each cell of a column of texts, categories or dates is a missing value, as polyshare's parser decides."""
     if column.kind not in ("category", "text"):
         return dates.gaps_of(cells, column, options)
     own = options.for_column(column.name)
     if column.input is None and column.kind == "category":
+        # polyshare encodes this column. Every word for a missing value counts, unless it is a category.
         absent = words.missing_texts(own).difference(column.categories)
         return cells.matches(rf"[\pZ\pC]*{one_of(map(literal, sorted(absent)))}[\pZ\pC]*")
+    # Otherwise, the cell is free text, or the model takes it as a text input. Such an input can have a rule
+    # (polyshare.toolkit.data.text_inputs), whose `spellings` turn the cells that mean "missing" into "".
     stated = [cell for cell, meant in column.rule.get("spellings", {}).items() if not meant]
     if column.rule:
         stated += own.missing or ()

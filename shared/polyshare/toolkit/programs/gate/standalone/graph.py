@@ -1,4 +1,4 @@
-"""A graph whose values are written with Python's operators. All arithmetic is in float64."""
+"""Builds the ONNX graph of standalone.onnx with Python's operators: `a + b` adds a node. Arithmetic is in float64."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Graph(GraphBuilder):
         return blocks[0].apply("Concat", *blocks[1:], axis=1)
 
     def flag(self, rows: Value) -> None:
-        """Refuse the rows for which this is true."""
+        """Mark the rows for which `rows` is true as refused. `flagged` combines all such marks."""
         self._flags.append(rows)
 
     def flagged(self, start: Value) -> Value:
@@ -110,14 +110,14 @@ class Value:
         return Value(self.graph, self.graph.shaped(self.name, *shape))
 
     def column(self) -> Value:
-        """[rows] as [rows, 1]"""
+        """Reshape [rows] to [rows, 1]."""
         return self.apply("Unsqueeze", self.graph.exact([1]))
 
     def take(self, positions: Any, axis: int = 1) -> Value:
         return self.apply("Gather", self.graph.exact(positions), axis=axis)
 
     def by_row(self, kind: str) -> Value:
-        """[rows, width] as [rows], by an operator such as ReduceSum."""
+        """Reduce [rows, width] to [rows], with an operator such as ReduceSum."""
         return self.apply(kind, self.graph.exact([1]), keepdims=0)
 
     def any(self) -> Value:

@@ -1,4 +1,8 @@
-"""Puts the steps for raw columns before a model, and the labels and the flag after it."""
+"""Builds the graph of standalone.onnx for a model of tables.
+
+The graph turns raw columns into the model's inputs, runs the model, and adds the labels and an output that flags
+refused rows. Some models take a *window*: several consecutive rows (readings) of a time series.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +40,7 @@ class StandalonePlan:
         return checked.get("tied", {}) if checked else {}
 
     def name_of(self, output: str) -> str:
-        """An output can't have the name of a column."""
+        """The name of an output in the file. It is changed if a column has the same name."""
         return unused_name(output, [column.name for column in self.columns])
 
     def description(self) -> dict[str, Any]:
@@ -103,7 +107,7 @@ def _inputs(graph: Graph, plan: StandalonePlan) -> tuple[dict[str, Value], Value
 
 
 def _encoded(graph: Graph, plan: StandalonePlan) -> dict[str, Value]:
-    """The only input of a model that has an encoding [rows, features]."""
+    """The only input [rows, features] of a model whose columns polyshare encodes."""
     conversion, options = plan.conversion, plan.conversion.options
     encoded = [column for column in plan.columns if column.positions]
     numeric = [column for column in encoded if column.kind == "number"]
@@ -164,7 +168,7 @@ def _times(graph: Graph, plan: StandalonePlan, window: WindowRule) -> Value:
 
 
 def _positions(rows: Value, window: WindowRule) -> Value:
-    """The readings of each full window [windows, its rows]."""
+    """The positions of the rows in each full window, as [windows, rows of a window]."""
     graph = rows.graph
     starts = graph.exact(0).apply("Range", rows.take(0, axis=0) - graph.exact(window.rows - 1), graph.exact(1))
     return starts.column() + graph.exact(np.arange(window.rows))

@@ -1,4 +1,7 @@
-"""Columns of numbers, as polyshare.toolkit.data.converters.Numbers reads them. All columns form one block."""
+"""Writes the checking and filling of numeric columns as nodes of standalone.onnx. All columns form one block.
+
+The nodes repeat what polyshare.toolkit.data.converters does in Python. A *gap* is a missing value.
+"""
 
 from __future__ import annotations
 
@@ -13,8 +16,8 @@ from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.programs.gate.standalone.graph import ML, Value
 
 Features = Sequence[Mapping[str, Any]]
-_CODE_ROUNDING = 1e-9  # of a code for a gap that has passed float32 and JSON
-_TIE_ROUNDING = 1e-6  # of float32
+_CODE_ROUNDING = 1e-9  # the relative error of a code for a gap that has passed through float32 and JSON
+_TIE_ROUNDING = 1e-6  # the relative error of float32, by which a column may differ from its value in `tied`
 _HUNDREDTHS, _LARGEST_KEY = 100, 1e15  # error codes have up to two decimals, and are looked up as integers
 _SHARE_MARGIN = 2  # a share of 1 or more is real up to this multiple of the training's largest
 

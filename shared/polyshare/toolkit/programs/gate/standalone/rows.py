@@ -1,4 +1,8 @@
-"""Makes up rows from a model's rules, which its certificate shows anyway. No cell comes from a dataset."""
+"""Makes up rows on which standalone.onnx is compared with polyshare's predictor.
+
+The values come from the model's rules for its columns, which its certificate shows anyway. No cell comes from a
+dataset.
+"""
 
 from __future__ import annotations
 
@@ -45,9 +49,10 @@ def ordinary(plan: StandalonePlan, count: int) -> Cells:
 
 
 def at_edges(plan: StandalonePlan, *, unknown: bool) -> Cells:
-    """Ordinary rows, each with one unusual cell. A window has room between two of them.
+    """Ordinary rows, some of which have one unusual cell. For a model of windows, a whole window fits between two such.
 
-    Some models fail as a whole for an `unknown` category, so these come on their own.
+    `unknown` selects the columns with categories, and otherwise the rest. They are tested apart, because some models
+    fail for the whole batch if one category is unknown.
     """
     window = plan.conversion.window
     distance = window.rows + 1 if window else 1

@@ -1,6 +1,7 @@
-"""The inputs of strings. A cell that is no UTF-8 would fail the whole call, or pass for an unknown category.
+"""Writes the check of string inputs for valid UTF-8 as nodes of standalone.onnx.
 
-Java and Android pass each character beyond U+FFFF, such as an emoji, as two encoded surrogates.
+An invalid cell would fail the whole call, or pass for an unknown category. Such cells occur because Java and Android
+pass each character beyond U+FFFF, such as an emoji, as two encoded surrogates.
 """
 
 from __future__ import annotations
@@ -15,7 +16,10 @@ _UTF_8 = r"[\x{0}-\x{d7ff}\x{e000}-\x{10ffff}]*"
 
 
 def cells_of(graph: Graph, column: RawColumn) -> Value:
-    """A known category may come in Java's spelling. Any other cell that is no UTF-8 is flagged, and becomes empty."""
+    """A column's cells as valid UTF-8.
+
+    A known category in Java's spelling is converted. Any other invalid cell becomes empty, and its row is refused.
+    """
     cells = Value(graph, column.name)
     if of_java := {_as_in_java(text): text for text in column.categories if _as_in_java(text) != text.encode()}:
         cells = Value(graph, strings.replaced(graph, cells.name, of_java))

@@ -1,4 +1,4 @@
-"""Columns of free text, as the TF-IDF weights of polyshare.toolkit.data.cells.prose."""
+"""Writes the TF-IDF weights of free text as nodes of standalone.onnx, as in polyshare.toolkit.data.cells.prose."""
 
 from __future__ import annotations
 
@@ -35,7 +35,10 @@ def features_of(cells: Value, column: RawColumn) -> Value:
 
 
 def _in_lower_case(cells: Value, known: str) -> Value:
-    """Only the locale C exists on every system, and it knows only ASCII. So other characters are looked up."""
+    """The texts in lower case.
+
+    Only the locale C exists on every system, and it knows only ASCII. So other characters are looked up in a table.
+    """
     graph = cells.graph
     changed = _spellings(set(known))
     is_affected = cells.matches(containing(f"[{literal(''.join(changed))}]"))

@@ -1,4 +1,4 @@
-"""Writes a translation's standalone.onnx and standalone.json."""
+"""Writes standalone.onnx, a translation that includes its preprocessing, and its description standalone.json."""
 
 from __future__ import annotations
 

@@ -2,7 +2,7 @@
 
 It takes the data and parameters of uv:sklearn, whose estimators it trains too; `estimator` is xgboost by default.
 Training stops when the error on the validation rows has not improved for `early_stopping_rounds` rounds; the model has
-the trees up to the best one. A model of the same library in the channel base gets more trees. Writes model.json,
+the trees up to the best one. A model of the same library in the job's input `base` gets more trees. Writes model.json,
 model.txt or model.cbm, signature.json and metrics.json; the same inputs give the same bytes.
 """
 
@@ -75,7 +75,7 @@ class BoostingPlan:
         except (ValueError, TypeError, _error(package)) as error:
             raise Refused(f"{self.name} can't be trained on these data with these parameters: {error}") from error
         if package == "xgboost" and not held_out:
-            model.get_booster().set_attr(best_iteration=None)  # that of a base model would hide the new trees
+            model.get_booster().set_attr(best_iteration=None)  # a base model's value would hide the new trees
         rounds = _new_rounds(model, package, self.base) if held_out else 0
         class_scores = getattr(model, "predict_proba", None)
         return validation.Fitted(model, predict, rounds, class_scores, derived=_derived(model, package))

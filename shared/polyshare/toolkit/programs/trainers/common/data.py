@@ -36,7 +36,11 @@ class Refused(Exception):
 
 
 def main(train: Callable[[], None]) -> None:
-    """Train. The message of a Refused goes to /opt/ml/output/failure, and that of the reader to its MESSAGES."""
+    """Run a trainer. The message of a Refused goes to /opt/ml/output/failure.
+
+    The message of an Unreadable can quote the data, so it goes to the file MESSAGES, which only readers of the data
+    see.
+    """
     os.umask(0o022)
     try:
         train()
@@ -51,7 +55,7 @@ def main(train: Callable[[], None]) -> None:
 
 
 def parameters() -> dict[str, Any]:
-    """The job's parameters without those of the reader. Texts that are JSON or Python values are parsed."""
+    """The job's parameters without those for parsing the data. Texts that are JSON or Python values are parsed."""
     found: dict[str, Any] = {}
     for name, text in _texts().items():
         if name not in PARAMETERS:
@@ -66,7 +70,7 @@ def parameters() -> dict[str, Any]:
 
 @contextmanager
 def _reading() -> Iterator[None]:
-    """Any error of the reader can quote the data, so none may end in the log."""
+    """Turn unexpected errors of the data loader into Unreadable: they can quote the data, so none may reach the log."""
     try:
         yield
     except (Refused, Unreadable, MemoryError):
@@ -111,7 +115,7 @@ def save(signature: dict[str, Any], metrics: dict[str, float], rows: Encoded, dt
 
 
 def base() -> dict[str, Any]:
-    """The signature of the model in the channel `base`, to continue its training; empty if there is no such channel."""
+    """The signature of the model in the job's input `base`, whose training continues; empty without that input."""
     if not BASE.is_dir():
         return {}
     try:

@@ -2,8 +2,12 @@
 
 It takes the same data as uv:sklearn, and the parameters of scikit-learn's MLPClassifier by the same names. Training
 stops when the loss on the validation rows has not improved for `n_iter_no_change` epochs; the model has the weights of
-the best epoch. A network in the channel base gives its size and its weights; for other classes, it gets a new last
-layer. A trainer's train.py ends in `data.main(lambda: network.train(fit))`.
+the best epoch.
+
+If the job's input `base` has a network, the training starts from its layers and weights. If the classes differ, the
+last layer is replaced.
+
+A trainer's train.py ends in `data.main(lambda: network.train(fit))`.
 """
 
 from __future__ import annotations
@@ -206,6 +210,7 @@ def _rows(attempt: validation.FitRequest, encoded: Encoded, plan: NetworkPlan, b
             raise Refused("a network takes no missing values and no infinities: fill them in, or choose trees")
         mean, deviation = x.mean(0, dtype=np.float64).astype(np.float32), x.std(0, dtype=np.float64).astype(np.float32)
         deviation[np.ptp(x, axis=0) == 0] = _IGNORED
+        # The TF-IDF weights of words from text columns share one scale already, so they are not standardised.
         mean[encoded.word_places], deviation[encoded.word_places] = 0, 1
     elif x.dtype != np.uint8:  # 16 bits, of which a thermal camera uses only a narrow part
         mean[:], deviation[:] = x.mean(dtype=np.float64) / 255, x.std(dtype=np.float64) / 255 or 1
@@ -222,7 +227,7 @@ def _rows(attempt: validation.FitRequest, encoded: Encoded, plan: NetworkPlan, b
 
 
 def _start(base: dict[str, Any], classes: list[Any] | None, shape: list[int]) -> Base:
-    """The network in the channel base. Raises Refused if it is for other data."""
+    """The network in the job's input `base`. Raises Refused if it is for other data."""
     takes = base["inputs"][0]["shape"][1:]
     if takes != shape:
         raise Refused(f"the network in the channel base takes rows of {takes}, not {shape}")

@@ -32,9 +32,10 @@ _SHOWN_CLASSES, _LONGEST_CLASS = 5, 50
 
 @dataclass(frozen=True)
 class FitRequest:
-    """One fit. A model that stops early measures its rounds on `held_out`, or else trains for `rounds`, if stated.
+    """The rows and settings of one fit.
 
-    `derived` are the parameters with which those rounds were measured.
+    A model that stops early finds its best number of boosting rounds or epochs on `held_out`. The final fit gets that
+    number as `rounds` instead, and in `derived` the parameters with which the number was found.
     """
 
     trained: Rows
@@ -45,10 +46,10 @@ class FitRequest:
 
 @dataclass(frozen=True)
 class Fitted:
-    """`predict` answers with labels or numbers. `rounds` is the best number of rounds or epochs.
+    """A trained model. `predict` answers with labels or numbers. `rounds` is the best number of rounds or epochs.
 
     A classifier's `class_scores` answers with probabilities or logits. Their `classes` are those of the training rows,
-    unless stated. `derived` are the parameters that the library chose by the limit on the rounds.
+    unless stated. `derived` has the parameters that the library derived from the limit on the rounds.
     """
 
     model: Any
@@ -63,7 +64,10 @@ Fit = Callable[[FitRequest], Fitted]
 
 
 def train(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, dict[str, float]]:
-    """The model, which is that of the last call of `fit`, and its metrics. Adds the scores to the report."""
+    """Train and score a model. Returns the result of the last call of `fit`, and its metrics.
+
+    The scores are also added to the data report.
+    """
     found: dict[str, LabelledAnswers] = {}
     if rows.validation is not None:
         method = f"the {counted(len(rows.validation.y), 'row')} of the validation files"
@@ -176,7 +180,7 @@ def _class_scores(fitted: Fitted, held_out: Rows, rows: Encoded) -> ClassScores 
 
 
 def _with_known_labels(held_out: Rows, rows: Encoded) -> Rows:
-    """A loss needs a class for each row."""
+    """The held-out rows whose labels occur in the training rows. A loss can't be computed for the others."""
     if not rows.classifies:
         return held_out
     return held_out.take(np.flatnonzero(np.isin(held_out.y, rows.train.y)))
@@ -198,7 +202,10 @@ def _report_score(split: str, answers: LabelledAnswers, report: ReadingReport) -
 
 
 def _report_classes(split: str, answers: LabelledAnswers, rows: Encoded) -> None:
-    """Accuracy says little about a rare class. The classes with the lowest recall come first."""
+    """Add a classifier's ROC AUC, average precision, and the recall and precision of its classes to the report.
+
+    Accuracy says little about a rare class. The classes with the lowest recall come first.
+    """
     if not answers.classifies:
         return
     if shown := _with_baselines(answers.metrics(), _OF_CLASSES):

@@ -37,7 +37,7 @@ from polyshare.toolkit.programs.trainers.sklearn import rounding, seasons
 
 @dataclass(frozen=True)
 class Estimator:
-    """Its classes in the package sklearn, and whether its features are standardised by default."""
+    """An estimator's classes in the package sklearn, and whether its features are standardised by default."""
 
     classifier: str | None
     regressor: str | None
@@ -157,7 +157,10 @@ def _make(name: str, path: str, parameters: dict[str, Any]) -> Any:
 
 
 def _fit(estimator: Any, rows: Rows, words: list[int], unused: list[int], *, scale: bool) -> Any:
-    """The trained model. With `scale`, it standardises all features but the `words`. `unused` ones get no weight."""
+    """Train the model. With `scale`, it standardises all features except the weights of words.
+
+    `words` and `unused` are positions of features. The `unused` features get no weight.
+    """
     x, steps = rows.x, []
     if scale and len(words) < x.shape[1]:
         scaler = StandardScaler(with_mean=not issparse(x)).fit(x).set_params(with_mean=True)
@@ -178,7 +181,10 @@ def _fit(estimator: Any, rows: Rows, words: list[int], unused: list[int], *, sca
 
 
 def _standardised(scaler: Any, x: Any) -> Any:
-    """The scaler refuses to centre a sparse X. But the means of words are zero, so X stays sparse."""
+    """Standardise X, even if it is sparse, which the scaler itself refuses to centre.
+
+    The means of the words' features are zero, so X stays sparse.
+    """
     if not issparse(x):
         return scaler.transform(x)
     means = csr_matrix(np.ones((x.shape[0], 1))) @ csr_matrix(scaler.mean_)

@@ -1,7 +1,7 @@
-"""Keeps rounding errors and the order of a search from deciding a model's answers, which no translation can reproduce.
+"""Adjusts trained models so that rounding errors and the order of a search don't decide their answers.
 
-Rounded readings, categories, and rare or constant columns make exact ties common. Each change here is far larger than a
-rounding error, and far smaller than the noise of the data.
+No translation to ONNX could reproduce such answers. Rounded measurements, categories, and rare or constant columns make
+exact ties common. Each change here is far larger than a rounding error, and far smaller than the noise of the data.
 """
 
 from __future__ import annotations

@@ -1,8 +1,9 @@
-"""Chooses the features of the time that a linear model can carry into the future.
+"""Finds the features of a date column that would mislead a linear model about the future.
 
-Within a year or two, a trend and the seasons look alike. A linear model takes the spring for a trend, and continues it
-in the autumn. The months' waves are just as wild in the months that the model hasn't seen. Over several years, a
-rise can have ended long ago. So a trend must predict each of the last periods better, whatever the span.
+Within a year or two, a trend and the seasons look alike: a linear model takes the spring for a trend, and continues it
+in the autumn. The sine and cosine features of the month are just as unreliable in months that the model hasn't seen.
+Over several years, a rise can have ended long ago. So the trend is kept only if it improves the predictions for each of
+the last periods, whatever the span.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from polyshare.toolkit.data.training.inference import MIN_SPANS
 from polyshare.toolkit.data.training.rows import Encoded, Rows
 
 _DAYS_OF_TWO_YEARS = 730  # from which on a season can't pass for a trend
-_MAX_ROWS, _MIN_ROWS = 5000, 20  # that test a trend
+_MAX_ROWS, _MIN_ROWS = 5000, 20  # of the sample on which a trend is tested
 _PERIODS = (0.55, 0.7, 0.85)  # where each begins, as a share of the rows; it ends with the next
 _MAX_ERROR_OF_SHORT_TREND = 0.5  # as a share of the error without it
 

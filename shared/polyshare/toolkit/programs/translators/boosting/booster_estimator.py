@@ -10,7 +10,7 @@ from polyshare.toolkit.programs.translators.sklearn import estimator_parts
 
 
 class BoosterEstimator:
-    """`module` is that of the booster's package. A classifier's classes are the codes 0, 1, …"""
+    """Wraps a Booster. `module` is xgboost_model or lightgbm_model. A classifier's classes are the codes 0, 1, …"""
 
     def __init__(self, booster: Any, module: Any) -> None:
         trees = module.trees(booster, [])

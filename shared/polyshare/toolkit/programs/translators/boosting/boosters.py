@@ -40,7 +40,7 @@ class LoadedBooster:
 
     @property
     def module(self) -> Any:
-        """The module for this package."""
+        """The module that converts this package's models, such as xgboost_model."""
         return _module_for(self.package)
 
 
@@ -146,7 +146,10 @@ def facts(estimator: Any, width: int) -> list[dict[str, Any]]:
 def answers(
     build: Builder, estimator: Any, table: Table, trees: ConvertedBooster | None = None, *, raw: bool = False
 ) -> dict[str, str]:
-    """The answers of an estimator by native method; `raw` ones include decision_function."""
+    """Add an estimator to the graph, and return its outputs by the estimator's method, such as "predict".
+
+    With `raw`, LightGBM's decision_function is included.
+    """
     if estimator_parts.hashed_columns(estimator):
         from polyshare.toolkit.programs.translators.boosting import catboost_categories
 
@@ -198,7 +201,7 @@ def _module(model: Any) -> Any:
 
 
 def _module_for(package: str) -> Any:
-    """Imported only when needed, because each package takes a second to import."""
+    """Import the module that converts a package's models. This happens late, because each package takes a second."""
     return importlib.import_module(f"{__package__}.{package}_model")
 
 

@@ -1,7 +1,8 @@
 """Converts CatBoost's categorical features, which its own export to ONNX lacks.
 
-The trees compare three kinds of numbers: numeric features, flags of single categories (one-hot), and counters. The
-graph computes these numbers, and a copy of the model takes all of them as numeric features.
+The trees compare three kinds of numbers: numeric features, flags of single categories (one-hot), and counters
+(statistics of the target for a category or a combination of values). The graph computes these numbers, and a copy of
+the model takes all of them as numeric features.
 """
 
 from __future__ import annotations
@@ -92,7 +93,10 @@ class _Categorical:
 
 
 class _Features:
-    """Computes the numbers that the trees compare, each as [rows, 1]. Both kinds of features have their own indexes."""
+    """Computes the numbers that the trees compare, each as [rows, 1].
+
+    CatBoost numbers its numeric and its categorical features separately.
+    """
 
     def __init__(self, build: Builder, info: dict[str, Any], table: Table) -> None:
         self._build = build

@@ -23,7 +23,7 @@ CONVERTER = ("polyshare", "1")  # the name and version of this converter, for ce
 ZERO = float(np.float32(1e-35))  # LightGBM treats smaller numbers as zero
 
 
-Columns = dict[str, list[Any]]  # the fields of Tree except the last, while it is built
+Columns = dict[str, list[Any]]  # the fields of a DecisionTree except `target`, while it is built
 
 
 @dataclass
@@ -50,7 +50,8 @@ class Forest:
     link: str
     factor: float = 1.0  # of the sums, before the link
     classes: list[Any] = field(default_factory=list)
-    whole: dict[int, str] = field(default_factory=dict)  # categorical columns: Floor or Trunc
+    # For categorical columns, how values become integers: Floor or Trunc.
+    whole: dict[int, str] = field(default_factory=dict)
     zeros: list[int] = field(default_factory=list)  # columns where zero means missing
     limits: list[str] = field(default_factory=list)
 
@@ -71,7 +72,7 @@ def _check(tree: DecisionTree, width: int) -> None:
     if (children <= 0).any() or (children >= len(inner)).any() or (tree.feature >= width).any():
         raise Unsupported("the model's trees are damaged: a node has an invalid child or feature")
     left, right, ends = tree.true.tolist(), tree.false.tolist(), (~inner).tolist()
-    state, waiting = [0] * len(ends), [0]  # 1: its children wait; 2: done
+    state, waiting = [0] * len(ends), [0]  # 0: not visited; 1: its children are being visited; 2: done
     while waiting:
         node = waiting[-1]
         if state[node] or ends[node]:
@@ -105,8 +106,10 @@ def native_outputs(forest: Forest, answers: np.ndarray) -> dict[str, Any]:
 
 
 def ranges(width: int, splits: list[tuple[np.ndarray, np.ndarray]]) -> list[list[float]]:
-    """The range for generated inputs: that of each feature's thresholds, extended. `splits` has the features and
-    thresholds of each tree."""
+    """For each feature, the range in which test inputs are generated: the range of its thresholds, slightly widened.
+
+    `splits` has the features and the thresholds of each tree.
+    """
     low, high = np.full(width, np.inf), np.full(width, -np.inf)
     for features, thresholds in splits:
         np.minimum.at(low, features, thresholds)
@@ -120,7 +123,11 @@ def ranges(width: int, splits: list[tuple[np.ndarray, np.ndarray]]) -> list[list
 def chain(
     tree: dict[str, list[Any]], node: int, members: list[int], *, hit: int, miss: int, missing_hits: bool
 ) -> None:
-    """Replace `node` by a chain of comparisons with the members of a set; `hit` follows a match, `miss` none."""
+    """Replace `node` by a chain of comparisons with the members of a set of categories.
+
+    A row goes on to the node `hit` if a member matches, and otherwise to `miss`. With `missing_hits`, a missing value
+    matches.
+    """
     last = len(members) - 1
     for at, member in enumerate(members):
         following = len(tree["feature"]) if at < last else miss

@@ -1,7 +1,8 @@
-"""Builds the standalone file for frames, and compares it with the predictor.
+"""Builds standalone.onnx for a model of images, and compares it with polyshare's predictor.
 
-ONNX Runtime resizes a few pixels one level off Pillow's, and a network can amplify that. So the comparison has two
-parts: the file must make nearly the predictor's pixels, and it must give exactly the model's answers to its own.
+The file takes one *frame*: a decoded image of any size. ONNX Runtime's resizing differs from Pillow's by one level in a
+few pixels, and a network can amplify that. So the comparison has two parts. The file must prepare nearly the same
+pixels as the predictor. And its answers must equal the model's answers to the pixels that the file prepared.
 """
 
 from __future__ import annotations
@@ -47,7 +48,7 @@ Arrays = dict[str, np.ndarray]
 
 
 def make(session: RuntimeSession, rules: Rules, data: Path | None) -> Made:
-    """Raises Impossible."""
+    """Build and check the file. Raises Impossible if the model can have none, or if the answers differ."""
     if any(output.shape[:1] not in ((None,), (1,)) or not output.is_array for output in session.outputs):
         raise Impossible("the model doesn't answer one image on its own")
     predictor = _Predictor(session, rules)
@@ -108,7 +109,7 @@ def _as_file(frame: np.ndarray) -> Source:
 
 
 class _Predictor:
-    """The two halves of the predictor."""
+    """polyshare's predictor in two steps: `pixels` prepares an image, and `outputs` runs the model."""
 
     def __init__(self, session: RuntimeSession, rules: Rules) -> None:
         if len(session.inputs) > 1:
@@ -133,7 +134,7 @@ class _Predictor:
         return None
 
     def outputs(self, pixels: np.ndarray, size: Size) -> Arrays:
-        """For the pixels of a frame of this size; none if the run fails."""
+        """The outputs for the prepared pixels of a frame of this size. Empty if the run fails."""
         names = [output.name for output in self.session.outputs]
         with suppress(Refused):
             found = dict(zip(names, self.session.run(names, {self.session.inputs[0].name: pixels}), strict=True))
@@ -194,7 +195,11 @@ class _Pair:
         return found
 
     def fitness(self, frame: np.ndarray, outputs: Arrays) -> tuple[bool, bool, float]:
-        """For a device's test, a frame should be small, and its answer far from a tie."""
+        """A sort key for choosing the frame with which users test the file on their devices.
+
+        The best frame is answered and small, and its answer is far from a tie. For boxes and masks, its answer is
+        stable and contains an object.
+        """
         if self._predictor.objects:
             has_object = any(outputs[name].any() for name in outputs.keys() & {"scores", "mask"})
             return bool(outputs), self.is_stable(frame, outputs), has_object
@@ -203,7 +208,10 @@ class _Pair:
         return bool(outputs), frame.size <= _PATTERN, float(np.ptp(best))
 
     def is_stable(self, frame: np.ndarray, outputs: Arrays) -> bool:
-        """A device compares boxes in their order, and masks pixel by pixel."""
+        """Whether the frame is small, and its answer stays the same when the pixels change slightly.
+
+        A device's test needs that, because it compares boxes in their order, and masks pixel by pixel.
+        """
         if not outputs or frame.size > _PATTERN:
             return False
         pixels = self._run(frame)[self._pixels]

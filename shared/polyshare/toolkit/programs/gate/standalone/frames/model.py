@@ -1,4 +1,7 @@
-"""Puts the steps for a frame before a model of images, and those for its answers after it."""
+"""Builds the graph of standalone.onnx for a model of images.
+
+The graph prepares one *frame* (a decoded image of any size), runs the model, and derives the label, boxes or mask.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +28,7 @@ FRAME = "frame"
 
 @dataclass(frozen=True)
 class Frames:
-    """What the file takes."""
+    """The kind of frames that the standalone file takes, and the steps that prepare them."""
 
     plan: ImagePlan
     is_deep: bool  # whether a frame is grey, and has 16 bits

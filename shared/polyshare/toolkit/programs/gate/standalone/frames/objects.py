@@ -18,7 +18,10 @@ _CORNERS = [1, 0, 1, 0]  # x1, y1, x2 and y2, of a height and a width
 
 
 def add_boxes(values: Mapping[str, Value], placed: Placed, rules: Rules, refused: Value) -> list[onnx.ValueInfoProto]:
-    """No box is an answer too. So a refused frame gets one box without any valid number."""
+    """Add the outputs `boxes`, `labels` and `scores`, and return their declarations.
+
+    An empty list of boxes is a valid answer. So a refused frame gets one box without any valid number.
+    """
     graph = refused.graph
     size, scale, offset = (one.take(_CORNERS, axis=0) for one in (placed.frame, placed.scale, placed.offset))
     boxes = ((values["boxes"].cast() - offset) / scale).apply("Max", 0).apply("Min", size).cast("float32")

@@ -1,4 +1,7 @@
-"""The steps that a pretrained model's preprocessor probably takes. The comparison with it decides."""
+"""Infers the image steps of a pretrained model's preprocessor from its configuration, for standalone.onnx.
+
+The result is a guess. comparison.py checks it against the real preprocessor.
+"""
 
 from __future__ import annotations
 

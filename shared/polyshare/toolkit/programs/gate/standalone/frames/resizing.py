@@ -1,4 +1,4 @@
-"""Resizes a frame [1, rows, columns, channels] as polyshare.toolkit.data.image_steps does."""
+"""Writes ONNX nodes that resize an image [1, rows, columns, channels] as polyshare.toolkit.data.image_steps does."""
 
 from __future__ import annotations
 
@@ -33,7 +33,11 @@ def resized(pixels: Value, dtype: str, size: Value, method: str) -> tuple[Value,
 
 
 def _first_size(pixels: Value, size: Value) -> Value:
-    """Pillow rounds after each direction. It begins with the height if that shrinks twice as much as the width."""
+    """The size after the first of two resizing passes. The order matters, because Pillow rounds after each axis.
+
+    Pillow begins with the height if that shrinks more than twice as much as the width. Otherwise the first pass changes
+    nothing.
+    """
     old = pixels.apply("Shape", start=1, end=3).cast()
     height, width = ((old - size.cast()).take([side], axis=0) for side in (0, 1))
     is_first = (height > 0) & (height > width * 2)
@@ -41,7 +45,7 @@ def _first_size(pixels: Value, size: Value) -> Value:
 
 
 def _lengths(pixels: Value, size: Value, axis: int) -> tuple[Value, Value]:
-    """The old one and the new one."""
+    """The old and the new length of an axis."""
     return pixels.apply("Shape").take(axis, axis=0).cast(), size.take(axis - 1, axis=0).cast()
 
 
@@ -50,7 +54,10 @@ def _by_operator(pixels: Value, size: Value, **attributes: Any) -> Value:
 
 
 def _nearest(old: Value, new: Value) -> Value:
-    """Pillow adds the distance again for each pixel, and so rounds otherwise than a product would."""
+    """The position of the nearest old pixel for each new pixel.
+
+    It is a cumulative sum, as in Pillow: a product would round differently.
+    """
     graph, step = old.graph, old / new
     steps = step.apply("Expand", (new - 1).cast("int64").shaped(1))
     centres = (step / 2).shaped(1).apply("Concat", steps, axis=0).apply("CumSum", graph.exact(0))
@@ -58,7 +65,10 @@ def _nearest(old: Value, new: Value) -> Value:
 
 
 def _weights(old: Value, new: Value, method: str) -> Value:
-    """[old, new], for the filters that ONNX's Resize lacks. The order of the operations decides a box's edges."""
+    """The weights [old, new] of a filter that ONNX's Resize lacks.
+
+    The order of the operations matters: it decides which pixels lie within the edges of the box filter.
+    """
     kernel, reach = _KERNELS[method]
     step = old / new
     stretch = step.apply("Max", 1)
@@ -79,7 +89,7 @@ def _weighted(pixels: Value, dtype: str, axis: int, weights: Value) -> Value:
 
 
 def _sine(x: Value) -> Value:
-    """Of pi times x. Old runtimes have it only in float32."""
+    """sin(πx), computed in float32, because old runtimes lack Sin for float64."""
     return (x * math.pi).cast("float32").apply("Sin").cast()
 
 

@@ -18,7 +18,11 @@ _SIDES = np.array([1, 2])
 
 
 class Placed(NamedTuple):
-    """As polyshare.toolkit.data.frames.Frame. Each has a number for the height, and one for the width."""
+    """Where the original image (the frame) lies in the model's input, as in polyshare.toolkit.data.frames.Frame.
+
+    `frame` and `input` are the two sizes. A point of the frame is at point × scale + offset in the input. Crops have
+    cut off everything outside `seen_from` to `seen_to`. Each field has a number for the height, and one for the width.
+    """
 
     frame: Value
     scale: Value
@@ -29,7 +33,10 @@ class Placed(NamedTuple):
 
 
 def prepared(frame: Value, plan: ImagePlan, dtype: str, *, is_deep: bool) -> tuple[Value, Placed]:
-    """The model's input in its `dtype`. The graph flags a frame that the predictor refuses."""
+    """The model's input in its `dtype`, and where the frame lies in it.
+
+    The graph flags a frame that must be refused.
+    """
     pixels = _Pixels(frame, plan, is_deep=is_deep)
     for step in plan.steps:
         pixels.apply(step)
@@ -88,7 +95,7 @@ class _Pixels:
         self._graph.flag((~self._size.equals(size)).shaped(1, 2).any())
 
     def crop(self, size: Sequence[int], rounding: str = "Round") -> None:
-        """The centre. A smaller image gets a black border."""
+        """Crop the centre of the image to this size. A smaller image gets a black border."""
         lacking = (self._graph.value(size) - self._size).apply("Max", 0)
         self._pad((lacking // 2).apply("Concat", (lacking + 1) // 2, axis=0))
         starts = ((self._size - size) / 2).apply(rounding)
@@ -129,7 +136,10 @@ class _Pixels:
         self._pad(((box - inner) // 2).apply("Concat", (box - inner + 1) // 2, axis=0), LETTERBOX_GREY)
 
     def _pad(self, borders: Value, level: int = 0) -> None:
-        """At the top, the left, the bottom and the right."""
+        """Add borders of this grey `level`.
+
+        `borders` has their widths at the top, the left, the bottom and the right.
+        """
         self._offset += borders.take([0, 1], axis=0)
         colour = self._graph.exact(np.array(level, self.dtype))
         self.value = self.value.apply("Pad", borders.cast("int64"), colour, self._graph.exact(_SIDES))
