@@ -86,7 +86,7 @@ _FIRST_PARTNER = sa.select(sa.func.min(grants.c.organisation)).where(
 
 
 def find(connection: sa.Connection, caller: Caller, reference: str, now: float) -> Asset:
-    """The referenced asset in its standing, if the caller has read access. Raises NotFound or Invalid."""
+    """The referenced asset as the caller sees it (`rule.standing`). Raises NotFound without read access, or Invalid."""
     if found := find_where(connection, caller, reference, now, READABLE):
         return standing(connection, caller, [found])[0]
     if found := find_where(connection, caller, reference, now, READABLE_EVALUATION):
@@ -116,7 +116,7 @@ def find_at_address(
 def find_content(
     connection: sa.Connection, caller: Caller, reference: str, now: float, *, allow_revoked: bool
 ) -> Asset:
-    """As `find`, for every door to an asset's files or metadata. Raises as `check_content` too."""
+    """As `find`, for every route that returns an asset's files or metadata. Raises as `check_content` too."""
     asset = find(connection, caller, reference, now)
     check_content(connection, asset, reference, allow_revoked=allow_revoked)
     return asset
@@ -125,7 +125,7 @@ def find_content(
 def check_content(connection: sa.Connection, asset: Asset, reference: str, *, allow_revoked: bool) -> None:
     """Raises Erased, and Conflict if an asset that `find` returned is not usable or not registered.
 
-    Only a door to the asset's record, or a user who accepts a revocation, may set `allow_revoked`.
+    Set `allow_revoked` only in a route that returns the asset's record, or if the user accepts a revocation.
     """
     if asset.erased is not None:
         raise Erased(f"{reference} was erased: its record {asset.address} stays on the ledger, its bytes are gone")
@@ -159,7 +159,10 @@ def is_work_reader(connection: sa.Connection, caller: Caller, model: Asset, now:
 
 
 def is_report_reader(connection: sa.Connection, caller: Caller, asset: Asset, now: float) -> bool:
-    """Whether a reader of this asset may read its job's log and report. Only users' programs have fewer readers."""
+    """Whether a reader of this asset may read its job's log and report.
+
+    The log of a training or of a scoring program can quote the job's inputs, so it needs read access to them too.
+    """
     if "scorer" in (asset.evaluation_request or {}):
         values = {"evaluation": asset.id, **caller_values(caller, now)}
         return connection.scalar(_HIDDEN_FROM_LOG_READER, values) is None
@@ -199,7 +202,9 @@ def readable_among(connection: sa.Connection, caller: Caller, ids: Collection[st
 
 
 def hold_source(connection: sa.Connection, source: str) -> None:
-    """Lock a source, so that pruning waits and then finds the new link. Raises Erased if an erasure came first.
+    """Lock a source asset that is about to get a child, so that pruning waits and then finds the new link.
+
+    Raises Erased if an erasure came first.
 
     A translation is pruned with its model, so the model is locked too.
     """
@@ -211,7 +216,7 @@ def hold_source(connection: sa.Connection, source: str) -> None:
 
 
 def requester(job: JobRow, asset: Asset) -> Caller:
-    """The caller who registered a job, from the catalogue. A job has their read access."""
+    """The caller who registered a job, as the catalogue has stored them. The job has this caller's read access."""
     return Caller.of_job(asset.owner, job.organisations or [asset.organisation])
 
 

@@ -44,7 +44,10 @@ def note_reader(connection: sa.Connection, caller: Caller, asset: Asset, now: fl
 
 
 def matching(person: str, action: str, since: float, until: float) -> list[sa.ColumnElement[bool]]:
-    """The conditions for entries in a period. A person's entries include those of their tokens and of their role."""
+    """The SQL conditions for entries in a period, optionally of one person and one action.
+
+    A person's entries include the actions of their tokens, and the changes of their role.
+    """
     conditions = [audit.c.at >= since, audit.c.at < until]
     if person:
         token_prefix = f"{person} ("

@@ -26,7 +26,7 @@ from polyshare.registry.catalogue.tables import (
 )
 from polyshare.registry.operations.rule import PARTNER
 
-_UPLOADED = files.c.part != "result"  # a delivered translation has its result by then, but in a change of its own
+_UPLOADED = files.c.part != "result"  # a delivered translation's result is journalled as a separate change
 _FILES = sa.select(files).where(files.c.asset == sa.bindparam("asset"), _UPLOADED).order_by(files.c.position)
 _DROP = sa.select(inbox_drops).where(inbox_drops.c.asset == sa.bindparam("asset"))
 _KEYS = sa.select(idempotency).where(idempotency.c.asset == sa.bindparam("asset"))
@@ -43,7 +43,7 @@ _REQUIREMENT = ("alias", "dataset", "terms", "by", "at")  # fields of a change o
 
 # Fields of a registration that remain after the asset is erased.
 PERMANENT = ("id", "kind", "organisation", "owner", "name", "version", "supersedes", "visibility", "created")
-# These remain too, but a document has them only if they are set.
+# Further fields that remain after an erasure. A document has them only if they are set.
 MARKS = "retrained_for", "is_linked_by_weights", "origin_contracts"
 
 
@@ -102,7 +102,7 @@ def own_fields(sealed: dict[str, Any]) -> dict[str, Any]:
 
 
 def drop_document(connection: sa.Connection, asset: str) -> dict[str, str] | None:
-    """The inbox drop that an asset was ingested from."""
+    """The columns that identify the upload to the inbox (a *drop*) from which an asset was ingested, or None."""
     dropped = connection.execute(_DROP, {"asset": asset}).mappings().first()
     return None if dropped is None else _only(dropped, "prefix", "etag", "listing")
 

@@ -1,6 +1,7 @@
-"""Who can see an evaluation, and who can request one on a dataset that they can't read.
+"""SQL conditions that decide who can see an evaluation, and who can request one on a dataset that they can't read.
 
 Neither is part of `operations.rule.READABLE`, so no list or download shows an evaluation or such a dataset by default.
+An evaluation can have a *champion*: a second translation, with which it compares the evaluated one.
 """
 
 from __future__ import annotations
@@ -59,7 +60,7 @@ def requested_by(partner: str) -> Condition:
 
 
 def has_input(*ids: str) -> Condition:
-    """The asset scores one of these translations, or on one of these datasets. An index answers this."""
+    """An indexed SQL condition: the asset evaluates one of these translations, or on one of these datasets."""
     return _has_link(parents.c.parent.in_(ids))
 
 

@@ -60,7 +60,7 @@ def read_state(ports: Ports) -> list[MetricSample]:
 
 
 def note_sweep(ports: Ports) -> None:
-    """Record that a sweep has completed all its duties. If the database doesn't answer, the next sweep does that."""
+    """Record that a sweep has completed all its duties. If the database doesn't answer, the next sweep records it."""
     with suppress(Unavailable):
         with ports.catalogue.reading() as connection:
             noted = tallies.read(connection, Tally.SWEEPS).last
@@ -69,7 +69,7 @@ def note_sweep(ports: Ports) -> None:
 
 
 def _start(read: Callable[[Ports], list[MetricSample]], ports: Ports) -> Future[list[MetricSample]]:
-    """Read in a thread that doesn't delay the end of the process, as an executor's would."""
+    """Run `read` in a daemon thread. An executor's thread would delay the end of the process."""
     reading: Future[list[MetricSample]] = Future()
 
     def run() -> None:
@@ -83,7 +83,7 @@ def _start(read: Callable[[Ports], list[MetricSample]], ports: Ports) -> Future[
 
 
 def _probe_store(ports: Ports) -> list[MetricSample]:
-    """A listing fails also if the key is refused or the bucket is gone."""
+    """Raise if the store is down. The listing also fails if the access key is refused or the bucket is gone."""
     list(ports.store().list(Bucket.JOURNAL, "no-such-asset/"))
     return []
 
@@ -134,7 +134,10 @@ def _tallies(connection: sa.Connection, now: float) -> Iterator[MetricSample]:
 
 
 def _disks(ports: Ports) -> Iterator[MetricSample]:
-    """Raises OSError if a disk can't be read, so that the scrape fails."""
+    """Yield the size and the free space of each local disk.
+
+    Raises OSError, so that the scrape fails, if one can't be read.
+    """
     for part, folder in _local_folders(ports.settings).items():
         disk = shutil.disk_usage(folder)
         yield MetricSample("polyshare.disk.size", disk.total, {"part": part})

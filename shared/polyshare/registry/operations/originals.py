@@ -3,7 +3,8 @@
 A copy has the same weights as its original, or it names its original and has all its files or one of its files of
 weights. The recall, the erasure and the privacy of the original's data must reach it.
 
-Before format 10, a shared largest file sufficed, even a licence. Such links stay on the ledger: see `doubtful_sources`.
+Before data format 10, an import was linked to the datasets of any model that had its largest file, even if that file
+was a licence. Such links stay on the ledger: see `doubtful_sources`.
 """
 
 from __future__ import annotations
@@ -30,7 +31,10 @@ EARLIER_IMPORTS = (assets.c.kind == Kind.IMPORTED_MODEL) & assets.c.is_linked_by
 def originals_of(
     connection: sa.Connection, caller: Caller, manifest: Manifest, named: Collection[str], name: str, now: float
 ) -> list[Asset]:
-    """The readable models of which these files are a copy: the first, the last of this `name`, and the `named` ones."""
+    """The readable models of which these files are a copy.
+
+    These are the oldest such model, the newest one with this `name`, and those whose ids the request has `named`.
+    """
     weights = WeightDigests.of(manifest.entries)
     matches = find_assets(connection, _with_files(weights.digests).where(READABLE), caller_values(caller, now))
     first = next((model for model in matches if _is_copy(connection, weights, model)), None)
@@ -55,7 +59,12 @@ def datasets_of(connection: sa.Connection, originals: Sequence[Asset]) -> list[s
 
 
 def trained_original(connection: sa.Connection, model: Asset) -> Asset:
-    """For an import, the training whose findings of row values apply to it, if there is one. Otherwise `model`."""
+    """The model that was trained here and from which an import was copied; `model` itself if there is none.
+
+    A training records which values of its data's rows the model contains, and these findings apply to a copy too. A
+    model counts as the original if it has the same weights, or if it shares both a file of weights and a dataset with
+    the import. If the match is a translation, its model is returned.
+    """
     if model.kind != Kind.IMPORTED_MODEL:
         return model
     weights = _weights_of(connection, model)
@@ -83,7 +92,7 @@ def doubtful_sources(connection: sa.Connection, model: Asset) -> set[str]:
     is_earlier = assets.c.created < model.created
     sharing = find_assets(connection, _with_files([largest]).where(is_earlier))
     suspected = {dataset for other in sharing for dataset in _linked_datasets(connection, other.id)}
-    if weights.digests != {largest}:
+    if weights.digests != {largest}:  # otherwise the shared file was all the weights, so the link was right
         erased = sa.select(assets.c.id).where(_IS_MODEL, is_earlier, assets.c.erased.is_not(None))
         links = sa.select(parents.c.parent).where(parents.c.parent.in_(linked), parents.c.asset.in_(erased))
         suspected.update(connection.scalars(links))
@@ -94,7 +103,10 @@ def doubtful_sources(connection: sa.Connection, model: Asset) -> set[str]:
 
 
 def _is_copy(connection: sa.Connection, weights: WeightDigests, model: Asset) -> bool:
-    """Each ONNX file of a translation is a whole model."""
+    """Whether these weights are those of a model.
+
+    For a translation, one of its ONNX files suffices: each is a whole model.
+    """
     its_weights = _weights_of(connection, model)
     if model.kind == Kind.TRANSLATION:
         return weights.digests <= its_weights.digests

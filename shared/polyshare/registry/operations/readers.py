@@ -1,8 +1,10 @@
-"""Compares the readers of a model with those of its data.
+"""Compares the readers of a model with the readers of its data.
 
-Its data are its inputs and those of the trainings that it resumes, without packages. Erased data have no readers,
-and neither have those of a model from a delivery.
-A translation that was calibrated for int8 also contains values of its own dataset.
+A model's *data* are its inputs and those of the trainings that it resumes, without packages. Erased data have no
+readers, and neither have the data of a model from a delivery.
+
+A *finding* says that a model contains values from the rows of its data, such as categories. A translation that was
+*calibrated* for int8 also contains such values: the ranges that were measured on its own dataset.
 """
 
 from __future__ import annotations
@@ -89,7 +91,7 @@ def _is_delivered(connection: sa.Connection, asset: str) -> bool:
 
 
 def audiences_of(connection: sa.Connection, asset: Asset, now: float) -> list[Audience]:
-    """Those that an asset's own visibility and grants admit."""
+    """The audiences that can read an asset by its own visibility and grants."""
     found = [Audience(partner) for partner in sorted(partners_of(connection, asset, now))]
     if asset.visibility != Visibility.PRIVATE:
         found.insert(0, Audience.of(asset.visibility, asset.organisation))
@@ -97,7 +99,10 @@ def audiences_of(connection: sa.Connection, asset: Asset, now: float) -> list[Au
 
 
 def default_visibility(connection: sa.Connection, model: str, organisation: str, now: float) -> Visibility:
-    """`organisation` if its members can read the data of a model whose links are stored, and otherwise `private`."""
+    """`organisation` if its members can read a model's data, and otherwise `private`.
+
+    The model's rows of `parents` must be stored already.
+    """
     members = Audience(organisation)
     return Visibility.ORGANISATION if members.reads_data(connection, model, now) else Visibility.PRIVATE
 
@@ -153,7 +158,7 @@ def _organisations_with_access(connection: sa.Connection, ids: Collection[str]) 
 
 
 def recorded_row_values(model: Asset) -> list[RowValueFinding]:
-    """The findings of a model's registration and training. Those before format 9 have recorded none."""
+    """The findings that a model's registration and training have recorded. Data formats before 9 recorded none."""
     findings = row_values.in_source(model.source_copies or [])
     if model.origin_contracts and model.metadata is not None:
         findings += row_values.from_field(str(stored_values(model.metadata).get(ORIGIN_ROW_VALUES, "")))
@@ -179,7 +184,10 @@ def row_values_of_import(connection: sa.Connection, model: Asset) -> list[RowVal
 
 
 def is_calibrated(translation: Asset) -> bool:
-    """Whether a translation has the ranges of real rows. For int8, it may, unless its result says that it hasn't."""
+    """Whether a translation contains ranges that were measured on real rows.
+
+    An int8 translation counts as calibrated, unless it has failed or its result denies that.
+    """
     if translation.kind != Kind.TRANSLATION or translation.fields.get("reduced_to") != "int8":
         return False
     if translation.result_metadata is None:

@@ -1,4 +1,4 @@
-"""The rule of access: who can read an asset, who can govern it, and in what standing it is.
+"""The rule of access: who can read an asset, who can govern it, and how a caller sees it.
 
 A translation is another form of its model. It has the model's readers (see `Access`), and is revoked and erased with
 it. All of that is derived when it is read, so no crash or race can leave a translation behind.
@@ -45,7 +45,7 @@ def translates(model_ids: Sequence[str | sa.BindParameter[str]] | sa.Select[Any]
 
 
 NOT_ERASED = assets.c.erased.is_(None) & ~its_model(models.c.erased.is_not(None))
-LEFT_REPORTS = assets.c.erased.is_not(None) & assets.c.erases_reports.is_(None)  # its erasure was before format 9
+LEFT_REPORTS = assets.c.erased.is_not(None) & assets.c.erases_reports.is_(None)  # erased before data format 9
 
 
 def caller_values(caller: Caller, now: float) -> dict[str, Any]:
@@ -78,7 +78,7 @@ def meets(asset: sa.ColumnClause[str], *conditions: sa.ColumnElement[bool]) -> s
 def _readable() -> sa.ColumnElement[bool]:
     def admits(row: sa.FromClause) -> sa.ColumnElement[bool]:
         is_from_inbox = row.c.owner == sa.literal_column(f"'{INBOX_OWNER}'", sa.String) + row.c.organisation
-        is_version = row.c.version.is_not(None)  # a rebuild withdraws a repeated one from everybody
+        is_version = row.c.version.is_not(None)  # a rebuild hides a duplicate version by removing its number
         is_admin = in_list(row.c.organisation, "caller_is_admin_in")
         owns = (row.c.owner == CALLER) | (is_from_inbox & is_version & is_admin)
         inside = (row.c.visibility == written(Visibility.ORGANISATION)) | owns
@@ -176,5 +176,8 @@ def _following(translation: _A, model: BriefAsset) -> _A:
 
 
 def is_offered(fields: Mapping[str, object], caller: Caller) -> bool:
-    """Whether a translation can stand for its model. A partner's choice of options holds only for that partner."""
+    """Whether a model's name can mean this translation for the caller.
+
+    A translation that a partner requested is offered only to that partner.
+    """
     return PARTNER not in fields or fields[PARTNER] in caller.organisations

@@ -1,4 +1,7 @@
-"""A withdrawal concerns files, not a version's number. This module finds the other assets that have the same files."""
+"""Finds the other assets that have the same files as an asset: its *twins*.
+
+A revocation, an erasure or a narrower visibility concerns the files, and not only one version number.
+"""
 
 from __future__ import annotations
 
@@ -60,10 +63,16 @@ def revoked_with_files(
 
 
 def has_root(root: bytes | None) -> sa.ColumnElement[bool]:
-    """The files of a trained model are its result, and its own content root is that of its request."""
+    """An SQL condition: the asset's files have this content root.
+
+    The files of a trained model are its result. Its column `content_root` is the root of its request.
+    """
     return sa.func.coalesce(assets.c.result_root, assets.c.content_root) == root
 
 
 def _identity(blobs: Iterable[ModelFile]) -> set[tuple[str, str]]:
-    """The same files give the same packs, but their list is compressed, and so can differ."""
+    """The paths and digests that identify a set of files, without the list of packed files.
+
+    The same files give the same packs, but their list is compressed, and so can differ.
+    """
     return {(blob.path, str(blob.digest)) for blob in blobs if blob.path != LIST}

@@ -14,7 +14,10 @@ _Signed = TypeVar("_Signed")
 
 
 def sign_each(ports: Ports, sign: Callable[[_Wanted], _Signed], wanted: Sequence[_Wanted]) -> list[_Signed]:
-    """In Google Cloud, each signature is a request. Elsewhere it takes microseconds, and threads would slow it down."""
+    """Call `sign` for each item, and return the results in order. Only Google Cloud's URLs are signed in threads.
+
+    There, each signature is a request. Elsewhere it takes microseconds, and threads would slow it down.
+    """
     if not any(url.startswith("gs:") for url in (ports.settings.store_url, ports.settings.inbox_url)):
         return list(map(sign, wanted))
     with ThreadPoolExecutor(_AT_ONCE) as threads:

@@ -1,8 +1,8 @@
 """The rule of recalls: an asset is usable unless it is revoked, or was made from a revoked asset.
 
-A translation that its owner's examples refute is revoked too. Every door that delivers, runs, promotes or builds on
-an asset calls `check_usable`. Records, statuses, proofs and histories stay readable. tests/security/test_recalled.py
-and test_rule.py list all doors.
+A translation is revoked too if its answers differ from its owner's examples. Every route that delivers, runs, promotes
+or builds on an asset calls `check_usable`. Records, statuses, proofs and histories stay readable.
+tests/security/test_recalled.py and test_rule.py list all these routes.
 """
 
 from __future__ import annotations
@@ -49,13 +49,16 @@ class Unusable(Conflict):
 
 
 def check_usable(connection: sa.Connection, asset: Asset, reference: str, way_out: str = USE_ANYWAY) -> None:
-    """Raises Unusable. The message names no source, because the caller may not be able to read it."""
+    """Raises Unusable if the asset or an ancestor is revoked. `way_out` is the advice in the message.
+
+    The message names no ancestor, because the caller may not be able to read it.
+    """
     if not is_usable(connection, asset):
         raise Unusable(why_unusable(reference, asset.revocation_reason, way_out))
 
 
 def check_answers(translation: Asset | None, reference: str) -> None:
-    """Raises Unusable if a model serves this translation, and it doesn't give the program's answers."""
+    """Raises Unusable if a model's served translation is known to answer differently than the training program."""
     if problem := why_other_answers(translation):
         raise Unusable(
             f"the translation of {reference} doesn't give its program's answers: {problem}. {TRANSLATE_AGAIN}"
@@ -63,7 +66,10 @@ def check_answers(translation: Asset | None, reference: str) -> None:
 
 
 def why_other_answers(translation: Asset | None) -> str:
-    """Empty unless examples have refuted the translation, or its stored warnings show a missing step."""
+    """Why a translation answers differently than the training program; empty if nothing shows that.
+
+    Either examples have refuted the translation, or its stored warnings show a missing step.
+    """
     if translation is None or not translation.result_metadata:
         return ""
     if translation.revocation_reason == REFUTED:

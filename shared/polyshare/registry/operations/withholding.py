@@ -1,4 +1,7 @@
-"""Takes a model with unconfirmed values of rows from the readers who can't read its data."""
+"""Keeps a model that contains values of its data's rows from the readers who can't read these data.
+
+The owner can prevent this by confirming the kinds of values with `--reveal`.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ from polyshare.registry.operations.rule import PARTNER, models_of
 def withhold(connection: sa.Connection, ports: Ports, model: Asset) -> bool:
     """Take a locked model from the readers who can't read its data, unless its owner has confirmed its row values.
 
-    It can also be a translation. Returns whether it has lost readers.
+    `model` can also be a translation. Returns whether it has lost readers.
     """
     if model.kind == Kind.TRANSLATION:
         return _withhold_ranges(connection, ports, model)
@@ -61,7 +64,10 @@ def withhold(connection: sa.Connection, ports: Ports, model: Asset) -> bool:
 
 
 def _withhold_ranges(connection: sa.Connection, ports: Ports, translation: Asset) -> bool:
-    """The translation stops following its model to readers who can't read its dataset. It still narrows with it."""
+    """Take an int8 translation from the readers who can't read the dataset on which its ranges were measured.
+
+    It then no longer gains readers with its model, but still loses them with it. Returns whether it has lost any.
+    """
     now = ports.clock.now()
     outsiders = unconfirmed_range_readers(connection, translation, now)
     if not outsiders:

@@ -1,4 +1,7 @@
-"""What a delivery says about its model. A source that is not public has only its record and its licence there."""
+"""Collects the evidence in a delivery: the documents, proofs, alias move, scores and licences of its model.
+
+Of a source asset that is not public, a delivery shows only the record and the licence.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +49,10 @@ _OVERALL = {
 
 
 def delivered(ports: Ports, caller: Caller, model: Asset, translation: Asset, alias: str | None) -> Delivered:
-    """Without an `alias`, the model's newest one counts. Raises Unavailable until the ledger has all parts."""
+    """The evidence about a model and its translation. Without an `alias`, the model's newest alias counts.
+
+    Raises Unavailable until the ledger has all parts.
+    """
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
         of_model, of_translation = (_document(connection, ports, caller, one, model) for one in (model, translation))
@@ -68,7 +74,10 @@ def delivered(ports: Ports, caller: Caller, model: Asset, translation: Asset, al
 
 
 def prove(ports: Ports, address: str, move: str | None = None) -> LedgerProof:
-    """Raises Unavailable if the ledger lacks the contract."""
+    """The ledger's proof of a contract, and optionally of an alias's move.
+
+    Raises Unavailable if the ledger lacks the contract.
+    """
     try:
         return ports.ledger().prove(bytes.fromhex(address[2:]), 0, 0, bytes.fromhex(move[2:]) if move else None)
     except NotFound as error:
@@ -134,7 +143,10 @@ def _proven_move(ports: Ports, model: Asset, move: Move) -> ProvenMove:
 def _evaluations(
     connection: sa.Connection, caller: Caller, model: Asset, translation: Asset, move: Move, now: float
 ) -> Sequence[Asset]:
-    """Those of this translation that earned the move or meet the alias's requirements, if the caller may show them."""
+    """The translation's evaluations that permitted the move or meet the alias's requirements.
+
+    Only evaluations on datasets that the caller may disclose are returned.
+    """
     found = []
     for evaluation_id in dict.fromkeys([*(move.evidence or ()), *evidence_of(connection, model, move.alias, now)]):
         evaluation = get_asset(connection, evaluation_id)

@@ -92,7 +92,7 @@ class _Verified:
         return OriginProofs(proven_at=self.proven_at, delivered=msgspec.to_builtins(self.delivered))
 
     def fields(self, contracts: OriginContracts) -> dict[str, str]:
-        """Those with which a record names its origin."""
+        """The metadata fields with which the record of an import names its origin."""
         return {
             ORIGIN_NAME: reference_of(self.delivered.model),
             ORIGIN_CONTRACT: contracts["own"],
@@ -109,7 +109,7 @@ def import_delivery(
     reserved: str | None = None,
     stored: Mapping[str, str] = {},
 ) -> Imported | Registered | Uploading:
-    """Without a folder, say what the registry has of a delivery. With one, register its files, unless it has them.
+    """Import one folder of a delivery, unless the registry has it. Without `body.folder`, report which are missing.
 
     Raises Forbidden for an untrusted origin, Mismatch if the delivery is not verified, and Conflict if its model is
     recalled and was never imported.
@@ -145,7 +145,10 @@ def import_delivery(
 
 
 def _trusted_root(ports: Ports, organisation: str, ledger: str, delivery: Delivery) -> TrustRoot:
-    """A recall names no organisation, so the newest trust root of its ledger counts."""
+    """The trust root of a delivery's origin. Raises Forbidden if the organisation doesn't trust the origin.
+
+    A delivery that has only recalls names no organisation, so the newest trust root of its ledger counts.
+    """
     with ports.catalogue.reading() as connection:
         roots = trusted_roots(connection, organisation, ledger)
     newest_origin = next(reversed(roots), "ORGANISATION")  # a placeholder in the advice, if there is none
@@ -182,7 +185,7 @@ def _apply_recalls(
 
 
 def _revoke(connection: sa.Connection, ports: Ports, caller: Caller, asset_id: str, reason: str) -> None:
-    """As any revocation, it reaches the versions with the same files, and their translations."""
+    """Revoke an import. Like any revocation, this includes the versions with the same files, and their translations."""
     asset = lock_asset(connection, asset_id)
     assert asset is not None
     admin = Caller(caller.subject, {asset.organisation: Role.ADMIN})
@@ -248,7 +251,7 @@ def _check_same_import(model: Asset | None, body: ImportDelivery) -> None:
 
 
 def _newest_evidence(asset: Asset, newer: Delivered) -> dict[str, Any]:
-    """A later delivery can lack the alias and the scores that an earlier one has proven.
+    """The evidence of a newer delivery, completed with the alias's move and the scores that only the earlier one has.
 
     The earlier evidence stays if the origin has changed its keys: the asset's record commits to the former ones.
     """

@@ -41,8 +41,8 @@ from polyshare.verify.ledger import Header, read_trust_root
 def deliver(ports: Ports, caller: Caller, reference: str, body: Deliver) -> Delivery:
     """The delivery of a model with the translation that it serves, or of one translation.
 
-    That of a recalled model has only recalls. Raises Conflict if there is no translation, or as `confirm` does, and
-    Unavailable until the ledger has everything.
+    The delivery of a recalled model contains only recalls. Raises Conflict if there is no translation, or as `confirm`
+    does, and Unavailable until the ledger has everything.
     """
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
@@ -127,7 +127,7 @@ def _recall(ports: Ports, asset: Asset) -> Recall:
 
 
 def _with_same_proofs(ports: Ports, translation: Asset, delivery: Delivery) -> DeliveryMade:
-    """Give a delivery the proofs of the first one with its contents. Returns the change to record.
+    """Give a delivery the proofs of the first delivery that had the same contents. Returns the change to record.
 
     Proofs have only what is public on the ledger, so an erasure can leave them.
     """

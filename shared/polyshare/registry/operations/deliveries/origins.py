@@ -1,6 +1,7 @@
-"""The origins that an organisation trusts, and the recalls that have come from them.
+"""The origins (other registries' organisations) whose deliveries an organisation trusts, and their recalls.
 
-Each organisation has its own of both: an admin can pin any keys, and must not recall the models of others with them.
+Each organisation has its own origins and recalls. An admin can trust any keys, and must not be able to recall the
+models of other organisations with them.
 """
 
 from __future__ import annotations
@@ -51,7 +52,7 @@ class _Recalled(msgspec.Struct, frozen=True, tag="recall"):
 
 
 def listed(ports: Ports, caller: Caller, organisation: str | None) -> TrustedOrigins:
-    """For members."""
+    """The origins that an organisation trusts. Only its members can list them."""
     organisation = organisation_of(caller, organisation, role=Role.READER)
     query = sa.select(origins).where(origins.c.organisation == organisation, origins.c.trust_root.is_not(None))
     with ports.catalogue.reading() as connection:
@@ -85,7 +86,7 @@ def set_trust(ports: Ports, caller: Caller, body: TrustOrigin) -> TrustedOrigins
 
 
 def trusted_roots(connection: sa.Connection, organisation: str, ledger: str) -> dict[str, TrustRoot]:
-    """By the trusted organisations on a ledger, in the order in which they were pinned."""
+    """The trust root of each trusted origin on a ledger, by the origin's name, the oldest first."""
     query = sa.select(origins).filter_by(organisation=organisation, ledger=ledger).order_by(origins.c.at)
     return {row.origin: read_trust_root(row.trust_root) for row in connection.execute(query) if row.trust_root}
 
@@ -148,7 +149,7 @@ def _save(connection: sa.Connection, entry: _Trusted | _Recalled) -> None:
 
 
 def _save_trust(connection: sa.Connection, entry: _Trusted) -> None:
-    """The journal has no order, so the time decides."""
+    """Store an entry unless a newer one exists. The journal's objects have no order, so their times decide."""
     key = {"organisation": entry.organisation, "ledger": entry.ledger, "origin": entry.origin}
     connection.execute(origins.delete().filter_by(**key).where(origins.c.at <= entry.at))
     if connection.execute(sa.select(origins).filter_by(**key)).first() is None:

@@ -1,4 +1,8 @@
-"""The choice of the translation that a version pins: one that meets the requirements of all its aliases."""
+"""Decides whether an alias with requirements can move to a version, and which translation the version then serves.
+
+The version *pins* a translation that meets the requirements of all its aliases, and serves no other: see `pins`. An
+alias with a requirement is called *guarded*. A *reduced* translation has a lower precision, such as int8.
+"""
 
 from __future__ import annotations
 
@@ -52,8 +56,9 @@ def admit(
 ) -> None:
     """Pin a translation for an alias that moves to a locked model. Raises Conflict if none meets its requirements.
 
-    A rollback needs no scores: an earlier version gets the alias back, with the translation that it served. If the
-    model `is_approved` after its round asked for that, the approval replaces the evidence that no evaluation can give.
+    A rollback needs no scores: an earlier version gets the alias back, with the translation that it served.
+    `is_approved` means that a retraining asked for an approval of this model, and an admin now gives it. The approval
+    replaces evidence that no evaluation can give.
     """
     if not is_guarded(connection, model, alias):
         return
@@ -160,7 +165,10 @@ def warnings_of(connection: sa.Connection, caller: Caller, model: Asset, alias: 
 def _as_it_was_served(
     connection: sa.Connection, model: Asset, alias: str, served: Asset | None, now: float
 ) -> Candidate | None:
-    """An earlier version of the alias, if it can serve the same translation again. A later one may have no scores."""
+    """For a rollback: the version with the translation that it served when it lost the alias.
+
+    None if it never had the alias, or can't serve that translation again. A later translation may have no scores.
+    """
     lost = time_of_loss(connection, model, alias)
     if lost is None:
         return None
@@ -178,7 +186,7 @@ def _as_it_was_served(
 
 
 def _usable_at(connection: sa.Connection, model: Asset, time: float, now: float) -> list[Asset]:
-    """What `_finished` returned at an earlier time. Those revoked or erased since then still appear as live."""
+    """The result of `_finished` at an earlier time. Translations that were recalled since then appear as live."""
     usable = []
     for translation in _own_translations(connection, model, now):
         ended = last_among(connection, translation.id, State.TRANSLATED)
@@ -241,7 +249,10 @@ def _pin_first_that_passes(
     translations: list[Asset],
     new_aliases: Collection[str] = (),
 ) -> bool:
-    """Returns False if none meets the requirements of both the model's aliases and the new ones."""
+    """Pin the first translation that meets the requirements of the model's aliases and of the new ones.
+
+    Returns False if there is none.
+    """
     now = ports.clock.now()
     aliases = [*new_aliases, *guarded_aliases(connection, model)]
     for translation in translations:
@@ -255,7 +266,10 @@ def _pin_first_that_passes(
 def _first_shortfall(
     connection: sa.Connection, caller: Caller, candidate: Candidate, aliases: Collection[str], now: float
 ) -> Shortfall | None:
-    """Why a candidate fails a requirement of these aliases; None if it meets them all. An unproven one comes last."""
+    """Why a candidate fails a requirement of these aliases; None if it meets them all.
+
+    An `unproven` shortfall is returned only if there is no other.
+    """
     found = []
     for alias in aliases:
         if outdated := _why_origin_is_outdated(connection, candidate, alias, now):
@@ -269,7 +283,7 @@ def _first_shortfall(
 
 
 def _why_origin_is_outdated(connection: sa.Connection, candidate: Candidate, alias: str, now: float) -> str:
-    """Empty if the candidate meets the alias's limit on the age of its origin's proof, or there is none."""
+    """Why the proof from the candidate's origin is too old for the alias; empty if it isn't, or there is no limit."""
     model = candidate.model
     limits = [age for name, age in max_origin_ages(connection, model).items() if name in guarding_names(alias)]
     if not limits:

@@ -1,4 +1,8 @@
-"""Compares the evaluations of a translation with a requirement."""
+"""Decides from a translation's evaluations whether it meets a requirement of an alias.
+
+A requirement can set bounds on scores. With `no_worse`, it also compares the candidate with the *champion*: the last
+usable version that had the alias. A row is *seen* if the model was trained on it.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +44,7 @@ from polyshare.registry.operations.usable import is_usable
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
-    """A version, with the translation that an alias would serve. None if the version has no finished one."""
+    """A version, with the translation that an alias would serve. `translation` is None if no finished one exists."""
 
     model: Asset
     translation: Asset | None
@@ -55,7 +59,7 @@ class Shortfall(Exception):
 
     message: str
     kind: Literal["refuted", "pending", "unproven"] = "unproven"
-    comparison: Evaluate | None = None  # the request that scores it and its champion on the same rows
+    comparison: Evaluate | None = None  # the request that scores the candidate and the champion on the same rows
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,7 +70,7 @@ class _Scored:
     name: str  # of the candidate, for messages
     evaluation: Asset
     scores: Mapping[str, float]
-    labels: tuple[object, ...]  # their column, their number, and the positive class if a compared metric needs it
+    labels: tuple[object, ...]  # the labels' column, the number of rows, and the positive class if it matters
     is_shown: bool  # whether a message to the caller may contain the scores
 
     def show(self, metric: str, score: float) -> str:
@@ -82,7 +86,7 @@ def shortfall(
     now: float,
     alias: str | None = None,
 ) -> Shortfall | None:
-    """None if a candidate meets a requirement. `alias` defaults to that of the requirement."""
+    """Why a candidate doesn't meet a requirement; None if it does. `alias` defaults to that of the requirement."""
     champion = (
         champion_of(connection, candidate.model, alias or requirement.alias, now) if requirement.no_worse else None
     )
@@ -96,7 +100,7 @@ def shortfall(
 def champion_of(connection: sa.Connection, model: Asset, alias: str, now: float) -> Candidate | None:
     """The version of the model's name that had the alias last, with the translation that the alias served.
 
-    Removing the alias resets nothing. If that version or its pinned translation is recalled, the one before counts.
+    Removing the alias resets nothing. If the version or its pinned translation is recalled, its predecessor counts.
     """
     for current in find_assets(connection, _versions_with_alias(model, alias).where(assets.c.erased.is_(None))):
         if not is_usable(connection, current):
@@ -110,7 +114,10 @@ def champion_of(connection: sa.Connection, model: Asset, alias: str, now: float)
 
 
 def is_champion_last_version(connection: sa.Connection, model: Asset, alias: str, now: float) -> bool:
-    """False if no version has had the alias, or if the last one is recalled or erased."""
+    """Whether the champion is the last version that had the alias.
+
+    False if no version has had the alias, or if the last one is recalled or erased.
+    """
     champion = champion_of(connection, model, alias, now)
     return champion is not None and champion.model == find_asset(
         connection, _versions_with_alias(model, alias).limit(1)
@@ -130,7 +137,10 @@ def is_live(asset: Asset | None) -> bool:
 
 
 def counting_evaluation(connection: sa.Connection, requirement: Requirement, translation: Asset) -> Asset | None:
-    """The newest of those that found most seen rows or files. A caller who can't read the training data finds none."""
+    """The evaluation whose scores count for a requirement: the newest of those that found the most seen rows or files.
+
+    An evaluation finds none if its requester can't read the training data, and its scores can then be too high.
+    """
 
     def seen(evaluation: Asset) -> int:
         return seen_rows(evaluation) or int(result_of(evaluation).get(SEEN_FILES) or 0)
@@ -195,7 +205,10 @@ def _has_live_files(connection: sa.Connection, scorer: Scorer) -> bool:
 def _on_common_rows(
     connection: sa.Connection, requirement: Requirement, challenger: _Scored, incumbent: _Scored
 ) -> dict[str, tuple[float, float]]:
-    """The scores of both for `no_worse`, from an evaluation that has left out the rows that either has seen."""
+    """For each metric of `no_worse`, the scores of the candidate and the champion on the rows that neither has seen.
+
+    Raises Shortfall if no evaluation has these scores.
+    """
     own, champion = challenger.candidate.translation, incumbent.candidate.translation
     assert own is not None
     assert champion is not None
@@ -230,7 +243,7 @@ def _bounds(requirement: Requirement) -> list[ScoreBound]:
 def _scored(
     connection: sa.Connection, caller: Caller, requirement: Requirement, candidate: Candidate, now: float
 ) -> _Scored:
-    """Raises Shortfall if the candidate lacks a score that is required."""
+    """A candidate's scores for a requirement. Raises Shortfall if a required score is missing."""
     model, translation, name = candidate.model, candidate.translation, _name_of(connection, candidate, now)
     if translation is not None and not is_live(translation):
         raise Shortfall(
@@ -282,7 +295,10 @@ def _flaw(evaluation: Asset, metrics: Sequence[str]) -> str:
 
 
 def _check_target(connection: sa.Connection, requirement: Requirement, model: Asset, evaluation: Asset) -> None:
-    """Unless the requirement names the column of the labels, the first evaluated version decides it for all."""
+    """Raises Shortfall if a model was scored on another column of labels than the first evaluated version.
+
+    This applies only if the requirement doesn't name the column.
+    """
     versions = sa.select(assets.c.id).where(assets.c.organisation == model.organisation, assets.c.name == model.name)
     translations = connection.scalars(sa.select(assets.c.id).where(translates(versions)))
     query = sa.select(assets).where(HAS_INPUT, has_input(requirement.dataset_id), assets.c.state == State.EVALUATED)
@@ -327,7 +343,10 @@ def _as_flags(parameters: Mapping[str, str]) -> str:
 def _evaluations(
     connection: sa.Connection, requirement: Requirement, translation: Asset, *conditions: sa.ColumnElement[bool]
 ) -> list[Asset]:
-    """Those that count, newest first. Other parameters could choose easier labels or rows."""
+    """The finished evaluations of a translation that match a requirement, newest first.
+
+    They must have the requirement's parameters, because others could choose easier labels or rows.
+    """
     query = sa.select(assets).where(has_input(translation.id), has_input(requirement.dataset_id), *conditions)
     query = query.where(assets.c.state == State.EVALUATED, _is_scored_by(requirement.scorer))
     query = query.order_by(assets.c.created.desc())

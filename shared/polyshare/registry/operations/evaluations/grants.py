@@ -22,7 +22,7 @@ def find_evaluable(
 ) -> tuple[Asset, EvaluationGrant | None]:
     """An asset that the caller can read; or else a dataset that they can evaluate on, with that grant.
 
-    Of several grants, it is that of the `preferred` organisation, or else of the caller's highest role.
+    Among several grants, the `preferred` organisation wins, and then the one in which the caller's role is highest.
     Raises NotFound as `find` does.
     """
     try:
@@ -52,7 +52,10 @@ def grants_of(connection: sa.Connection, dataset: str) -> list[EvaluationGrant]:
 
 
 def grant_for_partner(grant: EvaluationGrant) -> EvaluationGrant:
-    """The fields of a grant that its partner may see. Parameters name columns, so they are shown only with those."""
+    """The fields of a grant that its partner may see.
+
+    Parameters name columns, so they are shown only if the grant shows the dataset's columns.
+    """
     terms = grant.terms
     shown = _SHOWN_WITH_COLUMNS if terms.columns else ()
     return EvaluationGrant(

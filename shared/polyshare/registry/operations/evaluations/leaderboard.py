@@ -38,7 +38,10 @@ def leaderboard(ports: Ports, caller: Caller, reference: str, metric: str = "") 
 
 
 def _comparable(newest_first: Iterable[Evaluation], wanted: str) -> list[list[Evaluation]]:
-    """Groups of evaluations with the same labels and rows that have one metric. Each has a translation's newest one."""
+    """Group the evaluations that have the same labels, rows and metric.
+
+    A group has only the newest evaluation of each translation.
+    """
     newest: dict[object, Evaluation] = {}
     for one in newest_first:
         newest.setdefault((_basis(one), one.translation), one)
@@ -51,7 +54,7 @@ def _comparable(newest_first: Iterable[Evaluation], wanted: str) -> list[list[Ev
 
 
 def _basis(one: Evaluation) -> object:
-    """It is equal for evaluations of the same task or scoring program, labels and rows."""
+    """A key that is equal for evaluations of the same task or scoring program, labels and rows."""
     task = one.scorer.hash if one.scorer else _metric(one, "")
     return task, one.target, one.rows, frozenset(one.reading.items())
 
@@ -65,7 +68,10 @@ def _lower_is_better(one: Evaluation) -> Sequence[str]:
 
 
 def _metric(one: Evaluation, wanted: str) -> str:
-    """Of a program's scores, only the named ones have a direction."""
+    """The metric by which an evaluation is ranked: the wanted one if it has that, or else its main one.
+
+    Of a scoring program's scores, only those that were named as higher or lower is better can be ranked.
+    """
     if one.scorer:
         return next((label for label in one.scorer.labels if _is_named(label, wanted)), one.scorer.labels[0])
     return next(name for name in (wanted, *MAIN_METRICS) if one.score(name))
@@ -93,7 +99,10 @@ def _ranking(comparable: list[Evaluation], wanted: str) -> Ranking:
 
 
 def _places(comparable: list[Evaluation], metric: str) -> list[Ranked]:
-    """Places without ranks. Scores of different positive classes can't be compared, so they get no column."""
+    """The entries of a ranking, still without ranks.
+
+    Scores of different positive classes can't be compared, so they get no column.
+    """
     has_one_positive = len({one.positive for one in comparable if one.positive}) <= 1
     places = []
     for evaluation in comparable:

@@ -1,4 +1,4 @@
-"""Checks how a request wants a dataset to be read, before a job has to."""
+"""Checks the parameters that say how an evaluation parses its dataset, before a job starts."""
 
 from __future__ import annotations
 

@@ -1,10 +1,11 @@
-"""The translation that stands for a version. `chosen_translation` decides this for every door.
+"""Decides which translation a reference to a model's version means. All routes use `chosen_translation` for this.
 
 Clients resolve an alias to a version, and then ask for the translation of that version. So the decision belongs to the
-version: an alias with a requirement pins one translation, and the version serves no other. `admission` chooses it.
+version. If one of its aliases has a requirement (is *guarded*), the version *pins* one translation, and serves no
+other. `admission` chooses that translation.
 
-A pin is a stage of the version, and a change in its journal. It outlasts the alias until somebody requests another
-translation, because a client may have resolved the alias just before it moved.
+A pin is stored as a stage (an entry in the version's status history), and as a change in its journal. It outlasts the
+alias until somebody requests another translation, because a client may have resolved the alias just before it moved.
 """
 
 from __future__ import annotations
@@ -72,7 +73,11 @@ def newest_translation(connection: sa.Connection, caller: Caller, model: Asset, 
 
 
 def standing_for_model(translations: Sequence[Asset]) -> list[Asset]:
-    """Those that a model's name can mean, the best first. Its own outputs never replace the program's answers."""
+    """Those of these translations that a model's name can mean, in the same order.
+
+    Translations with `own_outputs` return the model's raw outputs. They are left out if the first other translation is
+    usable and gives the training program's answers.
+    """
     able = list(filter(_can_stand_for_model, translations))
     with_steps = [translation for translation in able if not (translation.request or {}).get("own_outputs")]
     return with_steps if with_steps and _gives_final_answers(with_steps[0]) else able
@@ -84,7 +89,10 @@ def _gives_final_answers(translation: Asset) -> bool:
 
 
 def _can_stand_for_model(translation: Asset) -> bool:
-    """A smaller model without a bound on its loss, and one that differs from its examples, have only their UUIDs."""
+    """Whether a model's name can mean this translation. Otherwise, only its UUID refers to it.
+
+    This excludes a reduced translation without a bound on its loss, and one whose answers differ from its examples.
+    """
     request: Mapping[str, Any] = translation.request or {}
     if "reduced_to" in (translation.fields or ()) and request.get("max_loss", 1) >= 1:
         return False
@@ -140,10 +148,9 @@ def unpin_unless_guarded(connection: sa.Connection, ports: Ports, model: Asset) 
 
 
 def pin_before_change(connection: sa.Connection, ports: Ports, asset: Asset) -> None:
-    """Call this before a model gets a translation, and before a translation ends, is recalled or gets other readers.
+    """Pin the translation that a version serves now, if it has a guarded alias but no pin, as earlier releases left it.
 
-    Earlier releases recorded no pins. So a version that they guarded gets its pin here, for the translation that it
-    has served until now.
+    Call this before a model gets a translation, and before a translation ends, is recalled or gets other readers.
     """
     model = models_of(connection, [asset]).get(asset.id, asset)
     if not _lacks_pin(connection, model):

@@ -36,7 +36,10 @@ def check_classes(
     dataset: Asset,
     of_dataset: Sequence[str],
 ) -> None:
-    """Raises Invalid. The dataset's labels decide. While they are unknown, the model's classes do."""
+    """Raises Invalid if a metric or the parameter `positive` names an unknown class.
+
+    The dataset's labels (`of_dataset`) decide. While they are unknown, the model's classes (`of_model`) decide.
+    """
     named = [label for _, label in map(split_metric, sorted(metrics)) if label is not None]
     if of_dataset:  # an evaluation has accepted the parameter `positive` already
         if unknown := _first_unknown(named, of_dataset):

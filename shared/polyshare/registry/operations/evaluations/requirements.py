@@ -32,7 +32,7 @@ from polyshare.registry.operations.evaluations.grants import find_evaluable, gra
 from polyshare.registry.operations.evaluations.required_classes import check_classes, scored_classes
 from polyshare.registry.operations.journal.changes import RequirementSet
 
-_APPROVAL, _ORIGIN = "approval", "origin"  # in the place of a dataset
+_APPROVAL, _ORIGIN = "approval", "origin"  # values of the column `dataset` in those two kinds of rows
 _later = requirements.alias()
 _SAME = [_later.c[name] == requirements.c[name] for name in ("organisation", "name", "alias", "dataset")]
 HOLDS = requirements.c.terms.is_not(None) & ~sa.exists().where(*_SAME, _later.c.at > requirements.c.at)
@@ -97,7 +97,7 @@ def _require_scores(
 
 
 def _built_in_metrics(bounds: Sequence[ScoreBound], no_worse: Sequence[str]) -> set[str]:
-    """Raises Invalid for any other."""
+    """The metrics that a requirement names. Raises Invalid for one that is not built in."""
     for bound in bounds:
         check_built_in(bound)
     for metric in no_worse:
@@ -106,7 +106,10 @@ def _built_in_metrics(bounds: Sequence[ScoreBound], no_worse: Sequence[str]) -> 
 
 
 def _terms_of_scorer(scorer: Scorer, bounds: Sequence[ScoreBound], no_worse: Sequence[str]) -> dict[str, Any]:
-    """The terms with the labels of a program's scores. Raises Invalid for a score that has no direction."""
+    """A requirement's terms for a scoring program, with the full label of each score.
+
+    Raises Invalid for a score that was not named as higher or lower is better.
+    """
 
     def label(metric: str) -> str:
         found = metric if metric in scorer.labels else scorer.label(metric)
@@ -159,7 +162,7 @@ def needing_approval(connection: sa.Connection, model: Asset) -> list[str]:
 
 
 def max_origin_ages(connection: sa.Connection, model: Asset) -> dict[str, int]:
-    """By the aliases of a model's name that limit it, the age in seconds that an origin's proof may have."""
+    """The greatest age in seconds that the proof from a delivery's origin may have, for each alias that limits it."""
     rows = connection.execute(_OF_NAME, _of_name(model))
     return {row.alias: row.terms["max_origin_age"] for row in rows if row.dataset == _ORIGIN}
 

@@ -1,4 +1,7 @@
-"""A retraining's round as a caller may see it, in the API, on the page and in webhooks."""
+"""Shows a retraining round as a caller may see it, in the API, on the page and in webhooks.
+
+A round is one run of an alias's retraining rule, on a new version of a dataset.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,10 @@ from polyshare.registry.operations.evaluations.views import seen_by_id
 def seen_round(
     connection: sa.Connection, caller: Caller, organisation: str, state: Round, now: float
 ) -> RetrainingRound | None:
-    """None unless the caller is an admin, or a member who can read the round's dataset and model."""
+    """The caller's view of a round.
+
+    None unless the caller is an admin, or a member who can read its dataset and model.
+    """
     ids = {state.dataset, state.model or state.dataset}
     role = caller.role(organisation)
     if role is None or (role != Role.ADMIN and readable_among(connection, caller, ids, now) != ids):

@@ -1,7 +1,7 @@
-"""The datasets that an evaluated model has learnt from. The evaluation's job compares their rows with its own.
+"""Finds the datasets that an evaluated model has learnt from. The evaluation's job compares their rows with its own.
 
-Fingerprints that a training stored would be cheaper, but the model's readers could test guesses about its data with
-them.
+It would be cheaper if each training stored fingerprints of its rows. But the model's readers could then test guesses
+about its data.
 """
 
 from __future__ import annotations
@@ -17,13 +17,16 @@ from polyshare.registry.catalogue.tables import assets, files, parents
 from polyshare.registry.operations.access import readable_among
 from polyshare.registry.operations.rule import models_of
 
-_HELD_OUT = TEST, "validation"  # the channels that a training doesn't learn from
+_HELD_OUT = TEST, "validation"  # the roles of the inputs that a training doesn't learn from
 _MOST_COMPARED, _MAX_COMPARED_BYTES = 8, 1024**3  # datasets, and their size together
 
 
 @dataclass(frozen=True, slots=True)
 class TrainingData:
-    """A relation says how the evaluated dataset is related to some of the training's; it is empty if it isn't."""
+    """The training datasets that the job gets (`compared`), and how the evaluated dataset relates to the training data.
+
+    A relation is a phrase for warnings, such as "a copy of this dataset". It is empty for unrelated datasets.
+    """
 
     compared: list[Asset]
     compared_relation: str
@@ -33,7 +36,10 @@ class TrainingData:
 def training_data(
     connection: sa.Connection, caller: Caller, translation: Asset, dataset: Asset, now: float, *, compares: bool
 ) -> TrainingData:
-    """The datasets of a translation's model and of its base models. Unless it `compares`, the job gets none of them."""
+    """The datasets of a translation's model and of its base models.
+
+    If `compares` is false, the job gets none of them.
+    """
     model = models_of(connection, [translation])[translation.id]
     learnt = sa.select(parents.c.parent).where(parents.c.role.not_in(_HELD_OUT))
     above = learnt.where(parents.c.asset == model.id).cte(recursive=True)
@@ -60,7 +66,7 @@ def _within_limits(connection: sa.Connection, datasets: list[Asset]) -> list[Ass
 
 
 def _has_test_folder(connection: sa.Connection, dataset: Asset) -> bool:
-    """Only that folder is scored, and no training learns from it."""
+    """Whether a dataset has the folder `test`. Only that folder is then scored, and no training learns from it."""
     in_folder = sa.func.substr(files.c.path, 1, len(TEST) + 1) == f"{TEST}/"
     return bool(connection.scalar(sa.select(sa.exists().where(files.c.asset == dataset.id, in_folder))))
 

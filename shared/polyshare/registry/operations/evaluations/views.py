@@ -1,6 +1,8 @@
 """Evaluations as their callers may see them.
 
 A partner who can't read the dataset gets the fields that `_for_partner` lists. Readers get those of `_for_reader`.
+
+An evaluation can have a *champion*: a second model, which it scores on the same rows for a comparison.
 """
 
 from __future__ import annotations
@@ -153,7 +155,10 @@ def partner_metrics(asset: Asset) -> Sequence[str]:
 
 
 def common_scores(asset: Asset) -> CommonScores | None:
-    """None unless the evaluation has a champion, and has succeeded."""
+    """The scores of the model and its champion on the rows that neither has seen.
+
+    None unless the evaluation has a champion, and has succeeded.
+    """
     stored = result_of(asset).get(COMMON)
     return None if stored is None else decoding.decode(str(stored), CommonScores)
 
@@ -259,7 +264,7 @@ def _identity(asset: Asset, inputs: _Inputs) -> Evaluation:
 
 
 def _inputs(connection: sa.Connection, caller: Caller, ids: list[str], now: float) -> dict[str, _Inputs]:
-    """By the ids of evaluations."""
+    """The inputs of these evaluations, by the evaluation's id."""
     links = connection.execute(_LINKS, {"evaluations": ids}).all()
     linked = standing(connection, caller, [read_asset(link) for link in links])
     by_role = {(link.child, link.role): one for link, one in zip(links, linked, strict=True)}

@@ -90,7 +90,10 @@ def _inputs(connection: sa.Connection, caller: Caller, version: Asset, now: floa
 def _scores(
     connection: sa.Connection, caller: Caller, version: Asset, time: float, now: float
 ) -> dict[str, HeldScores]:
-    """By dataset, those of the translation that was pinned at that time, or else of an exact one."""
+    """The newest scores that a version had at an earlier time, by dataset.
+
+    They are the scores of the translation that was pinned then, or without a pin, of one with full precision.
+    """
     if version.kind.noun != "model":
         return {}
     pin = pins.pin_at(connection, version, time)

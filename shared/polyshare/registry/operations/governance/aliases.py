@@ -1,4 +1,8 @@
-"""Aliases: movable names for versions, such as `production`. The ledger records each move."""
+"""Aliases: movable names for versions, such as `production`. The ledger records each move.
+
+An alias can have requirements, such as minimum scores. Its version then *pins* a translation that meets them, and
+serves no other: see `evaluations.pins`.
+"""
 
 from __future__ import annotations
 
@@ -95,7 +99,11 @@ def version_with_alias(connection: sa.Connection, asset: Asset, alias: str) -> A
 
 
 def _new_readers(transfer: ReaderTransfer, *, may_lose_readers: bool) -> list[Change]:
-    """An approved model of a round gets the readers that its rule would have given it, unless somebody chose others."""
+    """Plan the changes of readers for the version that gets the alias. Normally, only the alias's partners carry over.
+
+    A retrained model that is approved by this move gets all the readers that its rule would have given it, unless
+    somebody has set its visibility. Raises as `_check_readers` does, unless the alias `may_lose_readers`.
+    """
     version = transfer.successor
     if awaits_approval(transfer.connection, version, transfer.alias) and not version.is_visibility_set:
         with suppress(Conflict):
@@ -109,7 +117,7 @@ def _new_readers(transfer: ReaderTransfer, *, may_lose_readers: bool) -> list[Ch
 def _check_readers(
     connection: sa.Connection, current: Asset, asset: Asset, alias: str, plan: list[Change], now: float
 ) -> None:
-    """Raises Conflict if a reader of the version that has the alias can't read this one, even after the plan."""
+    """Raises Conflict if a reader of `current`, which has the alias, can't read `asset`, even after the plan."""
     kept = {Audience(change.organisation) for change in plan if isinstance(change, Shared)}
     others = [audience for audience in audiences_of(connection, current, now) if audience not in kept]
     lost = [audience for audience in others if not audience.reads(connection, asset.id, now)]
@@ -204,7 +212,10 @@ def move_alias(
     reason: str | None = None,
     plan: Sequence[Change] = (),
 ) -> Asset | None:
-    """Returns the other version that had the alias until now, if there is one. `plan` is that of a `ReaderTransfer`."""
+    """Point an alias to a locked asset, or remove the alias from it, after checking its approval and requirements.
+
+    `plan` has the changes of a `ReaderTransfer`. Returns the other version that had the alias until now, or None.
+    """
     lock_aliases(connection, asset)
     last = newest_move(connection, asset, alias)
     has_it = last is not None and last.asset == asset.id and not last.removed
@@ -246,7 +257,10 @@ def record_move(
 
 
 def _suffices(last: Move, signed: SignedMove | None, reason: str | None) -> bool:
-    """Whether a request for the same version needs no move of its own. A new signature or reason needs one."""
+    """Whether the last move already satisfies a request for the same version.
+
+    A new signature or reason needs a new move.
+    """
     sealed = last.sealed or {}
     if last.state == WriteState.REJECTED or reason not in (None, sealed.get("reason")):
         return False

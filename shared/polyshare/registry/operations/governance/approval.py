@@ -1,4 +1,8 @@
-"""Approvals: an alias can demand one for every version, and a retraining's round can ask for one."""
+"""Decides who approves the move of an alias.
+
+An alias can demand an approval for every version. A retraining round can also ask for one, for the model that it has
+trained.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,9 @@ from polyshare.registry.operations.evaluations.requirements import demands_appro
 
 
 def approver_of(connection: sa.Connection, caller: Caller, version: Asset, alias: str) -> str | None:
-    """The approver of the caller's move of an alias; None if it needs none. Raises Conflict if the caller can't be it.
+    """The person who approves the caller's move of an alias; None if the move needs no approval.
+
+    Raises Conflict if it needs one that the caller can't give.
 
     A version that has had the alias needs no new approval, and keeps its earlier one.
     """

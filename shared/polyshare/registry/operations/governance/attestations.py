@@ -107,7 +107,7 @@ def _check(asset: Asset, reference: str) -> None:
 
 
 def _essence(made: Attestation) -> tuple[object, ...]:
-    """What makes a statement new: an organisation can't repeat itself."""
+    """The fields by which a statement is recognised as a repetition of an earlier one."""
     return made.organisation, made.outcome, made.machine, made.signature
 
 

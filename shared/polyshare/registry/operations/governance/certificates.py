@@ -34,13 +34,13 @@ def input_warnings(ports: Ports, caller: Caller, previous: Asset, model: Asset, 
 
 
 def classes_of(ports: Ports, caller: Caller, model: Asset) -> list[str]:
-    """Empty if they are unknown."""
+    """The classes that a model's served translation predicts; empty if they are unknown."""
     certificate = served_certificate(ports, caller, model)
     return list(map(str, certificate.rules()["classes"])) if certificate else []
 
 
 def certificate_of(ports: Ports, translation: str) -> Certificate:
-    """That of a finished translation that is not erased. This checks no access. Raises Unavailable, or Erased."""
+    """The certificate of a finished translation. This checks no access. Raises Unavailable, or Erased."""
     with ports.catalogue.reading() as connection:
         stored = StoredFiles.of_rows(file_rows(connection, translation, MAIN))
     file = stored.find(ports, [_FILE]).get(_FILE)
@@ -50,14 +50,17 @@ def certificate_of(ports: Ports, translation: str) -> Certificate:
 
 
 def served_certificate(ports: Ports, caller: Caller, model: Asset) -> Certificate | None:
-    """None if there is none, or it can't be read. An alias must be able to move even while the store is down."""
+    """The certificate of the translation that a model serves; None if there is none, or it can't be read.
+
+    It raises nothing, because an alias must be able to move even while the store is down.
+    """
     with ports.catalogue.reading() as connection:
         translation = served_translation(connection, model, ports.clock.now())
     return readable_certificate(ports, caller, translation.id) if translation else None
 
 
 def readable_certificate(ports: Ports, caller: Caller, translation: str) -> Certificate | None:
-    """None if the caller can't read it, or the store is down."""
+    """A translation's certificate; None if the caller can't read it, or the store is down."""
     with suppress(PolyshareError, msgspec.MsgspecError):
         return decode_certificate(read_file(ports, caller, translation, _FILE, limit=_LARGEST))
     return None

@@ -1,4 +1,8 @@
-"""A model that contains values of rows gets more readers than its data only if its owner confirms that."""
+"""Requires the owner's confirmation before a model gets readers who would learn values of data that they can't read.
+
+A *finding* describes such values in a model's files. The owner confirms their kinds with `--reveal`. A translation that
+was *calibrated* for int8 contains the ranges of its dataset, which count as the kind `extremes`.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +46,10 @@ def revealed_to(
 def describe(
     connection: sa.Connection, caller: Caller, asset: Asset, findings: Sequence[RowValueFinding], now: float
 ) -> str:
-    """An admin governs a model without reading it, and then learns no file's name."""
+    """A sentence about the values that an asset contains. It names no file unless the caller can read the model.
+
+    An admin can govern a model without being able to read it.
+    """
     if readable_among(connection, caller, [_model_of(connection, asset).id], now):
         return f"{asset.reference} contains {row_values.listed(findings)}"
     return f"{asset.reference} contains {' and '.join(row_values.kinds_of(findings))} of its data"
@@ -59,9 +66,12 @@ def confirm(
     *,
     name: str = "",
 ) -> None:
-    """Record the caller's confirmation, before a locked asset gets this audience. `name` stands for it in a message.
+    """Record the caller's confirmation, before a locked asset gets this audience.
 
-    Raises Conflict if the audience would newly get values of other kinds. Its field `reveal` has all the kinds.
+    `name` replaces its name in a message.
+
+    Raises Conflict if the audience would newly get kinds of values that are not `confirmed`. The error's field `reveal`
+    lists all kinds that the audience would get.
     """
     now = ports.clock.now()
     revealed = revealed_to(connection, asset, audience, findings, now)
@@ -117,7 +127,10 @@ def _calibrated_for(connection: sa.Connection, asset: Asset, audience: Audience,
 
 
 def _follows_to(translation: Asset, audience: Audience) -> bool:
-    """A partner's translation stays with that partner and the model's organisation."""
+    """Whether an audience gets this translation together with its model.
+
+    A translation that a partner requested stays with that partner and the model's organisation.
+    """
     partner = translation.fields.get(PARTNER)
     is_concerned = partner is None or audience.organisation in (partner, translation.organisation)
     return is_concerned and translation.access in (Access.MODEL, None)

@@ -1,4 +1,7 @@
-"""The overall scores that earned a move of an alias. Admins and auditors see them, even after their erasure."""
+"""The overall scores with which a version met the requirements of an alias, and so *earned* its move.
+
+Admins and auditors see these scores even after the evaluation is erased.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ _DATASETS = (
 
 
 def earned_scores(connection: sa.Connection, ids: Collection[str]) -> dict[str, HeldScores]:
-    """By the ids of those evaluations that still have their scores. This checks no access."""
+    """The overall scores of these evaluations by id, if they still have any. This checks no access."""
     datasets = {row.asset: reference_of(row) for row in connection.execute(_DATASETS, {"evaluations": list(ids)})}
     found = {}
     for evaluation in get_assets(connection, list(ids)):
@@ -34,7 +37,7 @@ def earned_scores(connection: sa.Connection, ids: Collection[str]) -> dict[str, 
 
 
 def scores_to_keep(connection: sa.Connection, asset: Asset) -> dict[str, float]:
-    """Empty unless the asset is an evaluation that has earned a move."""
+    """The scores that the erasure of an asset keeps. Empty unless it is an evaluation that has earned a move."""
     if asset.kind != Kind.EVALUATION:
         return {}
     translation = sa.select(parents.c.parent).filter_by(asset=asset.id, role=TRANSLATION).scalar_subquery()
@@ -45,7 +48,7 @@ def scores_to_keep(connection: sa.Connection, asset: Asset) -> dict[str, float]:
 
 
 def _overall(evaluation: Asset) -> dict[str, float]:
-    """As a requirement counts them: on the unseen rows, and rounded for a partner."""
+    """An evaluation's scores as a requirement counts them: on the unseen rows, and rounded for a partner."""
     result = result_of(evaluation)
     scores = {
         name: float(str(result.get(UNSEEN + name, parts["value"]))) for name, parts in read_scores(result).items()

@@ -2,6 +2,8 @@
 
 On the embedded stack, `stack.embedded.purge` then removes the deleted bytes from the disk, and completes the erasure.
 That pauses the store, so a pruned version gets no purge until somebody erases it explicitly.
+
+A *consumer* is a training or a translation that may have copied the erased asset into its own files.
 """
 
 from __future__ import annotations
@@ -131,7 +133,9 @@ def settling_seconds(ports: Ports) -> float:
 
 
 def _erase_work(ports: Ports, erased: str, consumer: Consumer) -> set[str]:
-    """Delete an ended job's work files and report, and what its other attempts have left. Returns as `_delete_blobs`.
+    """Delete an ended job's work files and report, and what its other attempts have left.
+
+    Returns the keys that the store retains.
 
     The journal lists the blobs until they are gone, so this can continue after a crash or a rebuild.
     """
@@ -232,7 +236,10 @@ def _retention_problem(asset: str, retained: set[str], recoverable_until: float)
 
 
 def _bury(ports: Ports, asset: str) -> None:
-    """The lock keeps this from overwriting a newer document, such as that of a revocation."""
+    """Replace an asset's journal by the document that remains after an erasure.
+
+    The lock keeps this from overwriting a newer document, such as that of a revocation.
+    """
     with ports.catalogue.transaction() as connection:
         lock_asset(connection, asset)
         journal.bury(ports, asset, erased_document(connection, get_asset(connection, asset)))
@@ -255,7 +262,7 @@ def _keys_of(asset: str) -> sa.Select[Any]:
 
 
 def _reopen(ports: Ports, asset: str) -> None:
-    """Files that were written after a purge need another one."""
+    """Mark an erasure as incomplete again, because files that were written after a purge need another purge."""
     with ports.catalogue.transaction() as connection:
         _remove_completion(connection, asset)
 

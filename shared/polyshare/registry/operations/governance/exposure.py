@@ -45,7 +45,7 @@ class LeftReport(msgspec.Struct, frozen=True):
 
 
 def model_ids(ports: Ports) -> Sequence[str]:
-    """Of all models that have ended, and are not erased."""
+    """The ids of all models that are complete or have failed, and are not erased."""
     with ports.catalogue.reading() as connection:
         return connection.scalars(_MODELS.order_by(assets.c.id)).all()
 

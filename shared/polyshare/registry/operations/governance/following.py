@@ -1,4 +1,8 @@
-"""The translations that follow a model, and those that have other readers."""
+"""Keeps the readers of translations in step with those of their model.
+
+A translation *follows* its model if it has the model's readers (`Access.MODEL`). Translations from data format 2 have
+no `access`: their readers need access to both the translation and the model.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +45,7 @@ def pass_on(connection: sa.Connection, ports: Ports, model: Asset, *, older: boo
     """Copy a model's visibility to its translations, for the index of public assets.
 
     With `older`, translations of format 2 begin to follow too, which can give them more readers.
-    If `model` is itself a translation, it may have begun to follow, so it loses the readers of unconfirmed ranges.
+    `model` can itself be a translation that has just begun to follow. `withhold` then protects its int8 ranges.
     """
     if model.kind == Kind.TRANSLATION:
         withhold(connection, ports, get_asset(connection, model.id))
@@ -52,7 +56,11 @@ def pass_on(connection: sa.Connection, ports: Ports, model: Asset, *, older: boo
 
 
 def pass_on_grants(connection: sa.Connection, ports: Ports, model: Asset) -> None:
-    """A withheld translation has a copy of its requester's grant. End that copy when the model's grant ends."""
+    """Update or end the copied grants on a model's translations when the model's grants change.
+
+    If `withhold` has stopped a partner's translation from following its model, the translation has a copy of that
+    partner's grant on the model.
+    """
     now = ports.clock.now()
     requested = [translation for translation in translations_of(connection, model.id) if PARTNER in translation.fields]
     for translation in filter(None, (lock_asset(connection, found.id) for found in requested)):

@@ -124,7 +124,10 @@ def _shared_by_alias(
 def list_grants(
     ports: Ports, caller: Caller, reference: str, partner: str = "", visibility: Visibility = Visibility.PUBLIC
 ) -> Grants:
-    """With the values of rows that a grant to `partner`, or else this `visibility`, would reveal."""
+    """An asset's grants, with a warning about the values of rows that sharing it would reveal.
+
+    The warning is for a grant to `partner`, or without a partner, for this `visibility`.
+    """
     now = ports.clock.now()
     findings = findings_about(ports, caller, reference)
     with ports.catalogue.reading() as connection:

@@ -35,7 +35,9 @@ _HAD_ALIAS = sa.exists().where(aliases.c.asset == assets.c.id)
 
 
 def full_impact(ports: Ports, caller: Caller, reference: str, containing: Sequence[str] = ()) -> Governed:
-    """As `impact`, with what only an erasure concerns. It includes all versions with the same files, or these paths.
+    """As `impact`, with the further effects of an erasure.
+
+    It includes all versions that have the same files, or else the paths in `containing`.
 
     This can take long. Raises as `versions_containing` too.
     """
@@ -64,7 +66,7 @@ def full_impact(ports: Ports, caller: Caller, reference: str, containing: Sequen
 
 
 def impact(ports: Ports, caller: Caller, reach: Reach, versions: Sequence[str]) -> Governed:
-    """The effects of withdrawing the first root, which the caller governs, and the other `versions`."""
+    """The effects of revoking or erasing `reach.roots[0]`, which the caller governs, and the other `versions`."""
     now = ports.clock.now()
     governs, values = GOVERNABLE_WITH_EVALUATIONS, caller_values(caller, now)
     known = governs | READABLE | READABLE_EVALUATION

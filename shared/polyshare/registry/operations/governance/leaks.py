@@ -1,8 +1,10 @@
-"""The values of its data's rows that a trained model contains.
+"""Finds the values from the rows of its training data that a model's files contain. Each result is a *finding*.
 
-A training records them in its result. For a training of an earlier release, the catalogue and a few small files must
-tell, and doubtful files count. The names and texts here are those that these releases wrote. They must not follow later
-changes of the launcher.
+A training records its findings in its result. For a training of an earlier release, they are inferred from the
+catalogue and a few small files, and a doubtful file counts as a finding. The names and texts here are those that the
+earlier releases wrote, so they must not follow later changes of the launcher.
+
+`revision` is the revision of the training contract: 3 in release 0.6.0, and 4 in release 0.7.0.
 """
 
 from __future__ import annotations
@@ -117,7 +119,7 @@ def _of_built_in_trainer(model: Asset, paths: list[str]) -> list[RowValueFinding
 
 
 def _quoted_messages(ports: Ports, model: Asset) -> Iterator[RowValueFinding]:
-    """Until release 0.7.0, a certificate had the messages of the data's reader."""
+    """Yield a finding for each certificate that quotes an error of the data parser, as releases up to 0.7.0 did."""
     with ports.catalogue.reading() as connection:
         certificates = [
             (translation.id, row)
@@ -131,7 +133,10 @@ def _quoted_messages(ports: Ports, model: Asset) -> Iterator[RowValueFinding]:
 
 
 def _unrecognised_by_0_7_0(model: Asset, paths: list[str]) -> list[str]:
-    """That release recorded no such list, so the files' names and the training's warnings decide."""
+    """The files that release 0.7.0 may have taken from the working folder without knowing their content.
+
+    That release recorded no such list, so the files' names and the training's warnings decide.
+    """
     if spare_checkpoints(model.run) is None:  # nothing was taken from the working folder
         return []
     doubted = _NAMED_IN_WARNING.findall(field_of(model, "warnings"))

@@ -1,4 +1,4 @@
-"""The records of aliases' moves: each supersedes the one before, so that they form one chain on the ledger."""
+"""Records the moves of aliases on the ledger. Each record supersedes the alias's previous one, so they form a chain."""
 
 from __future__ import annotations
 
@@ -82,12 +82,13 @@ def seal(
         "sealed": msgspec.to_builtins(move),
     }
     _queue(connection, ports, move, last, is_anchored=False)
+    # No asset is registered, but this event wakes the function `anchor`, which sends all queued writes to the ledger.
     outbox.append(connection, events.ASSET_REGISTERED, subject=asset.id, ports=ports)
     return columns
 
 
 def record_earlier_moves(ports: Ports, asset_id: str) -> None:
-    """Give their records to the aliases that an earlier release pointed to an asset."""
+    """Queue records for the current moves to an asset that an earlier release made without a record."""
     with ports.catalogue.transaction() as connection:
         asset = lock_asset(connection, asset_id)
         assert asset is not None
@@ -124,7 +125,7 @@ def restore_chains(ports: Ports) -> int:
 def _chain(moves: Sequence[Move], anchored: set[str]) -> list[Move]:
     """The moves that follow each other, oldest first.
 
-    The journal can also have a move whose commit failed. Another one then took its place, and must keep it.
+    The journal can also have a move whose commit failed. The move that replaced it must stay in the chain.
     """
     following: dict[str | None, list[Move]] = {}
     for move in moves:
@@ -151,7 +152,10 @@ def _check_signature(move: SealedMove, signed: SignedMove) -> None:
 def _queue(
     connection: sa.Connection, ports: Ports, move: SealedMove, previous: Move | None, *, is_anchored: bool
 ) -> None:
-    """The previous move must be on the ledger first: otherwise its contract never learns of its successor."""
+    """Queue a move's record for the ledger, after the previous move.
+
+    Otherwise the contract of the previous move would never learn of its successor.
+    """
     record = move_record(move)
     move_id = str(uuid.UUID(bytes=record.id))
     entry = {"id": record.id.hex(), "kind": MOVE_KIND, "record": record.encode().hex(), MOVE_ENTRY: True}

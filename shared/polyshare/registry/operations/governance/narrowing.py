@@ -1,4 +1,7 @@
-"""When data lose readers, the organisation's models of these data lose them too, unless somebody chose them."""
+"""When a dataset loses readers, takes the same readers from the organisation's models that were made from it.
+
+A model keeps the readers that somebody chose for it, unless it contains unconfirmed values of the data's rows.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +21,9 @@ from polyshare.registry.operations.withholding import withhold
 
 
 def narrow_descendants(connection: sa.Connection, ports: Ports, source: Asset) -> list[Asset]:
-    """Returns the models that have lost readers. A model with unconfirmed row values loses even chosen ones.
+    """Narrow the readers of the assets that were made from `source`, and return those that have lost readers.
 
-    So does a translation that was calibrated for int8.
+    A model with unconfirmed row values loses even chosen readers. So does a translation that was calibrated for int8.
     """
     made = sa.select(parents.c.asset).where(parents.c.parent == source.id).cte(recursive=True)
     made = made.union(sa.select(parents.c.asset).where(parents.c.parent == made.c.asset))

@@ -27,7 +27,7 @@ from polyshare.registry.operations.webhooks import subscribers
 from polyshare.registry.ports import Bucket
 
 _FOLDER = "0-people/"  # in the journal; it sorts before all ids, as that of `inbox.receipts` does
-_WITH_CREDENTIALS = sa.union(  # the organisations in which a person has some, even from before format 9
+_WITH_CREDENTIALS = sa.union(  # the organisations in which a person has tokens or webhooks
     sa.select(tables.tokens.c.organisation).where(tables.tokens.c.by == sa.bindparam("subject")),
     sa.select(tables.webhooks.c.organisation).where(tables.webhooks.c.subject == sa.bindparam("subject")),
 )
@@ -112,7 +112,10 @@ def restore_decisions(ports: Ports) -> None:
 
 
 def _journal(ports: Ports, decision: RoleStatement) -> None:
-    """Without this, a removed person's logins would work again after the loss of the database."""
+    """Write an admin's decision to the journal.
+
+    Otherwise, a removed person's logins would work again after the loss of the database.
+    """
     ports.store().put(Bucket.JOURNAL, _FOLDER + ports.new_id(), msgspec.json.encode(decision), if_absent=True)
     ports.store().flush(Bucket.JOURNAL)
 

@@ -55,7 +55,7 @@ class _Version:
     revoked: float | None
     erased: float | None
     governs: bool
-    is_skipped: bool  # by the plain name
+    is_skipped: bool  # a retrained version that a name without a version doesn't mean
 
     @property
     def is_usable(self) -> bool:
@@ -220,7 +220,10 @@ def _scoring_programs(connection: sa.Connection) -> Iterator[tuple[str, str]]:
 
 
 def _champions(connection: sa.Connection, version: Asset, now: float) -> Iterator[tuple[str, str]]:
-    """The versions with which requirements compare the next version of an alias. `version` is any of the name."""
+    """The versions with which `no_worse` requirements compare an alias's next version.
+
+    `version` is any version of the name.
+    """
     for requirement in requirements_of(connection, version):
         if not requirement.no_worse:
             continue
@@ -232,7 +235,10 @@ def _champions(connection: sa.Connection, version: Asset, now: float) -> Iterato
 def _newest_for_some(
     connection: sa.Connection, ids: sa.Select[str], versions: Sequence[_Version], now: float
 ) -> Iterator[tuple[str, str]]:
-    """The versions that the plain name means to somebody: a private draft doesn't replace a published version."""
+    """The versions that are the newest usable one for some reader, and so are what the name alone means to them.
+
+    For example, a private draft doesn't replace a published version.
+    """
     partners = defaultdict(list)
     for table, use in ((grants, ""), (evaluation_grants, ", which evaluates on it")):
         valid = table.c.expires.is_(None) | (table.c.expires > now)

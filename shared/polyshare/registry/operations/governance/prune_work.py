@@ -20,7 +20,7 @@ from polyshare.registry.ports import Bucket
 
 
 def to_keep(connection: sa.Connection, ids: sa.Select[str]) -> Iterator[tuple[str, str]]:
-    """Those of these versions that stay as they are, each with the reason."""
+    """Yield the id of each of these versions whose work files are not pruned, with the reason."""
     has_work = sa.exists().where(files.c.asset == assets.c.id, PRUNABLE_WORK)
     for version in connection.scalars(ids.where(~has_work)):
         yield version, "has no work files"

@@ -45,7 +45,7 @@ def jobs_with_data_of(connection: sa.Connection, asset: str) -> set[str]:
 
 
 def mark_purged(connection: sa.Connection, asset: str, now: float, copies: list[str]) -> None:
-    """`copies` are the places that may still have the asset's data. The asset's status shows them."""
+    """Record an asset's purge. `copies` are the places that may still have its data, and its status shows them."""
     detail = f"waits for the removal of: {', '.join(copies)}" if copies else None
     add_stage_once(connection, asset, PURGED, now, detail)
 

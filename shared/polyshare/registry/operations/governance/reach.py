@@ -25,21 +25,27 @@ from polyshare.registry.operations.uploads.stored_files import StoredFiles
 
 @dataclass(frozen=True, slots=True)
 class Reach:
-    """`roots` are withdrawn themselves. Their descendants count too, except through the `doubtful` links."""
+    """`roots` are revoked or erased themselves. Their descendants count too, except through the `doubtful` links.
+
+    A doubtful link may have been made by mistake: see `originals.doubtful_sources`.
+    """
 
     roots: Sequence[str]
     doubtful: Sequence[tuple[str, str]]  # the ids of an import and of a dataset
 
     @classmethod
     def of(cls, connection: sa.Connection, roots: Sequence[str]) -> Reach:
-        """Call this before anything is erased, because the links are judged by the files of other models."""
+        """The reach of these roots.
+
+        Call this before anything is erased, because the files of other models decide which links are doubtful.
+        """
         linked = sa.select(parents.c.asset).where(parents.c.parent.in_(roots))
         imports = find_assets(connection, sa.select(assets).where(EARLIER_IMPORTS, assets.c.id.in_(linked)))
         return cls(roots, [(one.id, source) for one in imports for source in doubtful_sources(connection, one)])
 
     @property
     def family(self) -> sa.ColumnElement[bool]:
-        """An SQL condition: it is a root, or was made from one in any number of steps, and it is registered."""
+        """An SQL condition: the asset is registered, and is a root or was made from one in any number of steps."""
         found = sa.select(assets.c.id).where(assets.c.id.in_(self.roots)).cte(recursive=True)
         children = sa.select(parents.c.asset).where(parents.c.parent == found.c.id)
         if self.doubtful:

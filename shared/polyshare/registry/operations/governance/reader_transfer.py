@@ -1,6 +1,10 @@
-"""The readers that a version gets from the one whose alias it takes. It reveals nothing that was not confirmed.
+"""When an alias moves to another version, gives that version the readers of the version that had the alias.
 
-The changes are planned first, and applied once nothing can refuse the move: a rebuild repeats all journalled changes.
+A model can contain values from the rows of its training data. Readers who can't read these data get such a model only
+if its owner has *confirmed* the kinds of values, with `--reveal`. A transfer reveals nothing that was not confirmed.
+
+The changes are planned first, and applied only when nothing can refuse the move any more. That is because a rebuild
+repeats all journalled changes, even those of a transaction that was rolled back.
 """
 
 from __future__ import annotations
@@ -27,7 +31,10 @@ from polyshare.registry.operations.readers import Audience, keeps_choice, read_g
 
 @dataclass(frozen=True, slots=True)
 class ReaderTransfer:
-    """An alias moves from `current` to the locked `successor`, whose values of rows are the `findings`."""
+    """Plans the changes for an alias that moves from the version `current` to the locked version `successor`.
+
+    `findings` describe the values from its data's rows that the successor contains.
+    """
 
     connection: sa.Connection
     alias: str
@@ -37,7 +44,10 @@ class ReaderTransfer:
     now: float
 
     def for_partners(self) -> list[Change]:
-        """The changes that keep the alias's partners, except those to whom the successor would reveal more."""
+        """The changes that share the successor with the partners whose grants follow the alias.
+
+        A partner to whom the successor would reveal unconfirmed values is left out.
+        """
         changes: list[Change] = []
         for grant in self._grants():
             if self.alias in (grant.aliases or ()):
@@ -46,17 +56,22 @@ class ReaderTransfer:
         return changes
 
     def for_all_readers(self) -> list[Change]:
-        """The changes that give the successor the version's readers. Raises Conflict if it would reveal more."""
+        """The changes that give the successor the visibility and all unexpired grants of the current version.
+
+        Raises Conflict if that would reveal more than was chosen or confirmed for the current version, or if the owner
+        of a private current version would lose access to the alias.
+        """
         current, successor = self.current, self.successor
         changes: list[Change] = []
-        is_default = current.access == Access.INPUTS
+        is_default = current.access == Access.INPUTS  # nobody chose its visibility: it is that of its data
         if current.visibility != Visibility.PRIVATE:
             audience = Audience.of(current.visibility, current.organisation)
             self._check_data(audience, is_chosen=not is_default)
             changes += self._confirmation(audience)
         elif current.owner != successor.owner:
             raise Conflict(f"{current.reference} is private, so its owner would lose the alias")
-        if (successor.visibility, successor.access == Access.INPUTS) != (current.visibility, is_default):
+        is_successor_default = successor.access == Access.INPUTS
+        if successor.visibility != current.visibility or is_successor_default != is_default:
             changes.append(VisibilitySet(at=self.now, visibility=current.visibility, access=current.access))
         for grant in self._grants():
             follows_alias = self.alias in (grant.aliases or ())
@@ -69,6 +84,11 @@ class ReaderTransfer:
         return [grant for grant in found if grant.expires is None or grant.expires > self.now]
 
     def _for_partner(self, grant: Shared) -> list[Change]:
+        """The changes that copy a grant to the successor. Raises as `_confirmation` does.
+
+        The copy follows this alias if the grant does, and all aliases that the partner's earlier grant on the successor
+        follows.
+        """
         own = read_grants(self.connection, self.successor.id).get(grant.organisation)
         aliases = {self.alias}.intersection(grant.aliases or ())
         if own is not None:
@@ -76,7 +96,11 @@ class ReaderTransfer:
         return [*self._confirmation(Audience(grant.organisation)), replace(grant, aliases=sorted(aliases) or None)]
 
     def _check_data(self, audience: Audience, *, is_chosen: bool, for_any_name: bool = False) -> None:
-        """A model gets more readers than its data only if somebody chose them, and that choice holds for its data."""
+        """Raises Conflict if an audience can't read the successor's data, unless an earlier choice permits that.
+
+        `is_chosen` means that somebody chose this audience for the current version. `readers.keeps_choice` then decides
+        whether the choice holds for the successor's data. With `for_any_name`, these may be datasets of other names.
+        """
         if audience.reads_data(self.connection, self.successor.id, self.now):
             return
         is_kept = is_chosen and keeps_choice(
@@ -86,11 +110,16 @@ class ReaderTransfer:
             raise self._refusal(audience, "they can't read its data")
 
     def _confirmation(self, audience: Audience) -> list[Change]:
-        """The version's confirmation of row values passes on, if it was for readers who can't read the data."""
+        """The change that copies the current version's confirmed kinds of values to the successor, if it lacks any.
+
+        The confirmation counts only if the audience can't read the current version's data. Raises Conflict if the
+        successor would reveal other kinds to an audience that can't read it yet.
+        """
         was_needed = not audience.reads_data(self.connection, self.current.id, self.now)
-        confirmed = set(self.current.revealed or () if was_needed else ())
+        confirmed = set(self.current.revealed or ()) if was_needed else set()
         kinds = kinds_of(revealed_to(self.connection, self.successor, audience, self.findings, self.now))
-        if not confirmed.issuperset(kinds) and not audience.reads(self.connection, self.successor.id, self.now):
+        reveals_more = not confirmed.issuperset(kinds)
+        if reveals_more and not audience.reads(self.connection, self.successor.id, self.now):
             raise self._refusal(audience, f"it contains {' and '.join(kinds)} of its data")
         own = set(self.successor.revealed or ())
         if confirmed <= own:

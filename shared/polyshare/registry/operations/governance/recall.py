@@ -136,7 +136,10 @@ def _lock_roots(connection: sa.Connection, caller: Caller, asset: str, others: S
 
 
 def _with_all_descendants(connection: sa.Connection, caller: Caller, asset: Asset, body: Revoke, now: float) -> Reach:
-    """Revoked twins count too, because an interrupted request may have left their descendants."""
+    """The reach of a revocation with descendants, including the versions that have the asset's files (its twins).
+
+    Revoked twins count too, because an interrupted request may have left their descendants unrevoked.
+    """
     twins = chosen_twins(asset, twins_of(connection, caller, asset, now), _choice(body))
     roots = [asset.id, *governed_among(connection, caller, [twin.id for twin in twins], now)]
     return Reach.of(connection, roots).with_twins_of_descendants(connection, caller, now)
@@ -209,7 +212,7 @@ def _end_job(ports: Ports, asset: str, reason: str) -> None:
 def _erase(
     connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset, *, remove_scores: bool = False
 ) -> bool:
-    """Returns False if the asset is not finished."""
+    """Mark a locked asset as erased, or extend its earlier erasure. Returns False if the asset is not finished."""
     job, now = job_of(connection, asset.id), ports.clock.now()
     if asset.erased is not None:
         if not asset.erases_reports:

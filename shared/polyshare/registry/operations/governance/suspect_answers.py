@@ -84,7 +84,10 @@ def _had_earlier_observer(model: Asset) -> bool:
 
 
 def _reader_messages(ports: Ports, model: Asset) -> str:
-    """Earlier releases kept them in the model's metadata, and later ones in a work file."""
+    """The messages of the data parser during a training.
+
+    Earlier releases kept them in the model's metadata, and later ones keep them in a work file.
+    """
     with ports.catalogue.reading() as connection:
         files = file_rows(connection, model.id, [WORK], [MESSAGES])
     return field_of(model, DATA_REPORT) + "".join(read_end(ports, file).decode(errors="replace") for file in files)

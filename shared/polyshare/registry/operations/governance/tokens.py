@@ -35,7 +35,10 @@ _BY_DIGEST = sa.select(tokens).where(tokens.c.digest == sa.bindparam("digest"))
 
 
 def create(ports: Ports, caller: Caller, body: CreateToken) -> MachineToken:
-    """The new token. Only its digest is kept. Raises Conflict if the name is taken."""
+    """Create a token, and return it with its secret.
+
+    Only its digest is stored. Raises Conflict if the name is taken.
+    """
     needed = Role.ADMIN if body.for_organisation else Role.named(body.role)
     organisation = organisation_of(caller, body.organisation, role=needed)
     check_name(body.name)
@@ -82,7 +85,7 @@ def listed(ports: Ports, caller: Caller, organisation: str | None) -> MachineTok
 
 
 def revoke(ports: Ports, caller: Caller, name: str, organisation: str | None) -> MachineTokens:
-    """Raises NotFound unless the caller can see the token."""
+    """Revoke a token, and return the remaining ones. Raises NotFound unless the caller can see the token."""
     organisation = organisation_of(caller, organisation, role=Role.READER)
     if all(token.name != name for token in listed(ports, caller, organisation).tokens):
         raise NotFound(f"{organisation} has no token {name[:100]!r}, or it isn't yours")
@@ -96,7 +99,7 @@ def revoke(ports: Ports, caller: Caller, name: str, organisation: str | None) ->
 
 
 def caller_of(ports: Ports, token: str) -> Caller:
-    """Whom a token stands for. Raises Unauthenticated if it was revoked or has expired."""
+    """The caller that a token stands for. Raises Unauthenticated if the token was revoked or has expired."""
     with ports.catalogue.reading() as connection:
         row = connection.execute(_BY_DIGEST, {"digest": _digest(token)}).first()
     if row is None or row.expires <= ports.clock.now():

@@ -1,4 +1,4 @@
-"""Changes of visibility. A narrower one concerns the files, so it reaches other versions too."""
+"""Changes the visibility of an asset. A narrower visibility concerns the files, so it can affect other versions too."""
 
 from __future__ import annotations
 
@@ -33,10 +33,11 @@ from polyshare.registry.operations.same_files import KNOWN, twins_of
 
 
 def set_visibility(ports: Ports, caller: Caller, reference: str, body: SetVisibility) -> Grants:
-    """Set the visibility of an asset. Unless that widens it, a plain name means all its wider versions too.
+    """Set the visibility of an asset. Unless that widens it, a name without a version means all its wider versions too.
 
-    A translation then keeps this visibility, unless it is that of its model and not public. Raises as `share` and
-    `chosen_twins` do, and Conflict if an alias would lose readers that the caller may not have thought of.
+    A translation keeps this visibility from then on. But if it equals the model's visibility and is not public, the
+    translation follows its model. Raises as `share` and `chosen_twins` do, and Conflict if an alias would lose readers
+    that the caller may not have thought of.
     """
     now = ports.clock.now()
     has_readers = body.visibility != Visibility.PRIVATE

@@ -63,7 +63,7 @@ def consumer_ids(sources: Sequence[str]) -> sa.Select[str]:
 
 
 def consumers_of(connection: sa.Connection, sources: Sequence[str]) -> list[Consumer]:
-    """Those of `consumer_ids` that are not erased themselves, the oldest first."""
+    """The assets of `consumer_ids` that are not erased themselves, the oldest first."""
     has_work = sa.exists().where(files.c.asset == assets.c.id, files.c.part == WORK)
     query = sa.select(
         assets.c.id, has_work, _HAS_REPORT, jobs.c.state.in_(UNFINISHED), sa.func.coalesce(jobs.c.last_report, 0.0)

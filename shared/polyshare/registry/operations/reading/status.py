@@ -1,4 +1,7 @@
-"""The status of an asset, with all its stages."""
+"""Answers requests for the status of an asset, and for the queue of jobs.
+
+A status includes the asset's *stages*: the timestamped entries of its history, such as "queued" and "anchored".
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,7 @@ _GPU_TYPE = sa.func.coalesce(assets.c.request["gpu_type"].as_string(), "")
 
 
 def _places(*kinds: sa.ColumnElement[Any]) -> sa.Subquery:
-    """The place of each queued job among those of its kind.
+    """A query for the position of each queued job among the jobs that have the same values of `kinds`.
 
     Organisations take turns: first the first job of each, then the second of each. A running job has used its turn.
     """
@@ -59,7 +62,8 @@ def _places(*kinds: sa.ColumnElement[Any]) -> sa.Subquery:
 
 
 _PLACES_ON_ONE_MACHINE = _places(_IS_INGEST)
-_PLACES_ON_A_CLUSTER = _places(_IS_INGEST, jobs.c.action == Action.TRAIN, _GPUS > 0, _GPU_TYPE)  # see jobs.argo.queues
+# A cluster has a queue for each of these kinds of job: see runner.jobs.argo.queues.
+_PLACES_ON_A_CLUSTER = _places(_IS_INGEST, jobs.c.action == Action.TRAIN, _GPUS > 0, _GPU_TYPE)
 _FAILURE = sa.select(assets.c.reason).where(assets.c.id == sa.bindparam("translation"), assets.c.state == State.FAILED)
 _NEWEST_UPLOAD = (
     sa.select(assets.c.state, assets.c.reason)
@@ -85,7 +89,7 @@ _FACTS = (
 
 
 def status(ports: Ports, caller: Caller, reference: str) -> Status:
-    """Raises NotFound."""
+    """The status of an asset, without the parts that the caller may not read. Raises NotFound."""
     with ports.catalogue.reading() as connection:
         asset = find(connection, caller, reference, ports.clock.now())
         rows = stages_of(connection, asset.id)
@@ -181,7 +185,7 @@ def _places_of(ports: Ports) -> sa.Subquery:
 
 
 def _reason_to_wait(connection: sa.Connection, job: sa.Row[Any]) -> str | None:
-    """The exact reason can name the job's image, so only the asset's readers get it."""
+    """Why a job waits, or None. The exact reason can name the job's image, so only the asset's readers get it."""
     if not is_waiting_line(job.log):
         return None
     is_queued = job.state == JobState.QUEUED
@@ -194,7 +198,10 @@ def _reason_to_wait(connection: sa.Connection, job: sa.Row[Any]) -> str | None:
 
 @lru_cache(_KEPT_LOGS)
 def _newest_metrics(log: str, *, reads_log: bool) -> Mapping[str, float]:
-    """Clients poll more often than a log changes."""
+    """The last metrics in a log; only the progress unless the caller `reads_log`.
+
+    The result is cached, because clients poll more often than a log changes.
+    """
     steps = list(read_metrics(log))
     if not reads_log:
         steps = list(filter(None, map(progress_in, steps)))
@@ -202,11 +209,20 @@ def _newest_metrics(log: str, *, reads_log: bool) -> Mapping[str, float]:
 
 
 def _why_withheld(stages: Sequence[sa.Row[Any]]) -> str | None:
+    """Why the registry has taken readers from a model that contains values of its data's rows: see `withholding`.
+
+    None if it has not, or if the owner has since confirmed with `--reveal` that these values may be revealed.
+    """
     decisions = [row for row in stages if row.stage in (WITHHELD, CONFIRMED)]
     return decisions[-1].detail if decisions and decisions[-1].stage == WITHHELD else None
 
 
 def _inbox_failure(connection: sa.Connection, caller: Caller, asset: Asset) -> str | None:
+    """For a dataset from the inbox bucket: why the newest upload to its name failed, or None.
+
+    Such uploads make no API call that could return an error. So the status of each version shows the failure to the
+    organisation's members. Erasing a version also deletes the reasons of failed uploads, because they quote file names.
+    """
     is_from_inbox = asset.owner == INBOX_OWNER + asset.organisation and asset.version is not None
     if not is_from_inbox or not caller.role(asset.organisation):
         return None

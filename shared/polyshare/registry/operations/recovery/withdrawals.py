@@ -1,6 +1,8 @@
-"""Finds what a registry has withdrawn between two states of its catalogue, so that a restore can repeat it.
+"""Finds what a registry has withdrawn since a backup, so that a restore can withdraw it again.
 
-It compares the states, because the audit log may be incomplete. Later assets, grants and promotions stay lost.
+A withdrawal takes something away: for example, an erasure, a revocation, a rollback, or the end of a grant. The module
+compares the backup's catalogue (`earlier`) with a newer one (`later`), because the audit log may be incomplete. Later
+assets, grants and promotions stay lost.
 """
 
 from __future__ import annotations
@@ -54,7 +56,10 @@ _VERSIONS = _REGISTERED.add_columns(*assets.c["organisation", "name", "owner", "
 
 @dataclass(frozen=True, slots=True)
 class Withdrawal:
-    """`command` describes it, and lets an admin repeat it. Credentials have no `repeat`: a restore copies them."""
+    """One withdrawal. `command` describes it, and lets an admin repeat it by hand.
+
+    `repeat` applies it to the restored registry. For credentials it does nothing, because a restore copies them.
+    """
 
     organisation: str
     command: str
@@ -62,7 +67,10 @@ class Withdrawal:
 
 
 def withdrawals_of_assets(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdrawal]:
-    """In an order in which they can be repeated: erasures are last, because they also change other assets."""
+    """Yield the withdrawals in an order in which they can be repeated.
+
+    Erasures are last, because they also change other assets.
+    """
     known = set(later.scalars(_REGISTERED))
     yield from _ended_rules(earlier, later)
     yield from _of_aliases(earlier, later)
@@ -81,12 +89,16 @@ def withdrawals_of_assets(earlier: sa.Connection, later: sa.Connection) -> Itera
 
 
 def forget_lost_deliveries(connection: sa.Connection) -> None:
-    """Delete the rows of deliveries whose assets the restored registry doesn't have."""
+    """Delete the queued webhook events about assets that the restored registry doesn't have."""
     connection.execute(deliveries.delete().where(deliveries.c.asset.not_in(_REGISTERED)))
 
 
 def withdrawals_of_credentials(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdrawal]:
-    """The tokens, webhooks and people that have lost rights."""
+    """Yield a withdrawal for each token, webhook and person that has lost rights.
+
+    A member's `statements` are the roles that their logins have stated and that admins have set. The `decision` is the
+    newest one by an admin. A decision is a limit on the person's role, so any decision counts as a lowering.
+    """
     valid_tokens = {(row.digest, row.role) for row in later.execute(sa.select(tokens))}
     for token in earlier.execute(sa.select(tokens)):
         if (token.digest, token.role) not in valid_tokens:
@@ -95,7 +107,7 @@ def withdrawals_of_credentials(earlier: sa.Connection, later: sa.Connection) -> 
     for webhook in sorted(set(earlier.execute(enabled)) - set(later.execute(enabled))):
         yield Withdrawal(webhook.organisation, _command("webhook", "remove", webhook.id))
     for organisation in later.scalars(sa.select(tables.roles.c.organisation).distinct()).all():
-        before = roles.members(earlier, organisation)
+        before = roles.members(earlier, organisation)  # a defaultdict: an unknown person has no statements
         for person, member in roles.members(later, organisation).items():
             former_roles = [one.role for one in member.statements]
             was_lowered = member.decision is not None or member.role < max(former_roles)
@@ -104,7 +116,11 @@ def withdrawals_of_credentials(earlier: sa.Connection, later: sa.Connection) -> 
 
 
 def _ended_rules(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdrawal]:
-    """A rule that was replaced is removed too: the training of the later one may be lost."""
+    """Yield a removal for each retraining rule that was removed or replaced since.
+
+    A rule repeats the training of one model. The backup may lack the model of the replacing rule, so the old rule is
+    only removed.
+    """
     for rule in map(read_rule, earlier.execute(RULES).all()):
         kept = rules_of(later, rule.organisation, rule.name).get(rule.alias)
         if kept is None or kept.at != rule.at:
@@ -114,7 +130,7 @@ def _ended_rules(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withd
 
 
 def _of_aliases(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdrawal]:
-    """Removals, and rollbacks to versions that the earlier state has."""
+    """Yield the removals of aliases, and the rollbacks to versions that the earlier state has."""
     for move in earlier.execute(CURRENT_MOVES.order_by(tables.aliases.c.row)).all():
         current = get_asset(earlier, move.asset)
         reference = alias_reference(current, move.alias)
@@ -130,7 +146,7 @@ def _of_aliases(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdr
 
 
 def _goes_back(earlier: sa.Connection, move: Move, current: Asset) -> bool:
-    """Whether a later move points to the version, to an older version, or to one that has had the alias."""
+    """Whether a later move points to `current`, to an older version, or to a version that has had the alias."""
     version = find_asset(earlier, sa.select(assets).where(assets.c.id == move.asset, assets.c.record.is_not(None)))
     if version is None or move.removed:
         return False
@@ -138,7 +154,11 @@ def _goes_back(earlier: sa.Connection, move: Move, current: Asset) -> bool:
 
 
 def _lost_privacy(earlier: sa.Connection, later: sa.Connection) -> Iterator[Withdrawal]:
-    """The names whose next versions must not get more readers than the versions that the restore loses."""
+    """Yield a limit for each name whose next version must not get more readers than a version that the restore loses.
+
+    A new version is private by default if the name's last version is, or the registrant's own last one. So the newest
+    version of each registrant counts. `PENDING` adds the limits from earlier restores that still apply.
+    """
     known = set(earlier.scalars(_REGISTERED))
     newest = {}  # by name and registrant
     for version in later.execute(_VERSIONS):
@@ -155,6 +175,7 @@ def _lost_privacy(earlier: sa.Connection, later: sa.Connection) -> Iterator[With
 
 
 def _recalls(earlier: sa.Connection, later: sa.Connection, before: Asset, after: Asset) -> Iterator[Withdrawal]:
+    """Yield an asset's cancellation, its revocation, and the pruning of its work files, if they happened since."""
     if before.outcome is None and after.is_cancelled and after.reason:
         yield _of(before, ["cancel", before.id], partial(_cancel, reason=after.reason))
     if before.revoked is None and after.revoked is not None:
@@ -167,7 +188,8 @@ def _recalls(earlier: sa.Connection, later: sa.Connection, before: Asset, after:
 
 def _lost_readers(earlier: sa.Connection, later: sa.Connection, before: Asset, after: Asset) -> Iterator[Withdrawal]:
     now = time.time()
-    has_left_model = (before.access, after.access) == (Access.MODEL, Access.OWN)  # and with it, the model's partners
+    # A translation that changes from its model's readers to a visibility of its own loses the model's partners.
+    has_left_model = (before.access, after.access) == (Access.MODEL, Access.OWN)
     if before.visibility.exceeds(after.visibility) or (has_left_model and before.visibility == after.visibility):
         narrowed = VisibilitySet(at=now, visibility=after.visibility, access=after.access)
         yield _of(before, ["visibility", before.id, after.visibility], partial(_record, change=narrowed))
@@ -237,7 +259,10 @@ def _remove_alias(asset: Asset, ports: Ports, reference: str) -> None:
 
 
 def _roll_back(version: Asset, ports: Ports, move: Move) -> None:
-    """The move has met its requirements once, even if the restore has lost their evaluations."""
+    """Repeat a move without checking the alias's requirements.
+
+    The move met them once, but the restore may have lost their evaluations.
+    """
     sealed = move.sealed or {}
     with ports.catalogue.transaction() as connection:
         lock_asset(connection, version.id)
@@ -261,6 +286,10 @@ def _prune(asset: Asset, ports: Ports) -> None:
 
 
 def _record(asset: Asset, ports: Ports, change: Change) -> None:
+    """Apply a change of readers to an asset, and to the translations that have its readers.
+
+    `older=False` leaves out the translations from data format 2, which could otherwise gain readers.
+    """
     with ports.catalogue.transaction() as connection:
         journal.record(connection, ports, get_asset(connection, asset.id), change)
         pass_on(connection, ports, get_asset(connection, asset.id), older=False)

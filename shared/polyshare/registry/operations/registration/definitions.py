@@ -1,6 +1,8 @@
 """Keeps the definition of each `uv:` environment that a record names, so that anybody can repeat the job.
 
-Definitions lie in the journal's bucket. So backups contain them, and a rebuild leaves them alone.
+A definition is the set of files from which an environment is built. It is stored in the journal's bucket when an asset
+is registered, so backups contain it, and a rebuild leaves it alone. The installed package also *ships* the definitions
+of its own release and of earlier ones.
 """
 
 from __future__ import annotations
@@ -33,7 +35,11 @@ def keep(ports: Ports, asset: Asset) -> None:
 
 
 def keep_environments_from(ports: Ports, cache: Path) -> None:
-    """Store the definitions that only a runner's cache has, if a record names them."""
+    """Store the definitions that a record names, and that only a runner's cache has.
+
+    The embedded stack calls this when it starts. It concerns only *unreleased* environments, which no published release
+    contains: the package keeps shipping the definitions of the released ones.
+    """
     from polyshare.runner.sandbox import (
         find_definition,
         has_unreleased,
@@ -74,6 +80,7 @@ def _named_by(asset: Asset) -> list[str]:
 
 
 def _shipped(reference: str) -> Mapping[str, str] | None:
+    """The files of the definition, if the installed package contains it."""
     from polyshare.runner.sandbox import (  # late: only assets with jobs need it
         shipped_definition,
     )

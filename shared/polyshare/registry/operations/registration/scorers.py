@@ -1,7 +1,8 @@
-"""Checks a user's scoring program, and pins it by its hash.
+"""Checks a user's scoring program and computes its hash, when an evaluation, a requirement or a grant names it.
 
-The source and the packages are datasets, so that evaluations, requirements and grants can share them. The hash has
-their content, and not their ids. It has only the environment's name, so that scores stay comparable after an upgrade.
+The source and the packages are datasets, so that evaluations, requirements and grants can share them. The hash covers
+their content, and not their ids. It covers the environment's name but not its digest, so that scores stay comparable
+after an upgrade. A program with its hash is called *pinned*.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ def pin_scorer(ports: Ports, caller: Caller, scorer: Scorer, *, allow_revoked: b
     if scorer.source is None:
         raise Invalid("a scoring program needs a source: register its files as a dataset")
     _check_fields(scorer)
-    pin_current(ports, scorer.image)
+    pin_current(ports, scorer.image)  # only a check: it raises if the environment is unknown or unavailable
     source = dataset(scorer.source)
     check_program(scorer.program, set(stored_paths(ports, source.id)))
     packages = dataset(scorer.packages) if scorer.packages else None

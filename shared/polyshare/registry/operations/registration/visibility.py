@@ -1,4 +1,4 @@
-"""The visibility of a new model for which nobody has chosen one."""
+"""Decides the visibility of a new model whose registrant has not chosen one, and explains the result."""
 
 from __future__ import annotations
 
@@ -14,9 +14,16 @@ from polyshare.registry.operations.readers import Audience, default_visibility, 
 
 
 def with_default_readers(connection: sa.Connection, model: NewAsset, like: Asset | None) -> NewAsset:
-    """The columns of a model whose links are stored, and whose `visibility` is the default of its name.
+    """Return the columns of a new model with its final `visibility`, its `access`, and any inherited `revealed`.
 
-    `like` is the model whose training it repeats.
+    The model's rows of `parents` must be stored already. On entry, `model["visibility"]` is the default that
+    `names.admit_version` has derived from the earlier versions of the name. `like` is the model whose training the new
+    one repeats.
+
+    The column `access` records where the visibility came from. `INPUTS`: it is that of the data, and narrows with
+    theirs. `LIKE`: it was chosen for `like`, and is wider than that of the data, so `visibility_note` mentions it. None
+    or unset: it counts as an ordinary choice. The column `revealed` lists the kinds of values from the data's rows that
+    the owner has agreed to reveal, with `--reveal`.
     """
     now = model["created"]
     of_inputs = default_visibility(connection, model["id"], model["organisation"], now)
@@ -24,6 +31,7 @@ def with_default_readers(connection: sa.Connection, model: NewAsset, like: Asset
     if like and not is_private and _keeps_choice(connection, model, like):
         kept = model | {"visibility": like.visibility, "access": Access.LIKE if like.visibility != of_inputs else None}
         audience = Audience.of(like.visibility, like.organisation)
+        # The same owner's `--reveal` carries over only if it already applied to readers who can't read the data.
         was_confirmed = like.owner == model["owner"] and not audience.reads_data(connection, like.id, now)
         return kept | {"revealed": model.get("revealed") or like.revealed} if was_confirmed else kept
     if is_private and of_inputs != Visibility.PRIVATE:
@@ -32,7 +40,7 @@ def with_default_readers(connection: sa.Connection, model: NewAsset, like: Asset
 
 
 def visibility_note(model: Asset) -> str | None:
-    """The line for a registrant who may expect other readers."""
+    """A note that tells the registrant why a new model has other readers than they may expect; None if it doesn't."""
     name = model.reference
     if model.source_copies and Reveal.ROWS not in (model.revealed or ()):
         findings = listed(in_source(model.source_copies))
@@ -46,7 +54,7 @@ def visibility_note(model: Asset) -> str | None:
 
 
 def _keeps_choice(connection: sa.Connection, model: NewAsset, like: Asset) -> bool:
-    """Whether somebody chose the earlier model's visibility in this organisation, and that holds for the new data."""
+    """Whether somebody chose the visibility of `like` in this organisation, and the choice holds for the new data."""
     if like.access == Access.INPUTS or like.organisation != model["organisation"]:
         return False
     resumed = sa.select(parents.c.parent).where(parents.c.asset == model["id"], parents.c.role == RESUMED)

@@ -1,4 +1,8 @@
-"""The end of a round whose jobs have succeeded. A rule promotes only on evidence, and otherwise asks a person."""
+"""Decides the outcome of a retraining round whose jobs have succeeded.
+
+A round is one run of an alias's retraining rule, on a new version of a dataset. The rule *promotes* the round's model,
+which moves the alias to it, only if scores prove that it meets the requirements. In doubt, a person must approve it.
+"""
 
 from __future__ import annotations
 
@@ -28,11 +32,12 @@ _MOVER = " (retraining rule)"  # follows the admin's name in the alias's history
 
 
 def judge(ports: Ports, rule: Rule, state: Round, model: Asset, translation: str) -> Round:
-    """A promotion moves the alias and ends the round in one transaction. Other outcomes are only returned.
+    """Return the round with its outcome: promoted, not good enough, superseded, or needs approval.
 
-    Raises Outdated, and a PolyshareError if the round fails.
+    A promotion moves the alias and saves the round in one transaction. The caller must save any other outcome. Raises
+    Outdated if another process has changed the rule, the round or the alias, and a PolyshareError if the round fails.
     """
-    findings = row_values_of(ports, model)
+    findings = row_values_of(ports, model)  # the values from the training data's rows that the model contains
     with ports.catalogue.reading() as connection:
         in_use = _translation_in_use(connection, model, rule.alias, ports.clock.now())
     breaks = None
@@ -54,6 +59,8 @@ def judge(ports: Ports, rule: Rule, state: Round, model: Asset, translation: str
                 return replace(state, outcome="not good enough", reason=problem.message)
             if _is_overruled(connection, rule, state, model):
                 return replace(state, outcome="superseded", reason="somebody moved the alias after these data came")
+            # The changes that give the model the alias's present readers. If they would reveal data, this raises
+            # Conflict, and the round fails even if there are doubts too.
             plan = (
                 ReaderTransfer(connection, rule.alias, current, model, findings, now).for_all_readers()
                 if current
@@ -70,7 +77,7 @@ def judge(ports: Ports, rule: Rule, state: Round, model: Asset, translation: str
 
 
 def _translation_in_use(connection: sa.Connection, model: Asset, alias: str, now: float) -> str | None:
-    """The one for which the alias's callers were written, even if it is revoked."""
+    """The id of the translation that the alias serves now, even if it is revoked. Its callers were written for it."""
     current = version_with_alias(connection, model, alias)
     if current is None or current.erased is not None:
         return None
@@ -81,7 +88,11 @@ def _translation_in_use(connection: sa.Connection, model: Asset, alias: str, now
 def _other_doubts(
     connection: sa.Connection, model: Asset, alias: str, now: float, *, breaks_callers: bool
 ) -> list[str]:
-    """Why a person must decide, even if `alias set` would accept the model's scores."""
+    """The reasons why a person must decide, even if `alias set` would accept the model's scores.
+
+    A requirement with `no_worse` compares the model with the *champion*: the last usable version that had the alias.
+    That proves too little if there is no champion, or if a later version had the alias and was recalled or erased.
+    """
     doubts = []
     compares = any(requirement.no_worse for requirement in requirements_for(connection, model, alias))
     if compares and not is_champion_last_version(connection, model, alias, now):

@@ -1,4 +1,8 @@
-"""Queues events for webhooks, in the transaction of their change. An event in the outbox then wakes the sender."""
+"""Queues events for webhooks, in the same transaction as the change that they report.
+
+Each queued event is a row of `deliveries`. A WEBHOOK_DUE event in the outbox then wakes the sender,
+`delivery.send_due`.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +24,8 @@ from polyshare.registry.operations.evaluations.views import seen_by_id
 from polyshare.registry.operations.rule import models_of
 from polyshare.registry.operations.webhooks.subscribers import ENABLED, subscriber
 
-_ANCHORED = {  # by the ledger's action. These events wait for it, so that receivers can verify the asset at once.
+# Ledger action → event → the assets that get it. These events wait for the ledger, so receivers can verify at once.
+_ANCHORED = {
     "register": {"dataset": assets.c.kind == Kind.DATASET, "imported": assets.c.kind == Kind.IMPORTED_MODEL},
     "result": {state.value: assets.c.state == state for state in COMPLETED_STATE.values()},
 }
@@ -72,13 +77,17 @@ def announce_anchored(connection: sa.Connection, ports: Ports, action: str, ids:
 
 
 def wake(connection: sa.Connection, ports: Ports) -> None:
-    """Wake the sender after the commit. Without background work, a user would wait for that: `sweep` does it."""
+    """Wake the sender after the commit, if this process can continue to work after its response (`background`).
+
+    Otherwise the user's request would have to wait for the sender. So nothing happens here, and the periodic `sweep`
+    calls `wake_webhooks` later.
+    """
     if ports.settings.background:
         outbox.append(connection, WEBHOOK_DUE, subject="", ports=ports)
 
 
 def wake_webhooks(ports: Ports) -> None:
-    """Wake the sender if an attempt is due. Without background work, this waits until the sender answers."""
+    """Wake the sender if an attempt is due. Without the setting `background`, this waits until the sender answers."""
     if due(ports):
         ports.bus.publish([Event(WEBHOOK_DUE, ports.new_id(), time=ports.clock.now())])
 
@@ -90,7 +99,12 @@ def due(ports: Ports) -> Sequence[str]:
 
 
 def _is_wanted(scope: str | None, asset: Asset, named: Asset, readable: set[str]) -> bool:
-    """`named` is a translation's model, or the asset. Its name is only for its own readers."""
+    """Whether a webhook gets the events of an asset. `readable` has the ids that its subscriber can read.
+
+    `scope` is None for all assets, an organisation, or `org/name`. `named` is the asset that supplies this name: the
+    model if `asset` is its ONNX translation, and otherwise `asset` itself. A name matches only if the subscriber can
+    read `named` too, because the match would reveal the model's name.
+    """
     by_name = scope == f"{named.organisation}/{named.name}" and named.id in readable
     return asset.id in readable and (by_name or scope in (None, asset.organisation))
 
