@@ -125,8 +125,7 @@ def _input(predictor: Predictor, call: Arrays) -> object:
 
 
 def _differing(own: Arrays, result: _Result, steps: Mapping[str, Any]) -> Iterator[int]:
-    """Yield the number of differing rows for each output of the translation (`own`) that can be compared with `result`.
-    """
+    """Yield the number of differing rows for each of the translation's outputs (`own`) that fits `result`."""
     live = result.values.reshape(len(result.values), -1)
     has_fractions = live.dtype.kind == "f" and bool((live % 1).any())
     for name, output in own.items():

@@ -124,9 +124,9 @@ def _read_files(
             if any(piece.arrays[name].shape[1:] != rows.shape[1:] for name, rows in first.items()):
                 raise Unreadable(f"{source.name} has rows of another size than earlier files")
         except Unreadable as error:
-            # An example must be readable. Only a file such as a .txt (group 2 of layout.TABLES) may be skipped
-            # among other files, because it need not be a table.
-            if is_example and (layout.rank_table(source) != 2 or len(files) == 1):
+            # An example must be readable. Only a .txt, .dat or .json file among other files may be skipped, because it
+            # need not be a table.
+            if is_example and (layout.rank_table(source) != layout.DOUBTFUL_RANK or len(files) == 1):
                 raise
             ignored.append(str(error)[:400])
             continue

@@ -33,7 +33,7 @@ class LoadedBooster:
     """A loaded model."""
 
     package: str  # one of boosted_trees.PACKAGES; empty if only other models of the file have boosted trees
-    model: Any  # a booster, an estimator of this package or of scikit-learn, or a Chain
+    model: Any  # a booster, an estimator of this package or of scikit-learn, or a ChainedEstimator
     trees: Any  # the booster or estimator itself, if the model has no other parts
     is_file: bool  # in the package's own format, or a pickled booster
     limits: list[str]  # facts that the certificate must name

@@ -65,10 +65,10 @@ def convert(booster: lightgbm.Booster, classes: list[Any], dtype: str, opset: in
 
 
 def _category_columns(booster: lightgbm.Booster) -> tuple[list[int], bool]:
-    """The columns of the pandas categories, and whether no others are possible. Raises Unsupported.
+    """The columns of the pandas categories, and whether they are the only possible ones. Raises Unsupported.
 
-    LightGBM saves only the lists of words, in the columns' order. Its categorical features can be other columns, so
-    the lists are matched with the values that each column had in training.
+    LightGBM saves only the lists of categories, in the columns' order. Its categorical features can be other columns,
+    so the lists are matched with the values that each column had in training.
     """
     last = [len(words) - 1 for words in booster.pandas_categorical or []]
     if not last:
@@ -155,7 +155,7 @@ def trees(booster: lightgbm.Booster, classes: list[Any]) -> Forest:
 
 
 def answer(booster: lightgbm.Booster, classes: list[Any]) -> Any:
-    """A function that returns the native answers of a model file."""
+    """A function that returns LightGBM's own answers to rows, by output name."""
     converted = trees(booster, classes)
 
     def answers(x: np.ndarray) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""Runs the native model (harness.predict)."""
+"""Runs the original model of boosted trees, for the comparison with its translation (see harness.predict)."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def _answer(found: boosters.LoadedBooster, signature: ConvertedModel) -> harness
 
 
 def _flat(name: str, value: Any) -> Any:
-    """CatBoost gives labels of several classes as a column, in an array of objects."""
+    """An output as an array. Labels become a vector: CatBoost gives those of several classes as a column of objects."""
     array = np.asarray(value)
     if name == "label" and array.dtype == object:
         array = np.array(array.ravel().tolist()).reshape(array.shape)

@@ -54,7 +54,7 @@ def read(path: Path) -> Any:
 
 
 def as_called(model: Any, rounds: int | None, missing: float | None) -> Any:
-    """A model that answers with its first rounds, and takes a number for a missing value."""
+    """The model as its program calls it: limited to its first `rounds`, and with `missing` as the missing value."""
     if rounds and isinstance(model, xgboost.Booster):
         model = model[: min(rounds, model.num_boosted_rounds())]
     elif rounds:
@@ -144,7 +144,7 @@ def trees(booster: xgboost.Booster, classes: list[Any]) -> Forest:
 
 
 def answer(model: Any, classes: list[Any]) -> Any:
-    """A function that returns the native answers of a model file."""
+    """A function that returns XGBoost's own answers to rows, by output name."""
     converted = trees(inner(model), classes)
     if not isinstance(model, xgboost.Booster):
         if converted.link not in forest.CLASSES:

@@ -1,4 +1,7 @@
-"""Puts the steps of a description after a model, in its ONNX graph and in its native run.
+"""Adds post-processing to a model, as its description (signature.json) requests.
+
+Each step is implemented twice, so that the answers can be compared: in the ONNX graph, and in numpy for the original
+(native) model. These fields of the description request the steps:
 
 - "answer_scale" undoes a scaler or a logarithm of the targets.
 - "threshold" is the probability from which the label is the second of two classes.
@@ -25,14 +28,14 @@ if TYPE_CHECKING:
 Answer = Callable[[Any], dict[str, Any]]
 _OWN_NAMES = {"label": "output_class", "prediction": "output"}
 _ALARM_ROLES = {"error": "values", "alarm": "label"}
-_INT64 = 7  # in ONNX
+_INT64 = 7  # ONNX's code of this type
 _ROUNDING = 1e-6  # a forest's probability can equal the threshold, apart from the order of its additions
 _ABOVE = 1 + 1e-5  # a threshold is often the error of one registered row, which then raises no alarm
 _UNCHANGED = ("Identity", "Cast", "Reshape", "Squeeze", "Unsqueeze", "Flatten")
 
 
 def appended(data: bytes, signature: ConvertedModel, stated: dict[str, Any]) -> bytes:
-    """The ONNX model with the steps, which `signature` gets too. Raises ValueError if the outputs don't fit."""
+    """Append the steps to an ONNX model, and record them in `signature`. Raises ValueError if the outputs don't fit."""
     if not any(map(stated.get, ("answer_scale", "threshold", "alarm", "own_outputs"))):
         return data
     import onnx  # late: a native run doesn't need it
@@ -53,7 +56,7 @@ def appended(data: bytes, signature: ConvertedModel, stated: dict[str, Any]) -> 
 
 
 def answering(ready: Callable[[ConvertedModel], Answer], signature: ConvertedModel) -> Answer:
-    """The native model with the same steps."""
+    """A function that runs the native model, and then the steps that `appended` recorded in the signature."""
     own_outputs = signature.native.get("outputs", signature.outputs)
     answer = ready(replace(signature, outputs=own_outputs))
 
@@ -130,7 +133,10 @@ def _add_threshold(graph: onnx.GraphProto, signature: ConvertedModel, threshold:
 
 
 def _add_alarm(model: onnx.ModelProto, signature: ConvertedModel, alarm: dict[str, Any]) -> None:
-    """The first output has the reconstruction; a variational autoencoder has further ones."""
+    """Replace an autoencoder's outputs by `error` and `alarm`.
+
+    The first output is taken as the reconstruction. A variational autoencoder has further outputs.
+    """
     from onnx import helper
 
     graph = model.graph
@@ -164,7 +170,7 @@ def _add_alarm(model: onnx.ModelProto, signature: ConvertedModel, alarm: dict[st
 
 
 def _reduced(model: onnx.ModelProto, operator: str, rows: str) -> str:
-    """One number for each row. Later opsets take the axis as an input."""
+    """Reduce each row to one number. Later opsets take the axis as an input, and earlier ones as an attribute."""
     opset = next(one.version for one in model.opset_import if not one.domain)
     if opset >= (13 if operator == "ReduceSum" else 18):
         return _node(model.graph, operator, rows, np.array([1]), keepdims=0)

@@ -1,7 +1,8 @@
 """The common part of all translators: arguments, error reports, and the loop over batches of inputs.
 
-The `main` of a translator's translate.py calls `translate`, and that of its predict.py calls `predict`. To refuse a
-model, either program raises `Unsupported`.
+A translator has two programs. Its translate.py calls `translate`, which converts a model to ONNX. Its predict.py calls
+`predict`, which runs the original (*native*) model. A third program, the gate, compares the answers of the two models.
+To refuse a model, either of the translator's programs raises `Unsupported`.
 """
 
 from __future__ import annotations
@@ -26,11 +27,11 @@ Ready = Callable[[ConvertedModel], Answer]
 Convert = Callable[[Path, str, dict[str, Any]], tuple[bytes, ConvertedModel]]  # see `translate`
 Load = Callable[[Path, str], Ready]  # folder, file → ready
 
-# Beside the arrays of a batch: the cells of its rows in their file, if the signature has `reads_cells`. Beside
-# its outputs: for each row, the first column that the user's library reads differently, or -1.
+# Two special keys. Among a batch's inputs, CELLS has the raw cells of its rows, if the signature has `reads_cells`.
+# Among its outputs, MISREAD has for each row the first column that the user's library parses differently, or -1.
 CELLS, MISREAD = ".cells", ".misread"
 
-caveats: list[str] = []  # likely causes of any later failure, such as another version; its message ends with them
+caveats: list[str] = []  # likely causes of a later failure, such as another version; added to its message
 
 
 class Unsupported(Exception):

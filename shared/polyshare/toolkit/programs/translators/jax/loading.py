@@ -95,7 +95,7 @@ def _of_file(folder: Path, file: str, settings: dict[str, Any]) -> Any:
 
 
 def settings_of(stated: dict[str, Any], inputs: list[dict[str, Any]]) -> dict[str, Any]:
-    """The settings in the model's description that both programs need."""
+    """The settings in the model's description that both translate.py and predict.py need."""
     outputs = [
         {"name": str(one.get("name") or ""), "role": one.get("role") if one.get("role") in ROLES else "values"}
         for one in stated.get("outputs") or []

@@ -1,4 +1,4 @@
-"""Runs a JAX or Flax function (harness.predict)."""
+"""Runs the original JAX or Flax function, for the comparison with its translation (see harness.predict)."""
 
 from __future__ import annotations
 

@@ -47,7 +47,7 @@ def _make_loadable(kind: Any, arguments: dict[str, Any] | None) -> None:
 
 
 def _check_saved_arguments(kind: Any, names: set[str]) -> None:
-    """For a Model without get_config, Keras saves the defaults of the constructor instead of its arguments."""
+    """Raises Unsupported for a Model with arguments but no get_config: Keras saves their defaults, not their values."""
     if names and issubclass(kind, keras.Model) and kind.get_config is keras.Model.get_config:
         raise Unsupported(
             f"Keras does not save the arguments of the model {kind.__name__} ({', '.join(sorted(names))}): give the "

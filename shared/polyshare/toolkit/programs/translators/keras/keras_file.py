@@ -22,7 +22,9 @@ from polyshare.toolkit.programs.translators.keras import keras_custom
 from polyshare.toolkit.programs.translators.networks import graph
 
 _HALF_POLICY = re.compile(r"(mixed_)?(b?float16)")
-_while_open = ExitStack()  # of the newest model. A layer reads its policy when it is loaded, and again in each call
+# Keeps the float32 policy active for the most recently opened model. A layer reads its dtype policy when it is loaded,
+# and again in each call.
+_while_open = ExitStack()
 
 
 @dataclass(frozen=True)
@@ -33,7 +35,7 @@ class KerasModel:
     inputs: list[dict[str, Any]]  # name, dtype, shape
     outputs: list[str]
     call: Callable[[Sequence[Any]], list[Any]]
-    half_type: str  # that it used before it was widened to float32
+    half_type: str  # float16 or bfloat16, if the model used that type before it was widened to float32
 
     @property
     def kind(self) -> str:
@@ -117,7 +119,7 @@ def open_model(path: Path, stated: Mapping[str, Any] = {}) -> KerasModel:
 
 
 def _half_type(parts: list[dict[str, Any]]) -> str:
-    """The half type in the layers' policies, unless the model should keep it."""
+    """The 16-bit float type in the layers' dtype policies; empty if there is none, or if the model should keep it."""
     configs = [part["config"] for part in parts if isinstance(part["config"], dict)]
     names = (str(config.get(field)) for config in configs for field in ("name", "dtype"))
     policies = list(filter(None, map(_HALF_POLICY.fullmatch, names)))
@@ -128,7 +130,7 @@ def _half_type(parts: list[dict[str, Any]]) -> str:
 
 
 def _with_float32_input(model: keras.Sequential) -> keras.Sequential:
-    """A Sequential without an Input has given itself one in the type of its policy."""
+    """The model with a float32 input. A Sequential without an Input has given itself one in the type of its policy."""
     first = model.inputs[0]
     if not _HALF_POLICY.fullmatch(first.dtype):
         return model

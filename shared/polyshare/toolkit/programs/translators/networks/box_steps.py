@@ -1,6 +1,7 @@
-"""Puts a description's "boxes" after a detector: once in its ONNX graph, and once in numpy for its native run.
+"""Turns an object detector's raw outputs into final boxes, as the field "boxes" of its description requests.
 
-Both end with `boxes` as x1, y1, x2, y2 in the pixels of the input, with their `labels` and their `scores`.
+The steps are implemented twice, so that the answers can be compared: in the ONNX graph, and in numpy for the original
+(native) model. Both return `boxes` as x1, y1, x2, y2 in the pixels of the input, with their `labels` and `scores`.
 
 | layout | outputs for one image |
 | --- | --- |
@@ -36,7 +37,7 @@ _DEFAULTS: dict[str, dict[str, float]] = {  # those of each layout's own library
     "yolov8": {"min_score": 0.25, "max_overlap": 0.7},
     "yolov10": {"min_score": 0.25},
 }
-_BEFORE_CLASSES = {"yolov5": 5, "yolov8": 4}  # numbers of a box
+_BEFORE_CLASSES = {"yolov5": 5, "yolov8": 4}  # how many numbers of a box precede its class scores
 _MOST_BOXES = 300
 _END = np.iinfo(np.int64).max
 
@@ -49,7 +50,10 @@ def rule_of(stated: Mapping[str, Any]) -> Rule:
 
 
 def append(model: onnx.ModelProto, signature: ConvertedModel, rule: Rule, classes: list[Any] | None) -> None:
-    """Also lets the model take one image at a time. Raises Unsupported if it doesn't fit the layout."""
+    """Append the steps to the graph, fix its batch size at one image, and update the signature.
+
+    Raises Unsupported if the model doesn't fit the layout.
+    """
     if model.graph.input[0].type.tensor_type.shape.dim[0].dim_value > 1:
         raise Unsupported('"boxes" needs a model whose only input is one image, such as [1, 3, 640, 640]')
     signature.classes = classes or _declared_classes(model)
@@ -69,7 +73,7 @@ def append(model: onnx.ModelProto, signature: ConvertedModel, rule: Rule, classe
 
 
 def answers(own: list[np.ndarray], rule: Rule) -> dict[str, np.ndarray]:
-    """The same from the native model's outputs."""
+    """Compute the final boxes, labels and scores from the native model's outputs."""
     if "max_overlap" in rule:
         return dict(zip(_OUTPUTS, _native_suppressed(own[0][0].astype(np.float32), rule), strict=True))
     if rule["layout"] == "yolov10":
@@ -79,7 +83,7 @@ def answers(own: list[np.ndarray], rule: Rule) -> dict[str, np.ndarray]:
 
 
 def _declared_classes(model: onnx.ModelProto) -> list[Any]:
-    """Ultralytics writes them into the file's metadata, as a dict of Python."""
+    """The class names that Ultralytics writes into the file's metadata, as a dict of Python; or none."""
     metadata = {one.key: one.value for one in model.metadata_props}
     if not metadata.get("names", "").startswith("{0: "):
         return []
@@ -87,7 +91,7 @@ def _declared_classes(model: onnx.ModelProto) -> list[Any]:
 
 
 def _check_outputs(graph: onnx.GraphProto, layout: str, classes: int) -> None:
-    """A size of 0 is unknown."""
+    """Raises Unsupported unless the outputs' shapes fit the layout. An unknown size (0) fits anything."""
     shapes = {one.name: [size.dim_value for size in one.type.tensor_type.shape.dim] for one in graph.output}
     first = next(iter(shapes.values()))
     may_have_more = layout == "yolov5" and classes > 0  # early exports also have the outputs of each layer
@@ -130,7 +134,10 @@ def _filtered(graph: GraphBuilder, own: list[str], rule: Rule) -> list[str]:
 
 
 def _suppressed(graph: GraphBuilder, output: str, rule: Rule) -> list[str]:
-    """Each box counts only for its best class, and suppresses only boxes of that class."""
+    """Add non-maximum suppression, and return the boxes, labels and scores that remain.
+
+    Each box counts only for its best class, and suppresses only boxes of that class.
+    """
     rows = _taken(graph, graph.cast(output, "float32"), 0, axis=0)
     if rule["layout"] == "yolov8":
         rows = graph.node("Transpose", rows)

@@ -1,4 +1,6 @@
-"""Puts a step of a network's description before its only input.
+"""Adds a preprocessing step before a network's only input, as its description (signature.json) requests.
+
+The step is added both to the ONNX graph and to the original (native) model. These fields request it:
 
 - "steps": [{"mean": […], "std": […]}] is a scaler.
 - "image_shape": [1, 28, 28] lets a network of flattened pixels take images.
@@ -22,7 +24,7 @@ from polyshare.toolkit.programs.translators.common import harness
 
 
 def converter(convert: harness.Convert) -> harness.Convert:
-    """A converter whose ONNX model starts with the step."""
+    """Wrap a converter so that its ONNX model starts with the step."""
 
     def with_step(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, ConvertedModel]:
         data, signature = convert(folder, file, options)
@@ -44,7 +46,7 @@ def converter(convert: harness.Convert) -> harness.Convert:
 
 
 def loader(load: harness.Load) -> harness.Load:
-    """A loader whose native model does the same."""
+    """Wrap a loader so that its native model starts with the same step."""
 
     def with_step(answer: harness.Answer, signature: ConvertedModel) -> harness.Answer:
         if signature.native.get("steps"):

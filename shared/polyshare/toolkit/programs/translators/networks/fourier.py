@@ -15,14 +15,14 @@ from onnx import helper, numpy_helper
 from polyshare.toolkit.programs.onnx_files.graph_builder import GraphBuilder
 from polyshare.toolkit.programs.onnx_files.onnx_graph import graphs
 
-SOUND_SIZES = [16_000, 8_000, 12_345]  # to try for a free length, because a frame has hundreds of samples
+SOUND_SIZES = [16_000, 8_000, 12_345]  # lengths to test for an audio input; a frame has hundreds of samples
 _LONGEST = 4096  # samples of a frame. The waves need memory by the square of that
 _OPERATORS = ("STFT", "DFT", "RFFT")  # tf2onnx leaves RFFT, and the operators that read its result
 _PARTS = {"Real": 0, "Imag": 1}
 
 
 def replace_transforms(model: onnx.ModelProto) -> bool:
-    """Returns whether the model has any."""
+    """Replace the model's Fourier transforms in place. Returns whether it had any."""
     if not any(node.op_type in _OPERATORS for inner in graphs(model.graph) for node in inner.node):
         return False
     for inner in graphs(model.graph):
@@ -82,7 +82,7 @@ class _Nodes(GraphBuilder):
         self.node("Identity", spectrum, called=node.output[0])
 
     def part(self) -> None:
-        """The magnitude, the real part or the imaginary one."""
+        """Replace a node that takes the magnitude, the real part or the imaginary part of a spectrum."""
         spectrum, result = self._node.input[0], self._node.output[0]
         if self._node.op_type in _PARTS:
             self.node("Gather", spectrum, self.constant(_PARTS[self._node.op_type]), axis=-1, called=result)
@@ -91,12 +91,12 @@ class _Nodes(GraphBuilder):
         self.node("Sqrt", power, called=result)
 
     def _number(self, position: int) -> int:
-        """The value of a constant input; 0 for another one."""
+        """The value of the node's input at this position; 0 if it is absent or not constant."""
         name = next(iter(self._node.input[position:]), "")
         return int(numpy_helper.to_array(self._numbers[name]).item()) if name in self._numbers else 0
 
     def _of_frames(self, frames: str, length: int) -> str:
-        """TensorFlow pads a short frame itself, but leaves it to RFFT to cut a long one."""
+        """The spectrum of frames, which are first cut to `length`. TensorFlow has padded shorter frames already."""
         cut = self.node("Slice", frames, self.constant([0]), self.constant([length]), self.constant([-1]))
         waves = (self.node("Transpose", wave) for wave in self._waves(length, frames))
         return self._stacked([self.node("MatMul", cut, wave) for wave in waves])
@@ -108,7 +108,7 @@ class _Nodes(GraphBuilder):
         return self.node("CastLike", spectrum, frames)
 
     def _of_signal(self, length: int, step: int) -> str:
-        """A convolution cuts the frames too."""
+        """The short-time spectrum of a signal, by a convolution whose stride `step` also cuts it into frames."""
         signal, _, window = self._node.input[:3]
         channel = self.shaped(signal, 0, 1, -1)
         parts = []

@@ -32,7 +32,7 @@ def check_operators(model: ModelProto, converter: str) -> None:
         for graph in graphs(model.graph)
         for node in graph.node
         if node.domain not in ("", "ai.onnx.ml") or not _known(node, versions)
-    } - {"com.microsoft.Tokenizer"}  # the gate admits it
+    } - {"com.microsoft.Tokenizer"}  # the gate, which checks every translation, allows this operator
     if unknown:
         raise harness.Unsupported(
             f"{converter} has no ONNX form of {', '.join(sorted(unknown))[:500]}: build the model of other operations"
@@ -140,7 +140,7 @@ def classes(model: ModelProto, stated: Any) -> list[Any]:
 
 
 def keeps_float16(inputs: list[dict[str, Any]]) -> bool:
-    """A file or a description with inputs of float16 asks for a translation in that type, so it isn't widened."""
+    """Whether an input has float16. Such a model is translated in that type, instead of being widened to float32."""
     return any(one.get("dtype") == "float16" for one in inputs)
 
 

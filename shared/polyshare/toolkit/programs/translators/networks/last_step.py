@@ -1,6 +1,7 @@
-"""Puts the "boxes" of a description after a detector, and checks that a segmenter fits its "mask".
+"""Applies the fields "boxes" and "mask" of a model's description during its translation.
 
-A mask adds nothing to the graph, because only the predictor knows the size of a frame.
+For "boxes", a detector gets the post-processing of box_steps.py. For "mask", a segmenter's output is only checked: the
+predictor computes the mask later, because only it knows the size of the original image.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ from polyshare.toolkit.programs.translators.networks.graph import INTEGERS
 
 
 def converter(convert: harness.Convert) -> harness.Convert:
-    """A converter whose ONNX model ends with the step."""
+    """Wrap a converter so that its ONNX model ends with the steps for boxes, or is checked against the mask."""
 
     def with_step(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, ConvertedModel]:
         data, signature = convert(folder, file, options)
@@ -40,7 +41,7 @@ def converter(convert: harness.Convert) -> harness.Convert:
 
 
 def loader(load: harness.Load) -> harness.Load:
-    """A loader whose native model does the same."""
+    """Wrap a loader so that the original (native) model ends with the same steps for boxes."""
 
     def with_step(ready: harness.Ready, signature: ConvertedModel) -> harness.Answer:
         if "box_rule" not in signature.native:
@@ -62,7 +63,10 @@ def loader(load: harness.Load) -> harness.Load:
 
 
 def _check_mask(output: onnx.ValueInfoProto, signature: ConvertedModel, rule: str) -> None:
-    """The output has its channels where the input has them. A size of 0 is unknown. Raises harness.Unsupported."""
+    """Raises harness.Unsupported unless the output fits the mask's rule and the number of classes.
+
+    The output is assumed to have its channels on the same axis as the input. A size of 0 is unknown.
+    """
     shape = [size.dim_value for size in output.type.tensor_type.shape.dim[1:]]
     if len(shape) not in (2, 3):
         raise harness.Unsupported('a "mask" needs a model whose first output has a value for each pixel')

@@ -22,7 +22,9 @@ from polyshare.toolkit.programs.translators.common.harness import Unsupported
 KINDS = {"input_ids": "text", "pixel_values": "image", "input_values": "sound", "input_features": "sound"}
 INPUTS = (*KINDS, "attention_mask", "token_type_ids", "position_ids", "pixel_mask", "decoder_input_ids")
 MAX_LOGITS, MAX_ATTENTION = 2**27, 2**28  # numbers for the longest tested row: 0.5 and 1 GiB
-MIN_PARAMETERS = 10_000_000  # of a model without configuration; smaller ones get the gate's thousands of rows
+# A model without a configuration is described only from this size on. Smaller ones are compared with their translations
+# on thousands of generated rows, like any other network.
+MIN_PARAMETERS = 10_000_000
 FORWARD_ONLY = (
     "The ONNX file is the model's forward pass. It has no cache of keys and values, and no loop that generates text."
 )
@@ -113,9 +115,9 @@ def describe(signature: ConvertedModel, about: dict[str, Any], classes: list[str
 
 
 def of_exported(signature: ConvertedModel, model: Any, folder: Path | None, call: Call) -> None:
-    """Describe an ONNX `model` that the user exported, if it has the inputs of transformers. `call` runs the original.
+    """Add the description to the signature of a model that the user exported, if it has the inputs of transformers.
 
-    `folder` has its configuration, if there is one.
+    `model` is its ONNX form, and `call` runs the original. `folder` has its configuration, if there is one.
     """
     inputs = signature.inputs
     config = read(folder / "config.json") if folder else {}
@@ -153,7 +155,7 @@ def _has_usual_inputs(inputs: list[dict[str, Any]]) -> bool:
 
 
 def _can_prepare(takes: list[str], folder: Path | None) -> bool:
-    """Whether the gate can generate inputs of these kinds. Only texts need no preprocessor."""
+    """Whether test inputs of these kinds can be generated. Only texts need no preprocessor."""
     if takes == ["text"]:
         return True
     return bool(takes) and folder is not None and has_preprocessor(folder)

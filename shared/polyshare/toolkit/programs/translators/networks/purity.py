@@ -1,4 +1,7 @@
-"""Finds what a model in Python depends on besides its inputs. An ONNX file has neither a clock nor a memory."""
+"""Finds what a model in Python depends on besides its inputs, so that the translation's certificate can say so.
+
+An ONNX file can't read the clock, files or the environment, and keeps no state between calls.
+"""
 
 from __future__ import annotations
 
@@ -100,7 +103,7 @@ def changes(before: dict[str, Any], after: dict[str, Any]) -> list[str]:
 
 @dataclass(frozen=True, eq=False)
 class _Same:
-    """An object without parts. PyTorch counts the changes of a tensor."""
+    """Stands for an object that is compared by identity. `version` is PyTorch's count of the changes of a tensor."""
 
     value: Any
     version: int

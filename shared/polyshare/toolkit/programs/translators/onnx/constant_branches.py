@@ -12,7 +12,7 @@ from polyshare.toolkit.programs.onnx_files.onnx_graph import subgraphs
 
 
 def without_known_branches(model: ModelProto) -> None:
-    """Change the model in place."""
+    """Replace each If node with a constant condition by the branch that it takes, in place."""
     graph = model.graph
     while True:
         made = {name: node for node in graph.node for name in node.output}

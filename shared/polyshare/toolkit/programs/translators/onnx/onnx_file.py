@@ -1,4 +1,7 @@
-"""Loads an original ONNX file with its inputs and outputs, and removes maps around scores."""
+"""Loads a user's ONNX file, and describes its inputs and outputs.
+
+It also removes ZipMap nodes, which wrap a classifier's scores in maps, so that the outputs are tensors.
+"""
 
 from __future__ import annotations
 

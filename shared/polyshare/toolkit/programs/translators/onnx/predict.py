@@ -1,4 +1,4 @@
-"""Runs the original ONNX file as its users do (harness.predict)."""
+"""Runs the original ONNX file as its users do, for the comparison with its translation (see harness.predict)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Converts ONNX files to the requested operator set, without maps around scores."""
+"""Converts a user's ONNX file to the requested opset, and turns maps of scores into tensors (harness.translate)."""
 
 from __future__ import annotations
 

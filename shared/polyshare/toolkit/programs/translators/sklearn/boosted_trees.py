@@ -1,4 +1,7 @@
-"""Boosted trees of other packages, inside a model of scikit-learn. The translator of those packages registers here."""
+"""Lets the translator of scikit-learn convert estimators of XGBoost, LightGBM and CatBoost inside a model.
+
+It doesn't import those packages. If their translator is in use, boosting/boosters.py registers its functions here.
+"""
 
 from __future__ import annotations
 

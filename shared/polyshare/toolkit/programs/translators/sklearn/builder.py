@@ -25,7 +25,7 @@ class Block:
     name: str
     width: int
     kind: str  # a key of KINDS
-    sparse: bool = False  # in scikit-learn; XGBoost takes the zeros of a sparse table for missing values
+    sparse: bool = False  # whether it is sparse in scikit-learn; XGBoost then takes its zeros for missing values
     column: str = ""  # the name of the model's input column that it passes on, if it is a single one
     values: FittedCategories = field(default_factory=FittedCategories)  # of that column
 
@@ -44,7 +44,10 @@ class Builder(GraphBuilder):
         self._parts = 0
 
     def rounded(self, name: str) -> str:
-        """The numbers rounded to float32: for formulas that magnify the rounding errors of float64."""
+        """The numbers rounded to float32, but in the graph's type.
+
+        For formulas that magnify float64's rounding errors.
+        """
         return self.cast(self.cast(name, "float32"), self.dtype)
 
     def affine(self, rows: str, weights: Any, bias: Any) -> str:

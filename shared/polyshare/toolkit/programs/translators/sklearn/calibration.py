@@ -13,7 +13,10 @@ from polyshare.toolkit.programs.translators.sklearn.class_labels import (
 
 
 def sigmoid(build: Builder, calibrator: Any, score: str) -> str:
-    """ONNX Runtime's own Sigmoid rounds tiny probabilities to zero, but their ratios count if all are tiny."""
+    """The probability from a sigmoid calibrator, computed with Exp.
+
+    ONNX Runtime's own Sigmoid rounds tiny probabilities to zero, but their ratios matter if all of them are tiny.
+    """
     line = build.node("Add", build.node("Mul", score, build.number(calibrator.a_)), build.number(calibrator.b_))
     return build.node("Div", build.number(1), build.node("Add", build.node("Exp", line), build.number(1)))
 

@@ -85,7 +85,7 @@ class FittedCategories:
 
     @property
     def are_float32(self) -> bool:
-        """If so, inputs are rounded: the cell 0.1 is not the float32 that is nearest to it."""
+        """Whether the categories are float32. Inputs must then be rounded to match: 0.1 differs between the types."""
         return bool(self.known) and all(isinstance(one, np.float32) for one in self.known)
 
     @cached_property
@@ -120,7 +120,7 @@ class FittedCategories:
     def spellings(self) -> dict[str, str]:
         """The texts that cells of a CSV file stand for, where these differ from the cells."""
         known = set(map(self.text, self.known))
-        found = {text.lstrip(" "): text for text in sorted(known)}  # readers can skip the spaces after a separator
+        found = {text.lstrip(" "): text for text in sorted(known)}  # parsers can skip the spaces after a separator
         found = dict.fromkeys(_NO_VALUE, MISSING) | found
         return {cell: text for cell, text in found.items() if cell and cell not in known}
 

@@ -13,7 +13,10 @@ from polyshare.toolkit.programs.translators.sklearn.class_labels import Answers
 
 
 def classified(build: Builder, model: Any, table: Table) -> Answers:
-    """With equal priors, the label is that of the nearest centroid, which need not be the most probable class."""
+    """The answers of a NearestCentroid.
+
+    With equal priors, the label is that of the nearest centroid, which need not be the most probable class.
+    """
     if model.metric != "euclidean":
         raise Unsupported(f"a NearestCentroid with the metric {model.metric!r} is not supported: use 'euclidean'")
     rows = build.joined(table).name

@@ -1,4 +1,7 @@
-"""A model together with the columns and steps of its description. It runs the saved objects, as a pipeline does."""
+"""Runs a model behind the separately saved transformers that its description (signature.json) lists as "steps".
+
+Together, they behave like one pipeline of scikit-learn.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +51,7 @@ class ChainStep:
 
 @dataclass(frozen=True)
 class ChainedEstimator:
-    """It has the methods and the classes of its `estimator`."""
+    """A model with the transformers `before` it. It offers the methods and the classes of its `estimator`."""
 
     columns: Sequence[StatedColumn]  # empty if their names are unknown
     n_features_in_: int

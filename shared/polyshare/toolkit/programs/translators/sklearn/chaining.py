@@ -1,4 +1,4 @@
-"""Joins a model with the columns and steps of its description, and checks that they fit each other."""
+"""Joins a model with the columns and transformers that its signature.json lists, and checks that they fit."""
 
 from __future__ import annotations
 
@@ -21,14 +21,17 @@ from polyshare.toolkit.programs.translators.sklearn.saved_objects import SavedOb
 
 
 def as_described(model: Any, described: EstimatorDescription, saved: SavedObjects) -> Any:
-    """The model itself, or a Chain if its description has columns or steps. Raises Unsupported."""
+    """The model itself, or a ChainedEstimator if its description has columns or steps. Raises Unsupported."""
     if described.columns or described.steps or described.sparse:
         return chained(model, model, described, saved)
     return model
 
 
 def chained(model: Any, estimator: Any, described: EstimatorDescription, saved: SavedObjects) -> ChainedEstimator:
-    """`estimator` is the model with the interface of scikit-learn. Raises Unsupported."""
+    """Put the description's steps before a model. Raises Unsupported if the columns don't fit.
+
+    `estimator` is the same model with the interface of scikit-learn.
+    """
     transformers = [saved.transformer(one) if one.file else _scaler(one) for one in described.steps]
     first = transformers[0] if transformers else estimator
     columns = described.columns or tuple(map(StatedColumn, _fitted_names(first)))

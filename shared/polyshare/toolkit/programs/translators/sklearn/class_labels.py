@@ -8,7 +8,7 @@ import numpy as np
 
 from polyshare.toolkit.programs.translators.sklearn.builder import Builder
 
-Answers = dict[str, str]  # native method → its answer in the graph
+Answers = dict[str, str]  # an estimator's method, such as "predict" → the name of its result in the graph
 OUTLIER_AND_INLIER = (-1, 1)  # the labels of an outlier detector
 
 

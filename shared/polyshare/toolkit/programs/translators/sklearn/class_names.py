@@ -37,7 +37,7 @@ def named(build: Builder, answers: dict[str, str], classes: list[Any], stated: d
 
 
 def naming(answer: harness.Answer, labels: list[Any]) -> harness.Answer:
-    """The native answers with the names of the codes."""
+    """Wrap the original model's `answer` function so that it returns the names in `labels` instead of codes."""
 
     def with_names(arrays: harness.Arrays) -> dict[str, Any]:
         found = answer(arrays)
@@ -47,7 +47,7 @@ def naming(answer: harness.Answer, labels: list[Any]) -> harness.Answer:
 
 
 def _by_code(classes: list[Any], labels: list[Any]) -> list[Any]:
-    """The label at the place of each code. A negative code counts from the end, in ONNX as in numpy."""
+    """A list with each label at the index of its code. A negative code counts from the end, in ONNX as in numpy."""
     if not classes:
         raise harness.Unsupported('signature.json has "labels", but the model is not a classifier of one target')
     if set(classes) <= set(range(len(labels))):

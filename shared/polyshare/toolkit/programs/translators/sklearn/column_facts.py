@@ -1,8 +1,8 @@
 """Collects the facts that a fitted scikit-learn model has about its input columns.
 
-The facts of a column are `used`, and optionally `values` (its Categories) and hints for generating values: `range`,
-`between` or `text`. `has_texts` marks a column of texts. A categorical feature of CatBoost has `values_of`, a
-function from the stated categories to its `values`. An unused column has no facts.
+The facts of a column are a dict with `used`, and optionally `values` (its FittedCategories) and hints for generating
+test values: `range`, `between` or `text`. `has_texts` marks a column of texts. A categorical feature of CatBoost has
+`values_of`, a function from the stated categories to its `values`. An unused column has no facts.
 """
 
 from __future__ import annotations
@@ -150,7 +150,10 @@ def _of_inner_estimators(step: Any, width: int) -> list[Facts]:
 
 
 def _of_imputer(replaced: Any, fill: Any) -> FittedCategories:
-    """Only texts count as seen: a column of floats can be filled with an integer."""
+    """The categories that an imputer reveals by the value that it replaces, and by its `fill` value.
+
+    Only texts count as seen categories, because a column of floats can be filled with an integer.
+    """
     texts = [one for one in (replaced, fill) if isinstance(one, str)]
     if is_missing(replaced):
         return FittedCategories(seen=texts, filled=[replaced])

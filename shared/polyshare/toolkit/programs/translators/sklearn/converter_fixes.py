@@ -1,4 +1,4 @@
-"""Fixes errors of skl2onnx 1.20.0 that certificates revealed. A test needs each of them."""
+"""Fixes errors of skl2onnx 1.20.0 that give wrong answers or invalid graphs. Each fix has a test that needs it."""
 
 from __future__ import annotations
 

@@ -26,7 +26,10 @@ def bernoulli(build: Builder, model: Any, table: Table) -> Answers:
 
 
 def mixture(build: Builder, model: Any, table: Table) -> Answers:
-    """Each component's logarithm of density: that at its centre, less half the squared distance."""
+    """The answers of a Gaussian mixture.
+
+    Each component's log density is its value at the centre, minus half the squared Mahalanobis distance.
+    """
     rows, second = build.joined(table), build.constant(np.array([1]))
     highest = np.diag(sklearn_internals.weighted_log_densities(model, model.means_))
     parts = []
@@ -42,7 +45,7 @@ def mixture(build: Builder, model: Any, table: Table) -> Answers:
 
 
 def envelope(build: Builder, model: Any, table: Table) -> Answers:
-    """Rows within a Mahalanobis distance of the centre are inliers."""
+    """The answers of an EllipticEnvelope: rows within a Mahalanobis distance of the centre are inliers."""
     centred = build.node("Sub", build.joined(table).name, build.number(model.location_))
     weighted = build.node("MatMul", centred, build.number(model.get_precision()))
     scores = build.node("Sub", build.number(-model.offset_), build.row_sums(build.node("Mul", weighted, centred)))

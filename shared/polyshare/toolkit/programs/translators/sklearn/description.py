@@ -30,7 +30,7 @@ class StatedStep:
     key: Key = ()
     mean: tuple[float, ...] = ()
     std: tuple[float, ...] = ()
-    float32: str | None = None
+    float32: str | None = None  # the scaler's class, if its rounding on float32 data must be repeated
 
 
 @dataclass(frozen=True)
@@ -40,7 +40,7 @@ class EstimatorDescription:
     steps: tuple[StatedStep, ...]
     sparse: bool | None  # whether the model received a sparse matrix from the steps
     labels: tuple[Any, ...]
-    rounds: int | None = None  # of XGBoost, that the program predicts with
+    rounds: int | None = None  # the number of XGBoost's rounds that the program predicts with
     missing: float | None = None  # the number that XGBoost takes for a missing value
 
 

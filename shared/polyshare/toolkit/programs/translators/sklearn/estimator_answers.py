@@ -1,4 +1,4 @@
-"""Answers the gate's batches with a scikit-learn model."""
+"""Runs the original scikit-learn model on batches of inputs, for the comparison with its translation."""
 
 from __future__ import annotations
 

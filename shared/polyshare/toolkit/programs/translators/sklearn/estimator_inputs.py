@@ -111,7 +111,7 @@ def text_rules(found: list[InputColumn]) -> dict[str, list[dict[str, Any]]]:
 
 
 def allowed_values(found: list[InputColumn]) -> dict[str, list[Any]]:
-    """For each input with a column that takes only certain values, `Categories.allowed` of each of its columns."""
+    """For each input with a column that takes only certain values, `FittedCategories.allowed` of all its columns."""
     by_input: dict[str, list[Any]] = {}
     for one in found:
         if one.input:
@@ -140,7 +140,7 @@ def limits(found: list[InputColumn]) -> list[str]:
 
 
 def split(found: list[InputColumn], arrays: dict[str, np.ndarray]) -> list[np.ndarray]:
-    """The arrays of a batch as one for each used column."""
+    """Split a batch into one array for each used column."""
     return [arrays[one.input["name"]][:, one.position] for one in found if one.input]
 
 

@@ -1,4 +1,4 @@
-"""Describes the outputs and classes of a scikit-learn model, and computes its native answers."""
+"""Describes the outputs and classes of a scikit-learn model, and computes the original model's answers."""
 
 from __future__ import annotations
 

@@ -31,7 +31,7 @@ from polyshare.toolkit.programs.translators.sklearn.builder import Block, Builde
 from polyshare.toolkit.programs.translators.sklearn.saved_objects import SavedObjects
 
 NEWEST_OPSET = 22  # of skl2onnx 1.20.0
-OLDEST_OPSET = 13  # of our own parts
+OLDEST_OPSET = 13  # that the nodes written by this package support
 ABOUT = {
     "framework": "scikit-learn",
     "framework_version": sklearn.__version__,
@@ -50,7 +50,7 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Co
 
 
 def add_files(signature: ConvertedModel, saved: SavedObjects, stated: dict[str, Any]) -> None:
-    """Add the facts about the loaded files, and the description that the native run needs."""
+    """Add the facts about the loaded files to a signature, and the description that predict.py needs to load them."""
     signature.limits += saved.limits()
     signature.unused = saved.unused(signature.native["labels"] or signature.classes)
     signature.other_models = saved.other_models()
@@ -127,7 +127,10 @@ def finished(
     classes: list[Any],
     targets: Sequence[np.ndarray] = (),
 ) -> onnx.ModelProto:
-    """The model with these answers, by native method, as outputs. Labels have the type of the `classes`."""
+    """Finish the ONNX model. `answers` has the graph's value for each method, such as "predict".
+
+    These values become the outputs. Labels get the type of the `classes`.
+    """
     check_names(inputs, outputs)
     results = []
     for one in outputs:

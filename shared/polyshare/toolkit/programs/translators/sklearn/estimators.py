@@ -33,7 +33,10 @@ from polyshare.toolkit.programs.translators.sklearn.tables import naming, transf
 
 
 def answers(build: Builder, model: Any, table: Table, *, raw: bool = False) -> Answers:
-    """The answers of a fitted model; `raw` ones include decision_function. Raises Unsupported."""
+    """Add a fitted model to the graph, and return its results by method, such as "predict". Raises Unsupported.
+
+    With `raw`, the results include decision_function.
+    """
     if isinstance(model, ChainedEstimator):
         return answers(build, model.model, prepared(build, model, table), raw=raw)
     if type(model).__name__ == "FrozenEstimator":

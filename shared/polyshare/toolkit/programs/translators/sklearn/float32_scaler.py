@@ -1,4 +1,4 @@
-"""A scaler that rounds as scikit-learn's do on float32.
+"""A scaler that repeats the rounding of scikit-learn's scalers on float32 data, in numpy and in ONNX.
 
 XGBoost splits exactly at values of its training, so the last bit of a scaled value can choose another leaf.
 """

@@ -1,4 +1,7 @@
-"""Finds the inputs in which a scikit-learn model refuses a missing number. Converted trees would answer it anyway."""
+"""Finds the inputs in which a scikit-learn model refuses a missing number (a *gap*).
+
+Its translation must refuse such rows too, although trees in ONNX would answer them.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,11 @@ _MOST_PROBES = 32  # the neighbouring columns of a wider table share a probe
 
 
 def needed_inputs(model: Any, signature: ConvertedModel, columns: Sequence[InputColumn]) -> list[str]:
-    """Try the model on a row with gaps. For a model with a single input, the gate does that."""
+    """The names of the inputs in which the model refuses NaN, found by trying it on a row with gaps.
+
+    This covers models with one input for each column. For a single input, the later comparison with the translation
+    tests NaN.
+    """
     unfilled = [one.input for one in columns if one.input and one.is_separate and not one.values.takes_gaps]
     names = [one["name"] for one in unfilled if one["dtype"].startswith("float")]
     if not names:

@@ -1,4 +1,4 @@
-"""Converts single estimators of numbers by skl2onnx."""
+"""Converts a single estimator or transformer with skl2onnx. These are the leaves of a model, and take only numbers."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from polyshare.toolkit.programs.translators.common.harness import Unsupported
 from polyshare.toolkit.programs.translators.sklearn import converter_fixes, estimator_outputs, estimator_parts
 from polyshare.toolkit.programs.translators.sklearn.builder import ML, Block, Builder
 
-_WRONG = {
+_WRONG = {  # estimators that skl2onnx converts wrongly, each with the alternative to suggest
     "GaussianProcessClassifier": "SVC",
     "KNNImputer": "SimpleImputer",
     "RadiusNeighborsClassifier": "KNeighborsClassifier",
@@ -37,7 +37,10 @@ def transformed(build: Builder, step: Any, block: Block) -> Block:
 
 
 def _linear(build: Builder, native: Callable[[np.ndarray], Any], block: Block) -> str:
-    """The answers of a linear function, found by asking it; empty if it is not linear."""
+    """Add `native` to the graph as a matrix product, if calls on sample rows show that it is linear.
+
+    Returns the name of the result, or "" if the function is not linear.
+    """
     random = np.random.default_rng(0)
     rows = random.normal(size=(256, block.width)) * 10.0 ** random.integers(-3, 6, (256, 1))
     asked = np.zeros((1, block.width)), np.eye(block.width), rows
@@ -54,7 +57,7 @@ def _linear(build: Builder, native: Callable[[np.ndarray], Any], block: Block) -
 
 
 def answers(build: Builder, model: Any, block: Block, *, raw: bool = False) -> dict[str, str]:
-    """The answers of an estimator by native method; `raw` scores are those of its decision_function."""
+    """Add an estimator to the graph, and return its results by method. With `raw`, scores are its decision_function."""
     if np.asarray(vars(model).get("classes_")).dtype == bool:  # some converters take no booleans
         model = copy.copy(model)
         model.classes_ = model.classes_.astype(np.int64)
@@ -64,7 +67,7 @@ def answers(build: Builder, model: Any, block: Block, *, raw: bool = False) -> d
     if raw and methods[-1] != "decision_function":
         options["raw_scores"], methods[-1] = True, "decision_function"
     found = dict(zip(methods, _embedded(build, model, getattr(model, methods[0]), block, options), strict=True))
-    if getattr(model, "loss", "") == "modified_huber" and not raw:  # several probabilities are the largest
+    if getattr(model, "loss", "") == "modified_huber" and not raw:  # its probabilities can tie, so the scores decide
         found["predict"] = answers(build, model, block, raw=True)["predict"]
     if type(model).__name__ == "HistGradientBoostingRegressor" and model.loss in ("poisson", "gamma"):
         found["predict"] = build.node("Exp", found["predict"])

@@ -18,7 +18,10 @@ Convert = Callable[..., Answers]  # estimators.answers
 
 
 def answers(build: Builder, model: Any, table: Table, convert: Convert) -> Answers:
-    """The answers by native method; `convert` converts a classifier with one target. Raises Unsupported."""
+    """Add the classifier to the graph, and return its results by method. Raises Unsupported.
+
+    `convert` converts a classifier with one target.
+    """
     kind, classes = type(model).__name__, estimator_outputs.targets(model)
     if kind == "MLPClassifier":
         return above(build, perceptrons.outputs(build, model, table), 0.5)
@@ -58,7 +61,7 @@ def _by_target(build: Builder, model: Any, table: Table, convert: Convert) -> li
 
 
 def _chain(build: Builder, model: Any, table: Table, convert: Convert) -> list[Answers]:
-    """Each classifier of a chain also receives the labels that the earlier ones predict."""
+    """The answers for each target of a ClassifierChain, whose classifiers also receive the earlier ones' labels."""
     parts: list[Answers] = []
     for one in model.estimators_:
         earlier = [Block(build.shaped(part["predict"], -1, 1), 1, "int64") for part in parts]
@@ -76,7 +79,10 @@ def _part(build: Builder, model: Any, table: Table, convert: Convert) -> Answers
 
 
 def _trees(build: Builder, trees: list[Any], classes: list[np.ndarray], table: Table) -> list[Answers]:
-    """The trees find the leaves. Their probabilities are added in scikit-learn's type and order, which decides ties."""
+    """The answers for each target of a forest or a tree.
+
+    The leaves' probabilities are added in scikit-learn's type and order, because rounding decides ties.
+    """
     rows, total = build.cast(build.joined(table).name, "float32"), build.number(0)
     for tree in trees:
         values = tree_classifiers.leaf_shares(tree)

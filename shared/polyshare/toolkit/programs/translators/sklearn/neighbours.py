@@ -86,9 +86,10 @@ def _known(model: Any) -> np.ndarray:
 
 
 def _check_ties(build: Builder, model: Any, targets: np.ndarray) -> None:
-    """scikit-learn chooses among equally distant neighbours by the order in its search tree, which ONNX lacks.
+    """Raises Unsupported if ties between neighbours often change the answers for the training rows.
 
-    Raises Unsupported if that often matters for the training rows.
+    Rarer ties add a sentence to the certificate. scikit-learn chooses among equally distant neighbours by the order in
+    its search tree, which ONNX lacks.
     """
     known = _known(model)
     sample = np.linspace(0, len(known) - 1, min(_SAMPLE, len(known))).astype(int)

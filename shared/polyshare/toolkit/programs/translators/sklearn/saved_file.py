@@ -43,7 +43,10 @@ def read(path: Path) -> tuple[Any, dict[str, Any]]:
 
 
 def check_versions(path: Path) -> list[str]:
-    """Sentences for the certificate. Raises Unsupported if the installed versions are known to misread the file."""
+    """Compare the package versions that saved a file with the installed ones. Returns sentences for the certificate.
+
+    Raises Unsupported if the installed versions are known to misread the file.
+    """
     with path.open("rb") as file:
         saved = versions.saved_with(file)
     here = {}

@@ -1,4 +1,8 @@
-"""Finds a model and its transformers in their files, which can hold dicts, lists and tuples of them."""
+"""Finds a model and its transformers in their files, which can hold dicts, lists and tuples of them.
+
+It also lists the objects that the translation leaves out. An object's *place* is its file and keys, as in
+`model.pkl[scaler]`.
+"""
 
 from __future__ import annotations
 
@@ -76,7 +80,10 @@ class SavedObjects:
         return [name for name, one in self._unused().items() if hasattr(one, "predict")]
 
     def other_items(self, known: Sequence[Sequence[Any]]) -> dict[str, Any]:
-        """All else that may affect the answers, by place. `known` are the translation's classes and columns."""
+        """All other saved objects that may affect the answers, by place.
+
+        `known` are the translation's classes and columns. Saved copies of these lists are not reported.
+        """
         found: dict[str, Any] = {}
         for file, content in self._contents.items():
             found |= left_out.items(file, content, dict(_estimators(content)), known)
@@ -86,12 +93,15 @@ class SavedObjects:
         return found
 
     def without_parameters(self, numbers: dict[str, float]) -> dict[str, float]:
-        """A program may note its model's own settings, such as C=0.1, beside it."""
+        """The `numbers` without those that are named like a parameter of the model, except "threshold".
+
+        A program may save its model's own settings, such as C=0.1, beside the model.
+        """
         own = {name.rpartition("__")[2] for one in self._used for name in _parameters(one)} - {"threshold"}
         return {place: value for place, value in numbers.items() if place.rpartition("[")[2][:-1] not in own}
 
     def attributes(self) -> list[str]:
-        """The places of all that the program has attached to the used objects, with its bookkeeping."""
+        """The places of all attributes that the program has added to the used objects, even mere bookkeeping."""
         return [f"the attribute {name}" for name in self._added()]
 
     def how(self) -> dict[str, Any]:
@@ -145,7 +155,7 @@ def _parameters(model: Any) -> dict[str, Any]:
 
 
 def _added_attributes(model: Any) -> list[str]:
-    """The attributes that a program has attached to an estimator. The source of its classes names its own."""
+    """The attributes that a program has added to an estimator: those that the source of its classes never mentions."""
     known = {*_parameters(model), *_SET_BY_VALIDATION}
     for kind in type(model).__mro__:
         known |= _words_of(kind)

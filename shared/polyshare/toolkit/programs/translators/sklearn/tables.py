@@ -119,7 +119,10 @@ def _imputed(build: Builder, step: Any, table: Table) -> Table:
 
 
 def _with_joined_numbers(build: Builder, table: Table) -> Iterator[Block]:
-    """The table with one block for neighbouring numbers. ONNX Runtime's start takes quadratic time in the nodes."""
+    """The table with neighbouring numeric columns joined into one block.
+
+    This saves nodes: ONNX Runtime's start takes quadratic time in their number.
+    """
     for _, neighbours in itertools.groupby(table, _joinable):
         first, *others = neighbours
         if first.kind == "string":
@@ -160,7 +163,7 @@ def _floats(values: Sequence[Any]) -> np.ndarray:
 
 
 def _encoded(build: Builder, step: Any, table: Table) -> Table:
-    """Look up each value in a table of the encoder's own answers; the first is that to an unknown value."""
+    """Convert an encoder of categories to a lookup table of its own outputs. The first entry is for unknown values."""
     at, found = 0, []
     longest = max(map(len, step.categories_))
     of_unknown = _answers(step, list(map(_unknown, step.categories_)))
@@ -175,7 +178,10 @@ def _encoded(build: Builder, step: Any, table: Table) -> Table:
 
 
 def _looked_up(build: Builder, answers: np.ndarray, index: str) -> Block:
-    """The rows of an encoder's answers. A single column records its codes, which can be categories of CatBoost."""
+    """The rows of the table `answers` at `index`.
+
+    If the result is one column, its block records the possible codes, because CatBoost may take them as categories.
+    """
     block = Block(build.node("Gather", build.number(answers), index), answers.shape[1], build.dtype)
     if block.width != 1:
         return block
@@ -245,7 +251,7 @@ def _computed(build: Builder, step: Any, table: Table) -> Table:
 
 
 def function(build: Builder, called: Any, name: str) -> str:
-    """A function of numpy. Raises Unsupported for others."""
+    """Apply the numpy function `called` to the graph's value `name`. Raises Unsupported for other functions."""
     one = getattr(called, "__name__", type(called).__name__)
     if not isinstance(called, np.ufunc) or one not in _FUNCTIONS:
         raise Unsupported(
@@ -266,7 +272,7 @@ def _binned(build: Builder, step: Any, table: Table) -> Table:
 
 
 def _powers(build: Builder, step: Any, table: Table) -> Table:
-    """Each new column is a product of as many columns as the degree; missing factors are ones."""
+    """Convert PolynomialFeatures. Each new column is a product of as many columns as the degree, padded with ones."""
     block = build.joined(table)
     factors = np.full((int(step.powers_.sum(axis=1).max(initial=1)), len(step.powers_)), block.width)
     for column, powers in enumerate(step.powers_):

@@ -100,7 +100,10 @@ def _normalised(build: Builder, step: Any, text: str) -> str:
 
 
 def _is_final_sigma(build: Builder, characters: str) -> str:
-    """Python lowers Σ to ς after a letter, unless one follows. It skips accents and apostrophes in between."""
+    """Whether each character is a Σ that Python lowers to ς: it follows a letter, and no letter follows it.
+
+    Python skips accents and apostrophes when it looks for those letters.
+    """
     kinds = strings.codes(build, characters, _kinds_of_characters())
     second, zero = build.constant(np.array(1)), build.constant(np.array(0))
     is_counted = build.cast(build.node("Not", build.node("Equal", kinds, build.constant(np.array(_SKIPPED)))), "int64")
@@ -118,7 +121,7 @@ def _is_final_sigma(build: Builder, characters: str) -> str:
 
 @cache
 def _kinds_of_characters() -> dict[str, int]:
-    """As `str.lower` treats each character before a Σ."""
+    """The characters that `str.lower` counts as a letter before a Σ (_LETTER), and those that it skips (_SKIPPED)."""
     counted = [character for character in _all_characters() if f"A{character}Σ".lower().endswith("ς")]
     return {character: _LETTER if f"{character}Σ".lower().endswith("ς") else _SKIPPED for character in counted}
 
@@ -187,7 +190,7 @@ def _characters_of_words(build: Builder, _: Any, text: str, numbers: dict[str, i
 
 
 def _without(build: Builder, codes: str, dropped: str) -> str:
-    """The codes [rows, length] without some; the others move up, and padding follows."""
+    """The codes [rows, length] without the `dropped` ones. The others move to the front, and padding follows."""
     left = build.node("Where", dropped, build.constant(np.array(_END)), codes)
     length = build.node("Shape", codes, start=1)
     position = build.node(

@@ -24,9 +24,9 @@ _SURROGATES = slice(0xD800, 0xE000)
 
 @dataclass(frozen=True)
 class Tokens:
-    """Tokens are the matches of `pattern` that match `whole` completely, if there is one.
+    """A token pattern in RE2. The tokens are the matches of `pattern`. If `whole` is set, each must also match it.
 
-    `ignored` has the few characters of the user's pattern that these forms treat otherwise.
+    `ignored` has the few characters that the user's pattern allows within a word, but at which this form splits words.
     """
 
     pattern: str

@@ -1,4 +1,4 @@
-"""scikit-learn → ONNX (harness.translate)."""
+"""Converts a scikit-learn model to ONNX (see harness.translate)."""
 
 from __future__ import annotations
 

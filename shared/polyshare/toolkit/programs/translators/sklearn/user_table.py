@@ -1,4 +1,8 @@
-"""Reads registered rows as the model's user would: with pandas, from the cells that gate/file_rows.py sends."""
+"""Parses the raw cells of registered rows with pandas, as the model's user would. gate/file_rows.py sends them.
+
+The original model gets these values, while its translation gets those that polyshare parsed (`ours`). So the comparison
+also reveals differences between the two parsers.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ _NUMBERS = ("floating", "integer", "mixed-integer-float", "decimal", "boolean", 
 
 
 def read(data: np.ndarray, columns: Sequence[FittedCategories], ours: Sequence[np.ndarray]) -> list[np.ndarray]:
-    """The columns of an Arrow stream as pandas reads them, in the types of `ours`: the same ones as `run` reads them.
+    """The columns of an Arrow stream as pandas parses them, in the types of `ours`: the same columns from polyshare.
 
     Where pandas needs help, as with units or local spellings of dates, its user's values are unknown. Such a column is
     taken from `ours`.
@@ -42,7 +46,7 @@ def read(data: np.ndarray, columns: Sequence[FittedCategories], ours: Sequence[n
 
 
 def first_difference(theirs: Sequence[np.ndarray], ours: Sequence[np.ndarray]) -> np.ndarray:
-    """For each row, the position of the first column in which two readings differ, or -1."""
+    """For each row, the position of the first column in which the two parsers' values differ, or -1."""
     pairs = zip(theirs, ours, strict=True)
     differs = np.array([(one != other) & ~(pd.isna(one) & pd.isna(other)) for one, other in pairs])
     return np.where(differs.any(axis=0), differs.argmax(axis=0), -1)
@@ -56,7 +60,10 @@ def _parsed(cells: Any, decimal: str, ours: Sequence[np.ndarray]) -> Any:
 
 
 def _with_known_words(parsed: Any, cells: Any, known: FittedCategories) -> list[Any]:
-    """Keep categories such as NA or " a": a model has them only if its user's reader keeps them."""
+    """The parsed values, except that known categories such as NA or " a" are restored from their cells.
+
+    A model has such categories only if its user's parser kept them.
+    """
     texts = [one for one in known.known if isinstance(one, str) and one]
     words = {text.lstrip(" "): text for text in sorted(texts) if text.strip()} | {text: text for text in texts}
     return [words.get(cell, value) for cell, value in zip(cells, parsed, strict=True)]

@@ -1,4 +1,4 @@
-"""Operators that tf2onnx 1.17.0 can't translate although ONNX has them. A test needs each of these fixes."""
+"""Translates operators that tf2onnx 1.17.0 leaves although ONNX can express them. Each fix has a test."""
 
 from __future__ import annotations
 

@@ -34,7 +34,7 @@ tf.config.threading.set_inter_op_parallelism_threads(1)
 class ConvertedGraph:
     model: onnx.ModelProto
     limits: list[str]  # sentences for the certificate
-    hints: dict[str, dict[str, Any]]  # for generating values, by input
+    hints: dict[str, dict[str, Any]]  # by input, facts for generating test values, such as a vocabulary
 
 
 @dataclass(frozen=True)
@@ -47,7 +47,7 @@ class LoadedFunction:
     outputs: list[str]
     call: Callable[[list[np.ndarray]], list[np.ndarray]]
     convert: Callable[[int], ConvertedGraph]
-    half_type: str = ""  # that it used before it was widened to float32
+    half_type: str = ""  # float16 or bfloat16, if the model used that type before it was widened to float32
 
 
 def load(path: Path, stated: dict[str, Any]) -> LoadedFunction:
@@ -65,7 +65,10 @@ def load(path: Path, stated: dict[str, Any]) -> LoadedFunction:
 
 
 def _with_free_batch(opened: keras_file.KerasModel) -> list[dict[str, Any]]:
-    """A Sequential without an Input records the size of its first batch, but it takes batches of any size."""
+    """The model's inputs, with a free batch size for a Sequential that is not stateful.
+
+    A Sequential without an Input records the size of its first batch, but it takes batches of any size.
+    """
     if not isinstance(opened.model, keras.Sequential) or _has_state(opened.model):
         return opened.inputs
     return [{**one, "shape": [None, *one["shape"][1:]]} for one in opened.inputs]
@@ -151,7 +154,11 @@ def _check(graph: Any) -> list[str]:
 
 
 def _converted(concrete: Any, opset: int) -> onnx.ModelProto:
-    """As tf2onnx.convert.from_function, which loses StringLookup's tables and makes inputs of captured constants."""
+    """Convert a traced function to ONNX.
+
+    This replaces tf2onnx.convert.from_function, which loses StringLookup's tables and turns captured constants into
+    inputs.
+    """
     inputs = [one.name for one in concrete.inputs if one.dtype != tf.resource]
     outputs = [one.name for one in concrete.outputs]
     captured = {inner.op.name: outer for outer, inner in concrete.graph.captures if outer.dtype != tf.resource}

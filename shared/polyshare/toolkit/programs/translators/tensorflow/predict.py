@@ -1,4 +1,4 @@
-"""Runs the native model (harness.predict)."""
+"""Runs the original TensorFlow, Keras or TFLite model, for the comparison with its translation (harness.predict)."""
 
 from __future__ import annotations
 

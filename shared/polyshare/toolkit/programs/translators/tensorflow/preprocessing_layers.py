@@ -26,7 +26,10 @@ _ABSENT = -1  # the index of a masked value, which no encoding counts
 
 
 class Substitutes:
-    """Replaces the layers' `call` during one trace, and collects hints about the traced inputs, by their names."""
+    """Replaces the layers' `call` during one trace.
+
+    It also collects `hints` by the names of the traced inputs: facts for generating test values, such as a vocabulary.
+    """
 
     def __init__(self, opset: int) -> None:
         self.hints: dict[str, dict[str, Any]] = {}
@@ -46,7 +49,7 @@ class Substitutes:
 
     @contextmanager
     def installed(self) -> Iterator[None]:
-        """Raises Unsupported for a layer without a translation."""
+        """Use the substitutes within this context. Raises Unsupported for a layer without a translation."""
         for kind, substitute in self._substitutes.items():
             kind.call = _as_method(substitute)
         try:
@@ -116,7 +119,7 @@ class Substitutes:
         return self._encoded(layer, indexes, size, tf.int64)
 
     def _binned(self, layer: Any, inputs: Any) -> Any:
-        """TensorFlow keeps the boundaries in float32, and puts NaN into the last bin."""
+        """Replaces Discretization. TensorFlow keeps the boundaries in float32, and puts NaN into the last bin."""
         boundaries = np.array(layer.bin_boundaries, dtype=np.float32)
         if len(boundaries):
             margin = float(np.ptp(boundaries)) / 4 or 1.0
@@ -161,7 +164,7 @@ class Substitutes:
         return tf.gather(hashes, position)
 
     def _encoded(self, layer: Any, indexes: Any, size: int, dtype: Any) -> Any:
-        """Indexes below `size` in the layer's output mode. Other indexes count nowhere."""
+        """Encode indexes in the layer's output mode, such as one_hot. An index outside `range(size)` counts nowhere."""
         if layer.output_mode == "int":
             self._sizes[_source(indexes).ref()] = size
             return tf.cast(indexes, dtype)

@@ -17,7 +17,8 @@ from onnx import TensorProto, helper
 
 from polyshare.toolkit.programs.translators.tensorflow import onnx_nodes
 
-# Among characters, words and n-grams alike. NOTHING is padding, the gap between words, and the root of a trie.
+# Special codes, which are the same for characters, words and n-grams. _NOTHING is padding, the gap between words, and
+# the root of a trie.
 _NOTHING, _UNKNOWN = 0, 1
 _STRIPPED = 2  # a character that the standardisation removes
 

@@ -50,12 +50,20 @@ def convert(folder: Path, file: str, options: dict[str, Any]) -> tuple[bytes, Co
 
 
 def _sound_sizes(inputs: list[dict[str, Any]]) -> dict[str, list[int]]:
+    """The lengths with which each free axis, except the batch, is tested. The keys are `input/axis`.
+
+    A model with a Fourier transform usually takes audio, and the default test sizes are shorter than one of its frames.
+    """
     axes = ((one["name"], axis, size) for one in inputs for axis, size in enumerate(one["shape"]))
     return {f"{name}/{axis}": fourier.SOUND_SIZES for name, axis, size in axes if axis and size is None}
 
 
 def _with_hints(stated: dict[str, Any], hints: dict[str, dict[str, Any]]) -> dict[str, Any]:
-    """The model's description with the hints of its layers. Stated hints replace those of the same kind."""
+    """The model's description, with the hints that its preprocessing layers give about each input.
+
+    A hint is a fact for generating test values, such as a vocabulary or a range. A hint that the description states
+    replaces the layer's hint of the same kind.
+    """
     inputs = {name: {"name": name, **own} for name, own in hints.items()}
     for one in stated.get("inputs", []):
         inputs.setdefault(one.get("name"), {}).update(one)

@@ -21,7 +21,7 @@ _NAMES = {types_pb2.DT_BFLOAT16: "bfloat16", types_pb2.DT_HALF: "float16"}
 
 
 def load(folder: Path) -> tuple[Any, str]:
-    """The loaded model, and the half type that it has lost."""
+    """The loaded model, and the 16-bit float type that was replaced by float32; "" if none was."""
     saved = saved_model_pb2.SavedModel()
     if (folder / _FILE).is_file():
         saved.ParseFromString((folder / _FILE).read_bytes())
@@ -39,7 +39,7 @@ def load(folder: Path) -> tuple[Any, str]:
 
 
 def _widen(message: Message) -> Iterator[str]:
-    """Change each half type in a message and its parts to float32, and yield its name."""
+    """Change each 16-bit float type in a protobuf message and its parts to float32, and yield the old type's name."""
     if isinstance(message, tensor_pb2.TensorProto):
         if message.dtype in _NAMES:
             yield _NAMES[message.dtype]

@@ -1,4 +1,4 @@
-"""Fixes to models exported by torch.onnx. A test needs each of them."""
+"""Fixes errors of the exporter torch.onnx, before or after an export. Each fix has a test that needs it."""
 
 from __future__ import annotations
 

@@ -26,7 +26,10 @@ class Detector(torch.nn.Module):
 
 
 def check_classes(module: torch.nn.Module, classes: list[Any] | None) -> None:
-    """Without a name for the background, each box would get the name of the next class. Raises Unsupported."""
+    """Raises Unsupported unless `classes` names every class of the detector, including the background.
+
+    Without a name for the background, each box would get the name of the next class.
+    """
     for name, part in module.named_modules():
         count = None
         if name.endswith("classification_head"):

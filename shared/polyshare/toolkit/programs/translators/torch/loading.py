@@ -1,7 +1,7 @@
 """Loads a PyTorch model, or a Keras model on PyTorch. Runs only inside a sandbox: most of these files are programs.
 
 Supported are torch.export's .pt2, TorchScript, Keras files, and weights (torch.save or safetensors) together with the
-model's source or its observed skeleton.
+model's source or its skeleton: the module's structure, as recorded during its training (see skeleton.py).
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ class LoadedModule:
     ways: tuple[str, ...]
     sizes: dict[str, list[int]]  # to try for free axes with a limited range
     limits: list[str] = field(default_factory=list)  # for the certificate
-    half_type: str = ""  # that the model used before it was widened to float32
+    half_type: str = ""  # float16 or bfloat16, if the model used that type before it was widened to float32
 
     def call(self, arrays: list[np.ndarray]) -> list[np.ndarray]:
         tensors = [torch.from_numpy(array.copy()) for array in arrays]  # a model may change its input
@@ -247,7 +247,10 @@ def _state(path: Path, stated: dict[str, Any]) -> torch_weights.State:
 
 
 def beside_weights(folder: Path, file: str, stated: dict[str, Any]) -> tuple[list[str], dict[str, Any]]:
-    """The places of the other models, and the other items by place, in a file that has been loaded."""
+    """What a loaded checkpoint contains besides the translated weights: other models, and other items.
+
+    Returns the places of the models, and the items by place. A place is the file's name with the keys that lead to it.
+    """
     if format_of(folder / file) is not Format.TORCH_SAVE:
         return [], {}
     content = torch_weights.read(folder / file)
@@ -263,7 +266,10 @@ def beside_weights(folder: Path, file: str, stated: dict[str, Any]) -> tuple[lis
 
 
 def attributes(folder: Path, file: str) -> list[str]:
-    """The attributes of a pickled module. An equal translation says nothing about those that `forward` doesn't use."""
+    """The public attributes of a pickled module.
+
+    They are reported because comparing answers can't show whether the program needs one that `forward` doesn't use.
+    """
     if format_of(folder / file) is not Format.TORCH_SAVE:
         return []
     content = torch_weights.read(folder / file)

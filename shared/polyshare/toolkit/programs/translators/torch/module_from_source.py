@@ -38,7 +38,7 @@ def build(
 
 
 def _without_prefix(state: dict[str, torch.Tensor], module: torch.nn.Module) -> dict[str, torch.Tensor]:
-    """DataParallel, torch.compile and Lightning put a prefix before the names of a module's weights."""
+    """The state without the prefix that DataParallel, torch.compile or Lightning put before the weights' names."""
     prefix = next(iter(state)).partition(".")[0] + "."
     stripped = {name.removeprefix(prefix): one for name, one in state.items()}
     return stripped if stripped.keys() == module.state_dict().keys() else state

@@ -1,4 +1,4 @@
-"""Runs the native model (harness.predict)."""
+"""Runs the original PyTorch model, for the comparison with its translation (see harness.predict)."""
 
 from __future__ import annotations
 

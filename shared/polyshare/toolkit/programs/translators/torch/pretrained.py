@@ -40,7 +40,9 @@ class LoadedPretrained:
 
 def load(folder: Path, stated: dict[str, Any]) -> LoadedPretrained:
     """Load the model with the library that saved it. Raises Unsupported."""
-    torch.seed()  # weights that a library draws at random must differ between the converter and the native run
+    # Weights that a library draws at random must differ between translate.py and predict.py, so that the comparison of
+    # their answers reveals them.
+    torch.seed()
     config = processing.read(folder / "config.json")
     kind = processing.read(folder / "config_sentence_transformers.json").get("model_type", "SentenceTransformer")
     if (folder / adapter.CONFIG).is_file():

@@ -143,7 +143,7 @@ def _noise(model: LoadedPretrained, example: Tensors, answers: Tensors) -> float
 
 
 def _positions(model: LoadedPretrained) -> float:
-    """The positions in a table that starts after the padding token's number, if the model has one."""
+    """The most tokens that the model takes, if its table of positions starts after the padding token; else infinity."""
     tables = (one for name, one in model.module.named_modules() if name.endswith("position_embeddings"))
     sizes = (
         one.num_embeddings - one.padding_idx - 1 for one in tables if getattr(one, "padding_idx", None) is not None

@@ -1,7 +1,8 @@
-"""Builds an observed module with the registered weights. This runs the user's code, so use a sandbox.
+"""Rebuilds a PyTorch module from its skeleton and the registered weights. This runs user code, so use a sandbox.
 
-The description's `skeleton` names a blueprint (polyshare.toolkit.pickles.blueprint), or a pickle in a model of release
-0.6.0.
+A skeleton is the module's structure without its weights, which the observer recorded during the training. The
+description's `skeleton` names its file: a blueprint (polyshare.toolkit.pickles.blueprint), or a pickle in a model of
+release 0.6.0.
 """
 
 from __future__ import annotations
@@ -50,7 +51,10 @@ class TemplateCall(torch.nn.Module):
 
 
 def build(path: Path, state: State) -> TemplateCall:
-    """Raises Unsupported."""
+    """Build the module from the skeleton at `path`, with the weights in `state`. Raises Unsupported.
+
+    If these are the weights with which answers were recorded, the module must repeat those answers.
+    """
     try:
         content = _of_blueprint(path, state) if path.suffix == ".json" else _of_pickle(path, state)
         called = TemplateCall(content["module"], content["template"])
@@ -97,13 +101,17 @@ def _from_source(marshalled: bytes) -> CodeType:
 
 
 def _pickled_origin(*fields: Any) -> foreign_code.Definition:
-    """Takes the arguments of CodeType."""
+    """Replaces CodeType in a pickle of another Python version: returns where the function is defined, not its code."""
     names, _variables, file, name, _qualified, line = fields[8:14]
     return foreign_code.Definition(file, name, line, frozenset(names))
 
 
 def _pickled_function(make: Callable[..., Any], origin: foreign_code.Definition, variables: Any, *rest: Any) -> Any:
-    """cloudpickle hides the file of a function's code. Its global variables name the file, except in the main one."""
+    """Build a pickled function from its recompiled source.
+
+    cloudpickle hides the file of a function's code. The function's global variables name the file, except in the main
+    module. In that case, all files of the source are searched.
+    """
     source = training_source.FOLDER
     found = []
     for file in [variables["__file__"]] if "__file__" in variables else map(str, source.rglob("*.py")):

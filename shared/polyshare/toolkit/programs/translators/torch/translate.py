@@ -24,7 +24,8 @@ from polyshare.toolkit.programs.translators.torch import converter_fixes, detect
 
 NEWEST_EXPORTED, NEWEST_TRACED = 24, 20  # opsets of PyTorch 2.13's two exporters
 _PLACE = re.compile(r'raised this error:\s+File "([^"]+)", line (\d+)')
-_CONSTANT = "results are registered as constants"  # numbers in the source; those of a tensor have another warning
+# Part of a harmless warning of the tracer, about literal numbers in the source.
+_CONSTANT = "results are registered as constants"
 _FOR_LOADING = ("inputs", "source", "class", "arguments", "key", "skeleton", "classes", "config", "boxes")
 _PYTORCH = str(Path(torch.__file__).parent)  # the start of torchvision's path too
 

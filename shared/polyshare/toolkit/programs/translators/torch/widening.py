@@ -22,7 +22,7 @@ class Widened(torch.nn.Module):
 
 
 def widened(module: torch.nn.Module, example: Sequence[torch.Tensor]) -> tuple[torch.nn.Module, str]:
-    """The module in float32, and its former half type. A module that uses none stays as it is."""
+    """The module in float32, and the 16-bit float type that it used. A module that uses none stays as it is."""
     weights = [tensor.dtype for tensor in (*module.parameters(), *module.buffers())]
     pytorch.widen_weights(module)
     has_run = True
