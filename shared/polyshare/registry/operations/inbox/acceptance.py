@@ -1,7 +1,10 @@
-"""Decides by their content whether ingested files become a version.
+"""Decides by their content whether the files of an upload to the inbox become a version.
 
-Equal ETags settle this before the ingest. But equal bytes get other ETags from multipart uploads and from encryption,
-so the same rules apply again once the job has hashed the files. Until then, nobody can read the job's copies.
+A repeated upload adds no version, and erased or revoked files are refused. Equal ETags settle this before the ingest
+job reads the files. But equal bytes get other ETags from multipart uploads and from encryption, so the same rules apply
+again once the job has hashed the files. Until then, nobody can read the job's copies.
+
+A *marker* is the object that completes an upload, such as dataset.json. A *drop* is one upload of a marker.
 """
 
 from __future__ import annotations
@@ -35,7 +38,11 @@ class RepeatedUpload(Exception):
 
 
 def accept_version(connection: sa.Connection, ports: Ports, asset: str, files: IngestFiles) -> None:
-    """Call this in the transaction that has frozen the dataset. Raises Repetition or Withdrawn to undo that."""
+    """Check an ingested dataset against the earlier versions, and store its receipt.
+
+    Call this in the transaction that has frozen the dataset. Raises RepeatedUpload or Withdrawn to undo that
+    transaction.
+    """
     dataset = get_asset(connection, asset)
     if dataset.name is None:  # a reserved dataset has no versions
         return
@@ -74,7 +81,10 @@ def delete_if_merged(connection: sa.Connection, dataset: Asset) -> None:
 
 
 def _has_same_marker(dataset: Asset, receipt: ArrivalReceipt, version: Asset, its_receipt: ArrivalReceipt) -> bool:
-    """For a version of an earlier release, only the marker's effects are known."""
+    """Whether a dataset came with the same marker as an earlier version.
+
+    An earlier release recorded no marker, so for its versions the metadata and the visibility are compared.
+    """
     if its_receipt.marker:
         return receipt == its_receipt
     return receipt.metadata == its_receipt.metadata and dataset.visibility == version.visibility
@@ -100,7 +110,10 @@ def _check_not_withdrawn(source: str, receipt: ArrivalReceipt, same: list[tuple[
 
 
 def _check_not_revoked_elsewhere(connection: sa.Connection, dataset: Asset, of_source: set[str], now: float) -> None:
-    """The files may have come through another door, or from another source. `of_source` are this source's versions."""
+    """Raises Withdrawn if the same files were revoked after they came through the API or from another inbox folder.
+
+    `of_source` has the ids of the versions with these files from this upload's own folder or file.
+    """
     inbox = Caller(dataset.owner, {dataset.organisation: Role.PUBLISHER})
     blobs = file_rows(connection, dataset.id, MAIN)
     revoked = revoked_with_files(connection, inbox, dataset.organisation, dataset.name, blobs, now)

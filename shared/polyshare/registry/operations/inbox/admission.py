@@ -1,4 +1,8 @@
-"""Checks whether a complete source in the inbox can become a dataset."""
+"""Checks whether a complete upload to the inbox can become a dataset, before a job reads its files.
+
+A *source* is a folder or a single file in the inbox. Its *marker* is the object that completes the upload, such as
+dataset.json.
+"""
 
 from __future__ import annotations
 
@@ -83,7 +87,7 @@ def read_document(ports: Ports, objects: SourceObjects) -> bytes | None:
 
 
 def check(ports: Ports, arrival: Arrival, document: bytes | None) -> Drop:
-    """Returns the content of dataset.json, or its defaults. Raises the reason for refusing the source."""
+    """Check an upload, and return the content of dataset.json, or its defaults. Raises the reason for a refusal."""
     objects = arrival.objects
     drop = Drop() if objects.document is None else _parse(objects.document, document)
     _check_names(arrival)
@@ -155,7 +159,10 @@ def _check_files(arrival: Arrival) -> None:
 
 
 def _check_not_overwritten(ports: Ports, arrival: Arrival) -> None:
-    """A file that was replaced after the marker no longer has its content of that time. The version would lack it."""
+    """Raises Invalid if a file of the earlier version was overwritten after the marker was written.
+
+    The file's content at the marker's time is gone, so the new version would lack the file.
+    """
     if arrival.earlier is None or not arrival.objects.later:
         return
     later = {portable_path(file.path) for file in arrival.objects.later}
@@ -174,7 +181,7 @@ def _parse(marker: StoredObject, body: bytes | None) -> Drop:
 
 
 def _check_commits(ports: Ports, objects: SourceObjects) -> None:
-    """Databricks leaves the files of failed and overwritten jobs in the folder. They would be wrong rows."""
+    """Raises Invalid if Databricks has left files of failed or overwritten jobs in the folder: they have wrong rows."""
     if not objects.commits:
         return
     keys, removed = set(objects.commits), set[str]()

@@ -1,10 +1,11 @@
-"""The inbox bucket: its folders and single files are registered as datasets, without an API call (docs/buckets.md).
+"""Scans the inbox bucket, and starts the registration of its folders and files as datasets (docs/buckets.md).
 
-A marker, `dataset.json` or Spark's `_SUCCESS`, makes a version of the files that were there when it was written. Each
+A *source* is a folder or a single file. A *marker*, `dataset.json` or Spark's `_SUCCESS`, makes a version of the files
+that were in its folder when it was written. One such upload is a *drop*, and the job that reads it is an *ingest*. Each
 source gets a status file. Notifications only speed this up: `sweep` checks the inbox regularly.
 
-A folder named after a reserved dataset is registered under that id. If its size or hash was announced, no
-dataset.json is needed: the dataset is complete when it has the announced size or, without one, its first file.
+A folder named after a reserved dataset is registered under that id. If its size or hash was announced, no dataset.json
+is needed: the dataset is complete when it has the announced size or, without one, its first file.
 """
 
 from __future__ import annotations
@@ -53,7 +54,7 @@ _log = logging.getLogger("polyshare")
 def look(ports: Ports, only: str = "") -> int:
     """Start an ingest for each complete new source, or `only` for one. Returns their number.
 
-    A source that can't be read holds up no others: its error is raised at the end.
+    A source that can't be read delays no others: its error is raised at the end.
     """
     started = listed_sources = listed_objects = 0
     failed: Exception | None = None
@@ -109,7 +110,7 @@ def forward(ports: Ports, keys: Collection[str]) -> None:
 def start_time(ports: Ports) -> float:
     """The time from which single files and _SUCCESS count: earlier releases ignored them.
 
-    It is kept in the inbox, so it is by the store's clock and outlasts the database.
+    It is the time of an object in the inbox, so it uses the store's clock and outlasts the database.
     """
     found = ports.inbox().find(SINCE)
     if found is None:
@@ -173,7 +174,7 @@ def _look_at(ports: Ports, marker: StoredObject | None, objects: SourceObjects, 
 
 
 def _look_at_unmarked(ports: Ports, objects: SourceObjects) -> StoredObject | None:
-    """Update the status of a source without a marker. Returns the object that serves as one, if there is any."""
+    """Update the status of a source without a marker. Returns the object that serves as its marker, if there is any."""
     if not objects.count:
         if objects.is_single and objects.statuses:
             tidy(ports, objects.statuses[0])
@@ -188,7 +189,7 @@ def _look_at_unmarked(ports: Ports, objects: SourceObjects) -> StoredObject | No
 def _implied_marker(ports: Ports, objects: SourceObjects) -> StoredObject | str | None:
     """For a folder without a marker: the newest object of a complete reserved dataset, or the reason to wait.
 
-    None if a reserved dataset has its outcome.
+    None if the upload of a reserved dataset has been handled already.
     """
     organisation, name = objects.folder.split("/")[:2]
     if not objects.is_reserved:
@@ -209,7 +210,7 @@ def _implied_marker(ports: Ports, objects: SourceObjects) -> StoredObject | str 
 
 
 def _is_outdated(connection: sa.Connection, marker: StoredObject, objects: SourceObjects, oldest: float) -> bool:
-    """Whether a new marker that files have followed can't be meant for the files before it.
+    """Whether an unhandled marker, after which more files were uploaded, must not make a version of the earlier files.
 
     For example, an old dataset.json is the only marker while Spark overwrites its folder.
     """

@@ -1,4 +1,4 @@
-"""The version that an ingest builds on: it doesn't read or store that version's files again."""
+"""Finds the previous version from a folder of the inbox, so that its unchanged files are not read or stored again."""
 
 from __future__ import annotations
 

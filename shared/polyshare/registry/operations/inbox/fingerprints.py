@@ -1,4 +1,4 @@
-"""The objects that a folder had when a version was made of it, so that later steps recognise the unchanged ones.
+"""Short hashes of the objects from which an inbox version was made, so that later steps recognise unchanged objects.
 
 They are stored beside the version's blobs, and erased with them. Versions of earlier releases and of backups have none.
 """
@@ -36,7 +36,7 @@ class Fingerprints:
 
     @classmethod
     def load(cls, ports: Ports, organisation: str, asset: str) -> Fingerprints | None:
-        """Those of a version, if it has any."""
+        """The stored fingerprints of a version, or None if it has none."""
         try:
             return cls(array("Q", ports.store().get(Bucket.BLOBS, key_of(organisation, asset))))
         except (NotFound, TooLarge, ValueError):

@@ -1,4 +1,7 @@
-"""Earlier and later drops of a source in the inbox, and the copies that an erasure must delete there."""
+"""Compares the uploads to one folder or file of the inbox, and finds the copies that an erasure must delete there.
+
+The folder or file is a *source*. Each complete upload to it is a *drop*, and has a row of `inbox_drops`.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +53,7 @@ def copy_of(ports: Ports, asset: str) -> list[str]:
 
 
 def _not_of(ports: Ports, drop: sa.Row[Any], objects: list[StoredObject]) -> list[StoredObject]:
-    """Those objects that the version of a drop lacks."""
+    """The objects that are not part of the version that was made from a drop."""
     fingerprints = Fingerprints.load(ports, drop.organisation, drop.asset)
     if fingerprints is None:
         return [item for item in objects if item.modified > MarkerVersion.parse(drop.etag).uploaded]
@@ -95,7 +98,7 @@ def forget_refusals(connection: sa.Connection, asset: str) -> None:
 
 
 def later_drops(asset: str) -> sa.Select[tuple[str]]:
-    """A later asset from the same inbox source."""
+    """A query for the id of a later asset from the same inbox source."""
     mine, first = inbox_drops.alias(), assets.alias()
     return (
         sa.select(assets.c.id)

@@ -1,4 +1,7 @@
-"""Begins the registration of a complete source in the inbox: a job then reads its files."""
+"""Begins the registration of a complete upload to the inbox: adds its dataset, and queues the *ingest* job.
+
+That job copies and hashes the files of the *source*, which is a folder or a single file.
+"""
 
 from __future__ import annotations
 
@@ -93,7 +96,10 @@ def _save_list(ports: Ports, arrival: Arrival, job: str, document: bytes | None)
 
 
 def _save_fingerprints(ports: Ports, arrival: Arrival, asset: str) -> None:
-    """dataset.json counts too, so that an erasure leaves the metadata of the other versions in the inbox."""
+    """Store the fingerprints of the upload's objects.
+
+    They include dataset.json, so that the erasure of another version leaves this version's metadata in the inbox.
+    """
     objects = arrival.objects
     document = [] if objects.document is None else [dropped(objects.folder, objects.document)]
     Fingerprints.of(chain(objects, document)).save(ports, arrival.organisation, asset)
@@ -125,7 +131,10 @@ def _queue(ports: Ports, arrival: Arrival, drop: Drop, asset: str, job: str, inb
 
 
 def _add_dataset(connection: sa.Connection, asset: str, arrival: Arrival, drop: Drop) -> None:
-    """A reserved dataset has no name, and keeps the owner and the fields of its reservation."""
+    """Add the row of the new dataset.
+
+    A reserved one has no name, and keeps the owner and the fields of its reservation.
+    """
     if arrival.reserved is None:
         owner, name, fields = inbox_caller(arrival.organisation).subject, arrival.name, drop.metadata
     else:

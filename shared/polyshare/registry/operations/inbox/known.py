@@ -1,4 +1,8 @@
-"""Whether the inbox has handled a drop: one upload of a marker, with the files of its source."""
+"""Recognises the uploads to the inbox that were handled already.
+
+A *marker* is the object that completes an upload, such as dataset.json. A *drop* is one upload of a marker, with the
+files that its folder had then.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +27,10 @@ _MARKERS = sa.select(inbox_drops.c.etag).where(inbox_drops.c.asset == sa.bindpar
 
 
 def known_drop(connection: sa.Connection, marker: StoredObject, objects: SourceObjects) -> sa.Row[Any] | None:
-    """The outcome of this drop if it was handled. A marker that is uploaded again is new if its version is outdated."""
+    """The outcome of this drop if it was handled, or else None.
+
+    A marker that is uploaded again with the same files counts as new if their version was revoked or superseded since.
+    """
     if exact := _exact_drop(connection, marker, objects):
         return exact
     if objects.is_reserved:  # it has only one drop

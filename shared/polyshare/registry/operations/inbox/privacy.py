@@ -1,7 +1,7 @@
-"""Keeps the uploads of private datasets from the inbox's keys, which all publishers of an organisation can get.
+"""Prevents the inbox's S3 keys, which all publishers of an organisation can get, from reading private datasets.
 
 The uploads stay in the inbox, because a folder's next version needs them. Instead, an organisation with a private
-source gets keys that read only its other sources.
+source (a folder or a single file in the inbox) gets keys that read only its other sources.
 """
 
 from __future__ import annotations

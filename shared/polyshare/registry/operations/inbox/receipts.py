@@ -1,4 +1,4 @@
-"""Receipts find the versions of a source that had certain files, even after an erasure has deleted their hashes.
+"""Receipts find the inbox versions that had certain files, even after an erasure has deleted their hashes.
 
 A receipt is an object in the journal's bucket, so it survives a rebuild and is part of a backup. Its key and its
 digests are HMACs whose key is the version's content root. They can confirm only a guess of all paths and bytes at once.

@@ -1,4 +1,7 @@
-"""Makes a refused upload known. Nobody watches a nightly job, so it also becomes a failed dataset, with its event."""
+"""Reports an upload to the inbox that was refused: in its status file, in the log and in the metrics.
+
+Nobody watches a nightly job, so the upload also becomes a failed dataset, which webhooks report.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,10 @@ _log = logging.getLogger("polyshare")
 
 
 def refuse(ports: Ports, arrival: Arrival, error: PolyshareError) -> None:
-    """The status comes first: if it can't be written, nothing is recorded and the next look repeats everything."""
+    """Write the status file of a refused upload, and then record the refusal.
+
+    If the status can't be written, nothing is recorded, and the next scan of the inbox repeats everything.
+    """
     marker, objects = arrival.marker, arrival.objects
     show_refusal(ports, arrival, error)
     with ports.catalogue.transaction() as connection:

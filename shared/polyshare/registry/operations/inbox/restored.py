@@ -1,4 +1,8 @@
-"""Links the datasets in a restored inbox to the assets that they became before the backup."""
+"""Links the datasets in a restored inbox to the assets that they became before the backup.
+
+Otherwise they would be registered again. A *drop* is one complete upload to the inbox, and its *marker* is the object
+that completed it, such as dataset.json.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +40,10 @@ def mark_as_ingested(database: Path, drops: Sequence[RestoredDrop]) -> None:
 
 
 def _assets_of(connection: sa.Connection, drop: RestoredDrop) -> list[str]:
-    """The ETags have changed, so the source and the time of the marker identify the drop."""
+    """The ids of the assets that a drop became.
+
+    The restore has changed the ETags, so the folder and the marker's time identify the drop.
+    """
     of_source = sa.select(inbox_drops).where(inbox_drops.c.prefix == drop.identity["prefix"])
     found = []
     for earlier in connection.execute(of_source):

@@ -1,4 +1,8 @@
-"""The layout of the inbox. A source of a dataset is a folder `<org>/<name>/` or a single file `<org>/<file>`."""
+"""The layout of the inbox. A source of a dataset is a folder `<org>/<name>/` or a single file `<org>/<file>`.
+
+A folder is complete when it has a *marker*: dataset.json, or Spark's _SUCCESS. A *drop* is one upload of a marker, with
+the files that the source had then.
+"""
 
 from __future__ import annotations
 
@@ -23,13 +27,13 @@ from polyshare.registry.ports import Inbox, StoredObject
 MARKER = "dataset.json"
 SUCCESS = "_SUCCESS"
 STATUS = "polyshare.status.json"
-QUIET_STATUS = f"_{STATUS}"  # readers of Parquet and ORC skip such a name, and fail on the other
-SINCE = "_polyshare/since"  # its time is the first look of a release that knows single files and _SUCCESS
+QUIET_STATUS = f"_{STATUS}"  # loaders of Parquet and ORC folders skip this name, but fail on STATUS
+SINCE = "_polyshare/since"  # written at the first scan by a release that accepts single files and _SUCCESS
 _BOOKKEEPING = re.compile(  # of Spark, Hadoop, EMR and Databricks
     r"(^|/)(_temporary|__magic[^/]*|\.spark-staging-[^/]*|\.hive-staging[^/]*|\.emrfs_staging[^/]*)/"
     r"|(^|/)(_SUCCESS|\.[^/]*\.crc|_(started|committed)_[^/]*)$|(_\$folder\$|\._COPYING_)$"
 )
-_TEMPORARY = re.compile(r"^[._~]|\.(part|temp)$", re.IGNORECASE)  # single files, besides the rule for all
+_TEMPORARY = re.compile(r"^[._~]|\.(part|temp)$", re.IGNORECASE)  # for single files only
 _COLUMNAR = (".parquet", ".orc")
 _EXTENSION = re.compile(r"(\.(snappy|zstd|gzip))?(\.[a-z][a-z0-9]{0,9}|\.7z)?(\.(gz|bz2|xz|zst|lz4|zip))?$")
 T = TypeVar("T")
@@ -78,7 +82,7 @@ class SourceObjects:
 
     @property
     def status_keys(self) -> list[str]:
-        """Where its status belongs: wherever it is, or else where it disturbs no reader of the folder."""
+        """The keys of the source's status: the existing ones, or else one that disturbs no loader of the folder."""
         if self.statuses:
             return [status.key for status in self.statuses]
         is_table = self._has_columnar_file and not self.is_single and self.document is None
@@ -121,7 +125,10 @@ class SourceObjects:
         return any(self._digest(key, MarkerVersion.parse(etag).etag) == listing for key in markers)
 
     def _is_left_out(self, file: Dropped) -> bool:
-        """The announced size of a reserved dataset counts all files."""
+        """Whether a hidden or half-written file is skipped.
+
+        A reserved dataset keeps it, because its announced size counts all files.
+        """
         return is_left_out(file.path) and not self.is_single and not self.is_reserved
 
     def _digest(self, marker_key: str, marker_etag: str) -> str:
@@ -173,7 +180,7 @@ def dropped(folder: str, item: StoredObject) -> Dropped:
 
 
 def completed_by(key: str) -> str | None:
-    """The source that an object may complete. Other objects need no look: a folder can have millions."""
+    """The source that an object may complete, or None. Other objects need no scan, and a folder can have millions."""
     parts = key.split("/", 2)
     if len(parts) < 2 or not all(parts) or not key.isprintable() or key.endswith(STATUS) or key == SINCE:
         return None
@@ -227,7 +234,7 @@ class _Folder:
                 self._success = item
 
     def close(self) -> Iterator[tuple[StoredObject | None, SourceObjects]]:
-        """With _SUCCESS, bookkeeping files are left out."""
+        """Yield the folder's marker and objects. If the marker is _SUCCESS, Spark's bookkeeping files are left out."""
         if not self.prefix:
             return
         marker, objects = self._marker(), self._objects
@@ -246,7 +253,10 @@ class _Folder:
         yield marker, objects
 
     def _marker(self) -> StoredObject | None:
-        """The newer marker counts. The announced size of a reserved dataset counts all files, even _SUCCESS."""
+        """The newer of the two markers.
+
+        In a reserved dataset, _SUCCESS is an ordinary file: the announced size counts it.
+        """
         document, success = self._objects.document, self._success
         if success is None or self._objects.is_reserved:
             return document

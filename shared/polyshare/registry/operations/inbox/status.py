@@ -1,4 +1,7 @@
-"""The status files in the inbox. Each look corrects them, because writers can overtake each other."""
+"""Writes the status files that tell uploaders what became of a folder or a file (a *source*) in the inbox.
+
+Concurrent writers can overwrite a newer status with an older one, so each scan of the inbox corrects them.
+"""
 
 from __future__ import annotations
 
@@ -101,7 +104,10 @@ def tidy(ports: Ports, status: StoredObject) -> None:
 
 
 def _has_content(ports: Ports, status: StoredObject, data: bytes, changed: float) -> bool:
-    """`changed` is the time of the newest upload that the status is about."""
+    """Whether a status file has these bytes. One of the right size that was written after `changed` is not read.
+
+    `changed` is the time of the newest upload that the status is about.
+    """
     if status.size != len(data):
         return False
     return status.modified > changed or _read(ports, status.key) == data
@@ -119,7 +125,7 @@ def _remarks_on(objects: SourceObjects) -> dict[str, str]:
 
 
 def _remarks_in(data: bytes) -> dict[str, str]:
-    """Those of an earlier status."""
+    """The fields that `_remarks_on` has added to an earlier status file."""
     try:
         status = decoding.decode(data, dict[str, Any])
     except (msgspec.MsgspecError, UnicodeError, RecursionError):

@@ -1,4 +1,7 @@
-"""The inbox doesn't undo what a person withdrew. Its writers are often nightly jobs, which repeat old requests."""
+"""Keeps an upload to the inbox from undoing an erasure, a revocation or a narrower visibility.
+
+The inbox's writers are often nightly jobs, which repeat old requests. A *drop* is one complete upload to the inbox.
+"""
 
 from __future__ import annotations
 
@@ -87,7 +90,11 @@ def _versions(connection: sa.Connection, organisation: str, name: str) -> Sequen
 
 
 def _limit(versions: Sequence[sa.Row[Any]], same: Container[str], wanted: Visibility) -> Limit | None:
-    """Versions with the same files count on their own too, so that a return to withdrawn files is limited."""
+    """The limit that a name's versions set for a new one, or None. Raises Withdrawn for a user's private dataset.
+
+    The versions with the same files (`same`) are also checked on their own, so that a return to withdrawn files is
+    limited.
+    """
     from_inbox = [version for version in versions if version.owner.startswith(INBOX_OWNER)]
     with_same_files = [version for version in versions if version.id in same]
     if private := _private_among(from_inbox) or _private_among(with_same_files):
@@ -103,7 +110,10 @@ def _limit(versions: Sequence[sa.Row[Any]], same: Container[str], wanted: Visibi
 
 
 def _private_among(versions: Sequence[sa.Row[Any]]) -> Limit | None:
-    """`versions` begin with the newest. A private one holds, even if erased, until a later one has more readers."""
+    """The limit `private` if one of these versions, which begin with the newest, still imposes it.
+
+    A private version does so, even if it is erased, until a later one has more readers.
+    """
     for version in versions:
         if version.visibility == Visibility.PRIVATE:
             return Limit(Visibility.PRIVATE, f"{version.name}@{version.version} is private")
@@ -113,7 +123,10 @@ def _private_among(versions: Sequence[sa.Row[Any]]) -> Limit | None:
 
 
 def _limit_among(versions: Sequence[sa.Row[Any]], wanted: Visibility) -> Limit | None:
-    """`versions` begin with the newest. A withdrawal holds until a later version has the wanted visibility."""
+    """The limit from an erasure or a narrowed visibility among these versions, which begin with the newest.
+
+    Such a limit holds until a later version has the wanted visibility.
+    """
     limit = None
     for version in versions:
         visibility, label = Visibility(version.visibility), f"{version.name}@{version.version}"

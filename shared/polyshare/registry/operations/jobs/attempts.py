@@ -39,7 +39,7 @@ from polyshare.runner.jobs import fit_limits, useful_cores
 
 _log = logging.getLogger("polyshare")
 ATTEMPTS = 3  # after platform failures; a failed training is not repeated
-_MOST_ATTEMPTS = 100  # with those that advanced
+_MOST_ATTEMPTS = 100  # including the attempts that saved new work
 _BYTES_PER_FILE = 16 * 1024  # ext4 has one inode for each
 QUEUE_SECONDS = 7 * 86_400  # after this time in the runner's queue, a job is submitted again with a new token
 _STILL_WAITING = "still waiting"  # the detail of a stage "queued" whose previous attempt doesn't count
@@ -50,7 +50,7 @@ _WAITING = sa.select(jobs.c.id).where(
 
 
 def has_attempts_left(ports: Ports, job: JobRow) -> bool:
-    """An attempt that has only waited, or has saved something new, doesn't count."""
+    """Whether a lost job may run again. An attempt that has only waited, or has saved new work, doesn't count."""
     if job.attempt < ATTEMPTS:
         return True
     with ports.catalogue.reading() as connection:
@@ -128,7 +128,7 @@ def begin_or_fail(ports: Ports, job: str, token: str, attempt: int) -> JobDocume
 
 
 def _take_back(ports: Ports, row: JobRow, at: float) -> None:
-    """Let a job wait again that the runner did not accept: a full disk or a quota uses up none of its attempts."""
+    """Let a job wait again after the runner has refused it, so that a full disk or a quota uses up no attempt."""
     with ports.catalogue.transaction() as connection:
         lock_job(connection, row.id)
         current = get_job(connection, row.id)
@@ -168,7 +168,7 @@ def _chosen_limits(asset: Asset) -> dict[str, float]:
 
 
 def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset) -> dict[str, str]:
-    """What the job needs from its runner: see domain.job.Job."""
+    """The job's needs from its runner, as `core.domain.job.Job` describes them."""
     training = asset.training_request
     chosen, estimates = _chosen_limits(asset), job_limits.estimates(connection, asset.id)
     maxima = job_limits.maxima(ports.settings, row.action)
@@ -205,7 +205,7 @@ def _requires(connection: sa.Connection, ports: Ports, row: JobRow, asset: Asset
 
 
 def _own_runs(asset: Asset) -> dict[Role, str]:
-    """See domain.job.Job."""
+    """If a job starts only polyshare's own programs: the pinned environment for each role of its runs. Else empty."""
     request = asset.job_request
     if request is None or "scorer" in request:
         return {}

@@ -1,4 +1,7 @@
-"""What lost attempts have saved. Each list is an object beside its files, and is deleted with the attempt's upload."""
+"""Keeps the checkpoints and work files that a training's lost attempts have saved, so that the next one can resume.
+
+Each list of files is an object beside these files, and is deleted with the attempt's upload.
+"""
 
 from __future__ import annotations
 

@@ -106,7 +106,10 @@ def _fail_ingest(connection: sa.Connection, ports: Ports, dataset: Asset, reason
 
 
 def _reusable_blobs(ports: Ports, dataset: Asset, manifest: Manifest) -> dict[str, str]:
-    """Path → key, as for an upload. If a blob is damaged and the job hasn't sent it, the next attempt does."""
+    """Path → key of the intact blobs that the organisation has already, as for an upload.
+
+    If a blob is damaged and the job has not sent its file, the next attempt sends it.
+    """
     with ports.catalogue.reading() as connection:
         reused = stored_already(connection, ports, inbox_caller(dataset.organisation), dataset.organisation, manifest)
     blobs = {Blob(reused[entry.path], entry.digest) for entry in manifest.entries if entry.path in reused}

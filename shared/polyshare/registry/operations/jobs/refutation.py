@@ -1,6 +1,7 @@
-"""Examples of a model's owner can refute its translations.
+"""Withdraws the translations of a model that its owner's examples *refute*, because their answers differ.
 
-The finished ones are revoked, so every door and every follower refuses them. Later ones fail until examples agree.
+Finished translations are revoked, so the registry and all clients refuse them. Equal later translations fail until they
+agree with examples.
 """
 
 from __future__ import annotations
@@ -31,7 +32,10 @@ _STILL_REFUTED = (
 
 
 def revoke_refuted(connection: sa.Connection, ports: Ports, failed: Asset) -> None:
-    """Call this when a translation has failed."""
+    """Revoke the finished translations that equal a failed one, if the owner's examples refuted it.
+
+    Call this whenever a translation has failed.
+    """
     if owner := _refuting_owner(connection, failed, ports.clock.now()):
         digest = _result(failed)[REFUTES]
         for other in _of_same_model(connection, failed):
@@ -53,7 +57,7 @@ def why_refuted(connection: sa.Connection, new: Asset, digest: str, result: Mapp
 
 
 def _of_same_model(connection: sa.Connection, translation: Asset) -> list[Asset]:
-    """The translations that have ended, the newest first."""
+    """The translations of the same model whose jobs have ended, the newest first."""
     models = [model.id for model in models_of(connection, [translation]).values()]
     ended = sa.select(assets).where(translates(models), assets.c.outcome.is_not(None), assets.c.erased.is_(None))
     return find_assets(connection, ended.order_by(assets.c.created.desc()))

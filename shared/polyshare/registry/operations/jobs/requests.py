@@ -2,6 +2,8 @@
 
 A job authenticates with a random token for one attempt, valid until the deadline; only its hash is stored. A new
 attempt invalidates the token of the previous one.
+
+A *channel* is a named group of a job's input files.
 """
 
 from __future__ import annotations
@@ -316,7 +318,7 @@ def _upload(job: str, attempt: int) -> str:
 
 
 def _lost_state(ports: Ports, row: JobRow, asset: Asset) -> dict[str, list[dict[str, Any]]]:
-    """The channels with the files of an earlier attempt. They replace those of a model that the job resumes."""
+    """The channels with the files that an earlier attempt has saved. They replace the files of a resumed model."""
     saved = checkpoints.newest(ports, asset.organisation, uploads_of(row)[:-1])
     channels = {}
     for name, stored in (RESUMED, saved.checkpoints), (RESUMED_WORK, saved.work):

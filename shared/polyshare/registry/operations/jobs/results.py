@@ -62,7 +62,10 @@ class _Ending:
     reason: str | None = None
 
     def stopped(self, reason: str) -> _Ending:
-        """The ending of a cancelled training. If it finished before it noticed, its model is only a saved one."""
+        """The ending of a cancelled training.
+
+        If it finished before it noticed, its model is kept in the report only.
+        """
         saved = [replace(item, entry=replace(item.entry, path=SAVED_MODEL + item.entry.path)) for item in self.results]
         reports = sorted([*self.reports, *saved], key=lambda item: item.entry.path.encode())
         return _Ending([], reports, self.work, reason)

@@ -1,4 +1,4 @@
-"""Trainings that end early, but first upload their work: cancelled ones, and attempts that lost their node."""
+"""Waits for trainings that end early to upload their work: cancelled ones, and attempts that lost their node."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def has_work_to_save(connection: sa.Connection, job: JobRow) -> bool:
 
 
 def request_stop(connection: sa.Connection, job: JobRow, reason: str, now: float) -> None:
-    """Have a locked job stop. It learns that from the answer to its next report."""
+    """Make a locked job stop. The job learns of this from the answer to its next report."""
     add_stage(connection, job.asset, STOPPING, now, reason)
 
 
@@ -50,7 +50,7 @@ def is_overdue(connection: sa.Connection, job: JobRow, now: float, *, lacks_volu
 
 
 def show_volume_problem(connection: sa.Connection, job: JobRow, problem: str) -> None:
-    """Put the reason why a training waits for its volume in the place of its log."""
+    """Show why a training waits for its volume, instead of its log."""
     if not has_work_to_save(connection, job):
         return
     reason = (
@@ -61,6 +61,6 @@ def show_volume_problem(connection: sa.Connection, job: JobRow, problem: str) ->
 
 
 def show_reason_to_wait(connection: sa.Connection, job: JobRow, reason: str) -> None:
-    """Put it in the place of a job's log, unless the job has reported in the meantime."""
+    """Show a reason to wait instead of a job's log, unless the job has reported in the meantime."""
     is_unchanged = jobs.c.id == job.id, jobs.c.last_report == job.last_report
     connection.execute(jobs.update().where(*is_unchanged).values(log_tail=waiting_line(reason)))

@@ -1,4 +1,7 @@
-"""Tells the runner whose code a job runs. On a machine without namespaces, the runner refuses that of other people."""
+"""Tells the runner whether a job runs only code of the user of a personal registry.
+
+On a machine without namespaces for a sandbox, the runner refuses the code of other people.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from polyshare.registry.operations.reading.origin import has_foreign_code, input
 def trust_in(connection: sa.Connection, asset: Asset, user: str) -> dict[str, str]:
     """The entries of `Job.requires` for an asset's job, on the personal registry of `user`."""
     inputs = inputs_by_role(connection, asset)
-    if asset.kind == Kind.EVALUATION:  # besides the gate, it runs only its scoring program
+    if asset.kind == Kind.EVALUATION:  # its only code from users is its scoring program
         authors = {inputs[role].owner for role in OF_SCORER if role in inputs}
         is_trusted = not authors or {*authors, asset.owner} == {user}
         return {"trusted": "yes"} if is_trusted else {}

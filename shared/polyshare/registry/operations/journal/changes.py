@@ -1,4 +1,4 @@
-"""The changes of a registered asset. Requests and rebuilds alike make them in the catalogue with `apply`.
+"""The changes of a registered asset. Requests and rebuilds both use `apply` to make a change in the catalogue.
 
 The tags and the fields are stored JSON. A field with a default is missing in the changes of some release.
 """
@@ -289,7 +289,7 @@ class Repaired(Change, frozen=True, kw_only=True, tag="repair"):
 
 class Revoked(Change, frozen=True, kw_only=True, tag="revoke"):
     reason: str
-    time: int  # which the digest on the ledger covers
+    time: int  # in whole Unix seconds, as the digest on the ledger covers it
 
     def apply(self, connection: sa.Connection, asset: Asset) -> None:
         revoke_asset(connection, asset.id, self.reason, self.time)

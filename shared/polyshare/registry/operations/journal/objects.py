@@ -61,7 +61,7 @@ def record(connection: sa.Connection, ports: Ports, asset: Asset, change: Change
 
 
 def append(connection: sa.Connection, ports: Ports, asset: str, change: Change) -> None:
-    """Write a change that the catalogue has, in a transaction, so that the numbers are in order.
+    """Write a change that was already applied to the catalogue. The transaction keeps the changes' numbers in order.
 
     Numbers of changes that were written but not committed are skipped.
     """

@@ -1,4 +1,4 @@
-"""An asset's files as a stream, for clients that follow no signed URL and show no warning."""
+"""Streams an asset's files through the registry, for clients that follow no signed URL and show no warning."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def open_content(ports: Ports, caller: Caller, asset: str, *kinds: Kind) -> tupl
 def open_file(
     ports: Ports, caller: Caller, asset: str, path: str, part: str, *, allow_revoked: bool
 ) -> tuple[str, ListedFile]:
-    """Like `open_content`, for one file: the key of its blob, and its place there."""
+    """Like `open_content`, for one file. Returns the key of its blob, and the file with its offset in that blob."""
     row, stored, file = locate(ports, caller, asset, path, part, allow_revoked=allow_revoked)
     if is_audited(row, part):
         with ports.catalogue.transaction() as connection:

@@ -16,7 +16,7 @@ from polyshare.registry.operations.reading.status import status
 
 
 def evaluation(ports: Ports, caller: Caller, evaluation_id: str) -> Evaluation:
-    """A partner gets no details. Raises NotFound."""
+    """An evaluation as the caller may see it. A partner who can't read the dataset gets no details. Raises NotFound."""
     with ports.catalogue.reading() as connection:
         found = seen_by_id(connection, caller, evaluation_id.lower(), ports.clock.now())
     if found is None:

@@ -116,6 +116,7 @@ def document_of(
 
 
 def _skipped_after(connection: sa.Connection, caller: Caller, asset: Asset, now: float) -> list[SkippedVersion]:
+    """The later readable versions that a model's name skips: retrained ones that got no alias, or were rolled back."""
     if asset.kind.noun != "model" or asset.version is None:
         return []
     named = {"organisation": asset.organisation, "name": asset.name, "version": asset.version}
@@ -140,7 +141,7 @@ def _find_with_move(
 
 
 def alias_document(move: Move) -> AliasDocument | None:
-    """None until a move of an earlier release has its record."""
+    """The document of an alias's move; None if an earlier release made the move, and it has no record yet."""
     if move.sealed is None:
         return None
     return AliasDocument(move=decoding.convert(move.sealed, SealedMove), anchored=move.state == WriteState.DONE)
@@ -203,9 +204,9 @@ def sign(ports: Ports, caller: Caller, reference: str, body: AskDownloadUrls) ->
 
 
 def note_read(ports: Ports, caller: Caller, asset: str) -> None:
-    """Write to the audit log that somebody reads files here, unless the asset is public.
+    """Write to the audit log that somebody reads an asset's files through the registry, unless the asset is public.
 
-    Once an hour: pages and some clients send a request for each file.
+    A caller's reads are written once an hour: pages and some clients send a request for each file.
     """
     reader, now = (caller.subject, asset), ports.clock.now()
     if _readers.get(reader, 0.0) > now - _HOUR:

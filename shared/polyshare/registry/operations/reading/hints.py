@@ -1,4 +1,4 @@
-"""Tells a follower whether it should ask for a proof.
+"""Tells a follower (a running `polyshare serve` or `fetch --watch`) whether it should request a new proof.
 
 A hint's cursor is a digest of its content. So it holds across restarts and instances, and nothing is stored for it.
 """
@@ -43,7 +43,10 @@ def hint(ports: Ports, caller: Caller, reference: str, contract: str) -> Hint:
 
 
 def is_news(found: Hint, since: str) -> bool:
-    """Whether to end a wait. A loss of access doesn't, because its moment could reveal a change of the asset."""
+    """Whether a hint differs from the cursor `since`, so that a waiting request should end.
+
+    A loss of access doesn't count, because its moment could reveal a change of the asset.
+    """
     public, _, private = found.cursor.partition("-")
     known_public, _, known_private = since.partition("-")
     return public != known_public or private not in ("", known_private)
@@ -56,7 +59,7 @@ def _readable(connection: sa.Connection, caller: Caller, reference: str, now: fl
 
 
 def _target_facts(connection: sa.Connection, caller: Caller, target: Asset, reference: str, now: float) -> object:
-    """All that decides which copy a follower takes."""
+    """The facts that decide which copy a follower takes: the alias's move, the asset and its translation."""
     alias = alias_in(reference)
     move = newest_move(connection, target, alias) if alias else None
     translation = chosen_translation(connection, caller, target, now).translation

@@ -107,12 +107,15 @@ def ancestry(connection: sa.Connection, caller: Caller, asset: Asset, now: float
 
 
 def _as_ancestor(relative: Relative) -> Relative:
-    """A failed training is an ancestor by its checkpoints. Its result has no files, and verifiers would refute it."""
+    """An ancestor, without its result if it has failed.
+
+    A failed training is an ancestor if it was resumed. Its result has no files, and verifiers would refute it.
+    """
     return msgspec.structs.replace(relative, result=None) if relative.state == State.FAILED else relative
 
 
 def _relatives(connection: sa.Connection, caller: Caller, found: Sequence[Asset], links: _Links) -> list[Relative]:
-    """Describe assets. Those without an entry in `links` are withheld."""
+    """Describe assets. Those without an entry in `links` are unreadable, and get only their public fields."""
     return [_relative(row, links.get(row.id)) for row in standing(connection, caller, found)]
 
 
@@ -156,5 +159,5 @@ def relative_result(row: Asset) -> RelativeResult | None:
 
 @lru_cache(_KEPT_TREES)
 def _tree(document: bytes) -> Metadata:
-    """Sealed metadata keeps its Merkle tree, which takes a hundred hashes. The document itself is the cache's key."""
+    """Parse sealed metadata. The cache saves the hundred hashes that its Merkle tree takes."""
     return Metadata.from_json(decoding.decode(document, object))

@@ -143,7 +143,10 @@ def _read_words(text: str) -> tuple[str, str, str]:
 
 
 def _with_text(connection: sa.Connection, text: str) -> dict[str, object]:
-    """The filters for assets with a text in their name or as their alias. If there are many, they soon fill a page."""
+    """The filters for assets with a text in their name or as their alias.
+
+    If few names match, the filters list them. Otherwise the text suffices, because the matches soon fill a page.
+    """
     found = [*names.containing(connection, text, _FEW_NAMES + 1), *names.with_alias(connection, text, _FEW_NAMES + 1)]
     if not found:
         return {"names": set()}

@@ -73,7 +73,10 @@ def select_page(
 
 @lru_cache(_KEPT_QUERIES)
 def _query(wanted: Search, given: frozenset[str], organisations: tuple[str, ...], dialect: str) -> sa.Select[Any]:
-    """Each way to read an asset has a query, which can use its own index. Older SQLite can't nest them deeper."""
+    """Build the query: a union of one subquery for each way to read an asset, so that each can use its own index.
+
+    Older versions of SQLite can't nest the subqueries more deeply.
+    """
     order, conditions = wanted.view.order(), _conditions(wanted, given, dialect)
     if wanted.sort:
         number = search.number_of(wanted.sort, dialect)

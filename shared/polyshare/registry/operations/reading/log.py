@@ -1,4 +1,4 @@
-"""Reads a training's log: from the catalogue while it runs, and then from its report. The positions are the same."""
+"""Reads a training's log: from the catalogue while it runs, and then from its report. Both have the same offsets."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Finds the origin of a training's code (domain.origin). Requests of release 0.7.0 and earlier don't record it."""
+"""Finds who wrote the code of a training and of its inputs: its *origin*, see `core.domain.origin`.
+
+Requests of release 0.7.0 and earlier don't record the origin, so theirs is inferred from the catalogue.
+"""
 
 from __future__ import annotations
 
@@ -78,7 +81,10 @@ def _author(connection: sa.Connection, model: Asset) -> str:
 
 
 def _first_with_same_source(connection: sa.Connection, model: Asset) -> Asset:
-    """An erased model has no request any more, but the blobs that its copies share still have its id in their keys."""
+    """The oldest model that has or had this model's source code.
+
+    An erased model has no request any more, but the blobs that its copies share still have its id in their keys.
+    """
     root = model.training_request.get("source") if model.training_request else None
     source = file_rows(connection, model.id, ["source"])
     if not root or not source:

@@ -78,7 +78,7 @@ class View:
 
 @dataclass(slots=True)
 class Summary:
-    """A metric is text if it is NaN, infinite or huge."""
+    """The details that a list shows of an asset. A metric is text if it is NaN, infinite or huge."""
 
     metrics: dict[str, float | str] = field(default_factory=dict)
     licence: str = ""
@@ -86,7 +86,7 @@ class Summary:
 
 
 def summaries(ports: Ports, shown: Sequence[Listed | Status]) -> dict[str, Summary]:
-    """By id, of assets that a listing or `status` returned to the caller. Those of erased assets are empty."""
+    """The summaries of assets that a listing or `status` returned to the caller, by id. An erased asset's is empty."""
     found = {one.id: Summary() for one in shown}
     ids = [one.id for one in shown if not one.erased]
     with ports.catalogue.reading() as connection:

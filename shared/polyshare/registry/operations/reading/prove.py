@@ -55,7 +55,10 @@ def records(ports: Ports, cursor: str) -> Records:
 
 
 def contract(ports: Ports, caller: Caller, reference: str) -> ContractState:
-    """Raises NotFound, Conflict before the asset has a record, Unavailable when the node does not answer."""
+    """The state of an asset's contract, as a ledger node reports it.
+
+    Raises NotFound, Conflict before the asset has a record, and Unavailable when the node does not answer.
+    """
     with ports.catalogue.reading() as connection:
         asset = find(connection, caller, reference, ports.clock.now())
     if asset.address is None or asset.record is None:

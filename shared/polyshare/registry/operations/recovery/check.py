@@ -173,7 +173,10 @@ def _asset_damage(ports: Ports, asset_id: str) -> list[Damage]:
 
 
 def _journal_problems(ports: Ports, asset: Asset, keys: set[str]) -> Iterator[str]:
-    """A rebuild or a restore would lose what the journal lacks."""
+    """Yield the differences between an asset and its journal.
+
+    A rebuild or a restore would lose what the journal lacks.
+    """
     try:
         entry = journal.read(ports, asset.id)
     except Mismatch:

@@ -1,11 +1,13 @@
 """Refuses a database that is empty or older than the journal. It would undo recalls, and reuse version numbers.
 
-The journal alone can't show this: it also has changes whose commit failed. So after a commit, and before the answer,
-a function *marks* the database's position (`catalogue.position`) in the journal's bucket. A crash can leave the newest
-mark behind the position, but never ahead of it. Only an older copy of the database is behind a mark.
+The journal alone can't show this, because it also has changes whose commit failed. So the database counts its important
+writes: that count is its *position* (`catalogue.position`). After a commit, and before the answer, a function writes
+the position to the journal's bucket, as a *mark*. After a crash, the newest mark can lag behind the position, but it is
+never ahead. So only an older copy of the database has a position below a mark.
 
-A passed comparison is noted in the database, for its present incarnation. So most requests need no call to the store,
-and functions without access to the store rely on the others. `sweep` compares in any case.
+A passed comparison is noted in the database, with its *incarnation*: a name that changes whenever the database may have
+been replaced. So most requests need no call to the store, and functions without access to the store rely on the others.
+`sweep` compares in any case.
 """
 
 from __future__ import annotations
@@ -59,7 +61,7 @@ def check_database(ports: Ports, *, has_store: bool = True) -> None:
 
 
 def compare_database(ports: Ports) -> int:
-    """The newest mark. Raises OutdatedDatabase if the database is behind the journal. Changes nothing."""
+    """Return the newest mark. Raises OutdatedDatabase if the database is behind the journal. Changes nothing."""
     marked = newest_mark(ports.store())  # first, because both numbers grow meanwhile
     with ports.catalogue.reading() as connection:
         reached = position.position_of(connection)
@@ -89,7 +91,10 @@ def mark(ports: Ports, marked: int = 0) -> int:
 
 
 def review(ports: Ports) -> None:
-    """For `sweep`: compare again, and tidy the marks. Raises OutdatedDatabase, and then all functions do."""
+    """For `sweep`: compare again, and tidy the marks.
+
+    If this raises OutdatedDatabase, all functions then raise it too.
+    """
     try:
         _tidy(ports, _compare_or_withdraw(ports))
     except OutdatedDatabase:
@@ -105,7 +110,10 @@ def newest_mark(store: Store) -> int:
 
 
 def _compare_or_withdraw(ports: Ports) -> int:
-    """As `compare`. A failure withdraws the note of an earlier success, so that all functions and `doctor` see it."""
+    """As `compare_database`.
+
+    A failure deletes the note of an earlier success, so that all functions and `doctor` see it.
+    """
     try:
         return compare_database(ports)
     except OutdatedDatabase:
@@ -138,7 +146,10 @@ def _marks(store: Store) -> Iterator[str]:
 
 
 def _lacks_later_asset(ports: Ports, newest_asset: str | None) -> bool:
-    """Finds registrations without a mark, such as those of earlier releases. Ids grow with time."""
+    """Whether the journal has a registration after the database's newest asset. Ids grow with time.
+
+    This finds registrations without a mark, such as those of earlier releases.
+    """
     later = ports.store().list(Bucket.JOURNAL, after=newest_asset + _REGISTRATION if newest_asset else "")
     key = next((item.key for item in later if item.key.endswith(_REGISTRATION)), None)
     if key is None:

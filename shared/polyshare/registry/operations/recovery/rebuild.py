@@ -257,7 +257,10 @@ def _restore_drop(connection: sa.Connection, asset: str, drop: Mapping[str, str]
 
 
 def _is_version_taken(connection: sa.Connection, registration: Mapping[str, Any]) -> bool:
-    """Earlier releases accepted an outdated database. They then reused versions, and read the inbox again."""
+    """Whether another asset has this name and version already.
+
+    Earlier releases accepted an outdated database. They then reused versions, and read the inbox again.
+    """
     if registration["version"] is None:
         return False
     same = [assets.c[name] == registration[name] for name in ("organisation", "name", "version")]

@@ -74,7 +74,7 @@ def sweep(ports: Ports) -> None:
         _anchor_pending,
         _report_drops,
         _update_inbox_keys,
-        _look_in_inbox,  # after those two, because it begins the next pause
+        _look_in_inbox,  # after the previous two: it begins the next pause, during which they do less
         _finish_erasures,
         _drop_expired_uploads,
         _forget,
@@ -227,7 +227,7 @@ def _record_aliases(ports: Ports) -> None:
 
 
 def _anchor_pending(ports: Ports) -> None:
-    """Trigger anchor if writes are pending for too long; one event is enough for all."""
+    """Wake the function `anchor` if ledger writes have been pending for too long. One event is enough for all."""
     now = ports.clock.now()
     with ports.catalogue.transaction() as connection:
         old = connection.execute(
@@ -300,7 +300,7 @@ def _forget(ports: Ports) -> None:
 def _rows(
     ports: Ports, query: sa.Select[tuple[object, ...]], key: sa.Column[str]
 ) -> Iterator[sa.Row[tuple[object, ...]]]:
-    """All rows, read in pages by their key: rows that can't be finished hold up no others."""
+    """Yield all rows of a query, read in pages by their key, so that rows that can't be finished block no others."""
     page, after = _PAGE, ""
     while page == _PAGE and not ports.ending():
         with ports.catalogue.reading() as connection:

@@ -123,7 +123,10 @@ class _Signer:
         return settled + self._reject_orphans()
 
     def _reject_orphans(self) -> int:
-        """Reject the writes that wait for a rejected record. `anchor` repeats this for those that wait for them."""
+        """Reject the writes that wait for a rejected record.
+
+        `anchor` repeats this for the writes that depend on these.
+        """
         with self._ports.catalogue.reading() as connection:
             orphans = list(islice(_orphans(connection), _PAGE))
         if orphans:
@@ -268,6 +271,7 @@ class _Signer:
             for write in _ready(connection):
                 capacity = capacity or min(self._ledger.capacity(), MOST_GAS)
                 entry = entry_of(write)
+                # A call can pass on only 63/64 of its gas. `first` is the fixed cost of a new transaction.
                 gas, first = gas_of(entry) * 64 // 63, TRANSACTION * 64 // 63
                 if size_of(entry) > bytes_left or gas + first * (write.action not in blocks[-1]) > gas_left:
                     if len(blocks) == _BLOCKS:

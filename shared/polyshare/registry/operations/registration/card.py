@@ -16,7 +16,7 @@ _LARGEST_LIST = 8 * 1024 * 1024  # bytes that a request can search: about 150,00
 
 
 def uploaded_card(ports: Ports, stored: Sequence[Stored]) -> Card:
-    """The card among checked files; an empty one if there is none."""
+    """The model or dataset card among an upload's checked files; an empty card if there is none."""
     files = StoredFiles.of_upload(stored)
     has_long_list = LIST in files.blobs and files.blobs[LIST].size > _LARGEST_LIST
     with suppress(NotFound):  # erased meanwhile, which `freeze` reports

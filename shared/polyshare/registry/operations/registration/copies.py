@@ -1,4 +1,4 @@
-"""A registration of files takes over the recall, the data and the privacy of the assets that it copies."""
+"""Applies the revocation, the datasets and the privacy of registered assets to new copies of their files."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def link_to_originals(
     *,
     allow_revoked: bool,
 ) -> NewAsset:
-    """Link an import to the datasets of the models that it copies. Raises Unusable if all these are recalled."""
+    """Link an import to the datasets of the models that it copies. Raises Unusable if all these models are recalled."""
     new = new | {"is_linked_by_weights": True}
     originals = originals_of(
         connection, caller, manifest, named, f"{new['organisation']}/{new['name']}", new["created"]
@@ -65,7 +65,10 @@ def link_to_originals(
 
 
 def _is_recalled(connection: sa.Connection, original: Asset) -> bool:
-    """The doubtful sources of an import don't count, so that it can be imported again without them."""
+    """Whether an original or one of its datasets is revoked.
+
+    The `doubtful_sources` of an import don't count, so that it can be imported again without them.
+    """
     if original.kind != Kind.IMPORTED_MODEL:
         return not is_usable(connection, original)
     sources = get_assets(connection, datasets_of(connection, [original]))

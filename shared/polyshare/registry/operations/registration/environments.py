@@ -18,7 +18,7 @@ _REGISTRY_SECONDS = 5.0
 
 
 def pin(ports: Ports, caller: Caller, image: str) -> str:
-    """Resolve an image to a pinned environment, see `sandbox.environment.resolve`.
+    """Resolve an image to a pinned environment, see `runner.sandbox.resolve_environment`.
 
     The environments of earlier releases remain valid, because `like` names the one of a stored training by its digest.
     So does any other that an asset or a reservation of the caller's organisations uses.
@@ -63,7 +63,7 @@ def check_published(settings: Settings, pinned: str) -> None:
         _check_image(pinned, settings.runner_images, settings.registries)
 
 
-@functools.cache  # only what passes: an image that was missing is looked for again
+@functools.cache  # only successes are cached, so a missing image is looked up again
 def _check_image(pinned: str, prefix: str, registries: str) -> None:
     from polyshare.runner.jobs import EnvironmentImage
     from polyshare.runner.sandbox import is_missing
@@ -74,7 +74,10 @@ def _check_image(pinned: str, prefix: str, registries: str) -> None:
 
 
 def describe(image: str) -> Environment:
-    """Raises Invalid or NotFound. Jobs have the platform of the functions: the same machine, or the same base image."""
+    """Describe an environment as it is on this platform. Raises Invalid or NotFound.
+
+    Jobs have the platform of the functions: the same machine, or the same base image.
+    """
     from polyshare.runner.jobs import describe_here
 
     return describe_here(image)

@@ -131,7 +131,7 @@ def _translation(connection: sa.Connection, caller: Caller, model: str, allow_re
 def _champion_inputs(
     connection: sa.Connection, caller: Caller, against: str, own: Mapping[str, Asset], allow_revoked: bool, now: float
 ) -> dict[str, Asset]:
-    """The translation to compare with, and the datasets of its training, by role."""
+    """The inputs for a comparison, by role: the other model's translation (the *champion*), and its training data."""
     champion = _translation(connection, caller, against, allow_revoked, now)
     if champion.id == own[TRANSLATION].id:
         raise Invalid(f"{against} is the evaluated model itself: compare it with another one")

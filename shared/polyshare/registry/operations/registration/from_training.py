@@ -128,7 +128,10 @@ def _has_file(ports: Ports, asset: Asset, name: str) -> bool:
 
 
 def _own_visibility(model: Asset, bases: Iterable[Asset]) -> Visibility | None:
-    """A translation contains its base's weights. So sharing the adapter must not share the translation."""
+    """The visibility that an adapter's translation needs if a base model is not public; otherwise None.
+
+    The translation contains the base's weights, so sharing the adapter must not share the translation.
+    """
     restricted = [base for base in bases if base.visibility != Visibility.PUBLIC]
     if not restricted:
         return None

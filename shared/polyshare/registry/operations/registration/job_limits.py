@@ -1,4 +1,4 @@
-"""The registry's part in the limits of jobs: the operator's settings and the size of the inputs. See jobs.sizing."""
+"""Computes a job's limits from the request, the operator's settings and the inputs' size. See `runner.jobs.sizing`."""
 
 from __future__ import annotations
 

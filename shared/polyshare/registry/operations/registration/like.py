@@ -89,7 +89,7 @@ def repeated_choices(ports: Ports, caller: Caller, model: str, asked: Translatio
 
 
 def source_of(ports: Ports, model: str) -> list[File]:
-    """The registry has these files, so they need no upload."""
+    """The list of a model's source files, for a new request. The registry has these files, so they need no upload."""
     with ports.catalogue.reading() as connection:
         rows = file_rows(connection, model, ["source"])
     source = []

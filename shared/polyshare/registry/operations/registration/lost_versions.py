@@ -1,4 +1,4 @@
-"""The visibility of the versions that a restore has lost. A name's next version continues them, as it would have.
+"""Remembers the visibility of the versions that a restore has lost, so that a name's next version inherits it.
 
 Otherwise the next nightly upload of a private dataset would be open to the organisation.
 """
@@ -31,7 +31,7 @@ _OF_NAME = PENDING.where(_LOST.organisation == sa.bindparam("organisation"), _LO
 
 
 class LostVersion(msgspec.Struct, frozen=True):
-    """The journal stores it as JSON."""
+    """The visibility of a lost version of a name. The journal stores it as JSON."""
 
     organisation: str
     name: str

@@ -153,7 +153,10 @@ def training_declaration(ports: Ports, caller: Caller, body: RegisterModel) -> D
 def _declare_with_copies(
     ports: Ports, caller: Caller, declaration: Declaration, key: str | None
 ) -> Registered | Uploading:
-    """Organisations share no blobs. So if the caller can read the source in another one, its own gets a copy."""
+    """Declare a training, after copying any source files that the caller can read only in another organisation.
+
+    Organisations share no blobs, so the caller's organisation needs its own copy.
+    """
     organisation = organisation_of(caller, declaration.registration.organisation)
     with ports.catalogue.reading() as connection:
         original = find_original(connection, caller, declaration.manifest, ports.clock.now())
@@ -173,7 +176,7 @@ def _declare_with_copies(
 def _translation(ports: Ports, caller: Caller, body: RegisterModel) -> TranslationDefaults:
     check_signature(body.signature or {}, body.file, own_outputs=body.own_outputs)
     choices = translation_choices(body.file, body.signature, own_outputs=body.own_outputs)
-    if body.visibility_like is not None:  # every door names the repeated model there
+    if body.visibility_like is not None:  # every route that repeats a training sets it to the earlier model
         choices = repeated_choices(ports, caller, body.visibility_like, choices)
     return {"translation": choices} if choices else {}
 

@@ -62,7 +62,10 @@ def check_still_admitted(connection: sa.Connection, owner: str, organisation: st
 
 
 def _check_reader(connection: sa.Connection, caller: Caller, organisation: str, name: str, now: float) -> Asset | None:
-    """Returns the last version. Erased versions count only if there are no others."""
+    """Return a name's last version. Raises Conflict if all its versions are private and unreadable for the caller.
+
+    Erased versions count only if there are no others.
+    """
     named = {"organisation": organisation, "name": name}
     last = find_asset(connection, _LAST, named)
     if last is None:

@@ -38,7 +38,7 @@ from polyshare.verify.ledger import COMPLETED
 
 
 def lock_origins(connection: sa.Connection, organisation: str) -> None:
-    """Orders an organisation's imports of deliveries, and their recalls."""
+    """Take the lock that serialises an organisation's imports of deliveries, and their recalls."""
     lock(connection, f"origins {organisation}")
 
 
@@ -75,7 +75,7 @@ def check_contents(asset: Asset, contents: Contents) -> None:
 
 
 def check_operators(ports: Ports, stored: Sequence[Stored]) -> bool:
-    """Raises Invalid if an ONNX file has operators that the gate doesn't accept. Returns True, for `in_background`."""
+    """Raises Invalid if an ONNX file has operators that no translation may use. Returns True, for `in_background`."""
     for file in stored:
         if not file.entry.path.endswith(".onnx"):
             continue
@@ -104,7 +104,7 @@ def admit(connection: sa.Connection, ports: Ports, asset: Asset, stored: Sequenc
 
 
 def lock_model(connection: sa.Connection, translation: Asset) -> Asset:
-    """A model is locked before its translations."""
+    """Lock and return a translation's model. A model must be locked before its translations."""
     model = lock_asset(connection, models_of(connection, [translation])[translation.id].id)
     assert model is not None
     return model

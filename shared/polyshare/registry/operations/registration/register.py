@@ -189,7 +189,7 @@ def freeze(
 ) -> Asset:
     """Fix the record and with it the contract's address. `also` runs in the same transaction.
 
-    `copies` are the `source_copies` of a training.
+    `copies` are the paths of a training's source files that equal a file of its inputs: see `source_copies`.
     """
     card = uploaded_card(ports, stored)
     with ports.catalogue.transaction() as connection:

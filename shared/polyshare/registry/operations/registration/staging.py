@@ -1,4 +1,4 @@
-"""Files that arrive in a request, before their digests are known.
+"""Stores the files that arrive in the body of a request, before their digests are known.
 
 They go to the store below the prefix of a reserved id. So `sweep` deletes them after a crash, and erasure finds them.
 """
@@ -93,7 +93,10 @@ class Staging:
         self.add(path, read(self._ports, key, size), key.rpartition("/")[2] if is_of_pack(key) else "")
 
     def keep(self, data: bytes) -> Callable[[], bytes]:
-        """Set a small file aside, and return its reader. Such files go to the store together, when they fill a part."""
+        """Set a small file aside, and return a function that reads it back.
+
+        Such files go to the store together, when they fill a part.
+        """
         if self._block.tell() + len(data) > SMALLEST_PART:
             self._blocks.append(self._new_key())
             self._ports.store().put(Bucket.BLOBS, self._blocks[-1], self._block.getvalue())
@@ -106,7 +109,10 @@ class Staging:
         return bytes(self._block.getbuffer()[start : start + size])
 
     def _new_key(self, name: str = "") -> str:
-        """No URL is ever signed for a key with a random name, so nobody can replace its bytes."""
+        """A key for a new blob, under the reserved id.
+
+        No URL is ever signed for a random key, so nobody can replace its bytes.
+        """
         ports, seconds = self._ports, self._ports.settings.upload_seconds
         self.id = self.id or reserve(
             ports, self._caller, self._kind, self._organisation, visibility=Visibility.PRIVATE, seconds=seconds
@@ -116,7 +122,10 @@ class Staging:
         return self._keys[-1]
 
     def _check_room(self, size: int) -> None:
-        """A request that states no length is checked part by part."""
+        """Raises TooLarge if the next part doesn't fit.
+
+        Only bytes beyond the request's announced length need this check.
+        """
         stored, self._received = self._received, self._received + size
         if self._received > self._announced:
             with counting_refusal(self._ports):

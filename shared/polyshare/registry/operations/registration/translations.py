@@ -197,7 +197,7 @@ def _check_options(body: Translate) -> None:
 
 
 def _update_pin(ports: Ports, model: str) -> None:
-    """The requested translation will stand for the model, unless an alias of the model has a requirement."""
+    """Let a model's name mean the requested translation: unpin the earlier one, unless an alias has a requirement."""
     with ports.catalogue.transaction() as connection:
         if locked := lock_asset(connection, model):
             pin_before_change(connection, ports, locked)
@@ -297,7 +297,10 @@ def _is_usable(translation: sa.Row[Any], caller: Caller) -> bool:
 
 
 def _supersedes(newer: sa.Row[Any], older: sa.Row[Any]) -> bool:
-    """Whether the model's name has moved on to another description or file. Only a new translation brings it back."""
+    """Whether a newer translation has another description or file, so that the model's name no longer means the older.
+
+    A request for the older one's choices then needs a new translation.
+    """
     if newer.created <= older.created or ("reduced_to" in newer.fields) != ("reduced_to" in older.fields):
         return False
     if newer.request.get("own_outputs") or older.request.get("own_outputs"):
@@ -350,7 +353,10 @@ def _includes(earlier: JobRequest | None, request: TranslationRequest) -> bool:
 def _framework(
     ports: Ports, model: Asset, file: str | None, signature: Mapping[str, Any], work: Collection[str]
 ) -> str | None:
-    """The framework by the request, the model's metadata, or else its files. A training has searched its files."""
+    """The model's framework, from the request, the model's metadata, or else its files.
+
+    The files of a trained model need no search, because its training has searched them.
+    """
     if file or chooses_translator(signature):
         return detect_stored(ports, model, file, signature, work) or signature.get("framework")
     stated = str(Metadata.from_json(model.result_metadata or model.metadata).values().get("framework") or "")

@@ -1,4 +1,4 @@
-"""A name's aliases with their rules and rounds, as a caller may see them."""
+"""Lists a name's aliases with their retraining rules and each rule's runs (*rounds*), as a caller may see them."""
 
 from __future__ import annotations
 

@@ -1,8 +1,11 @@
-"""The rounds of a retraining rule: train, translate, evaluate, promote.
+"""Runs the rounds of a retraining rule: train, translate, evaluate, promote.
 
-An alias has one round at a time, and the next one takes the dataset's newest version. Each step derives a round's next
-state from the stored one, with requests that are idempotent. A state is saved only if its predecessor is still stored.
-So any process can continue a round, at any time.
+A *round* is one run of the rule, on a new version of its dataset. An alias has one round at a time, and the next one
+takes the dataset's newest version. The new model is compared with the *champion*: the last usable version that had the
+alias.
+
+Each step derives a round's next state from the stored one, with requests that are idempotent. A state is saved only if
+its predecessor is still stored. So any process can continue a round, at any time.
 """
 
 from __future__ import annotations
@@ -90,7 +93,10 @@ def _next_state(ports: Ports, rule: Rule, last: Round | None) -> Round | None:
 
 
 def _new_round(ports: Ports, rule: Rule, last: Round | None) -> Round | None:
-    """A stopped rule gets rounds too. They fail at once, so that webhooks report that."""
+    """A round for the dataset's newest version; None if there are no new data.
+
+    A stopped rule gets rounds too. They fail at once, so that webhooks report the problem.
+    """
     now = ports.clock.now()
     with ports.catalogue.reading() as connection:
         try:
@@ -106,7 +112,10 @@ def _new_round(ports: Ports, rule: Rule, last: Round | None) -> Round | None:
 
 
 def _is_new(connection: sa.Connection, rule: Rule, last: Round | None, dataset: Asset) -> bool:
-    """Only other files are new data. Those of a failed round get another one after an admin has set the rule again."""
+    """Whether a version of the dataset needs a round: it is later than the handled version, and has other files.
+
+    After a failed round, the same files get another round once an admin has set the rule again.
+    """
     handled = handled_version(rule, last)
     if last is not None and last.outcome == "failed" and last.started < rule.renewed:
         is_untrained = last.model is None and dataset.id == last.dataset
@@ -147,7 +156,7 @@ def _train(ports: Ports, admin: Caller, rule: Rule, state: Round) -> str:
 
 
 def _continue(ports: Ports, admin: Caller, rule: Rule, state: Round, model_id: str) -> Round | None:
-    """The step after the jobs that have ended. None while one is running."""
+    """The next state of a round whose model is registered. None while one of its jobs is running."""
     with ports.catalogue.reading() as connection:
         model = get_asset(connection, model_id)
         _check_inputs(connection, model)
@@ -174,7 +183,7 @@ def _continue(ports: Ports, admin: Caller, rule: Rule, state: Round, model_id: s
 
 
 def _served_options(connection: sa.Connection, rule: Rule, now: float) -> dict[str, Any]:
-    """Those of the translation that the alias serves, such as int8: its followers need the same kind of file."""
+    """The options of the translation that the alias serves, such as int8. Its clients need the same kind of file."""
     current = version_with_alias(connection, get_asset(connection, rule.asset), rule.alias)
     served = pins.served_translation(connection, current, now) if current else None
     return chosen_options(served) if served else {}
@@ -223,7 +232,11 @@ def _has_seen_rows(ports: Ports, comparison: RoundComparison) -> bool:
 
 
 def _awaited_translation(connection: sa.Connection, model: Asset, alias: str, now: float) -> str | None:
-    """The version's translation, if it ended after the requirement was set. Its scores make it the champion."""
+    """The translation of the alias's current version, if it ended only after the requirement was set.
+
+    The version doesn't serve it yet. Once it is evaluated and meets the requirement, it becomes the champion's
+    translation.
+    """
     current = version_with_alias(connection, model, alias)
     if current is None or not is_usable(connection, current) or pins.served_translation(connection, current, now):
         return None
@@ -235,7 +248,7 @@ def _awaited_translation(connection: sa.Connection, model: Asset, alias: str, no
 def _champion(
     connection: sa.Connection, admin: Caller, model: Asset, terms: Requirement, alias: str, now: float
 ) -> str | None:
-    """The translation whose scores a requirement needs for `no_worse`, or that has them already."""
+    """The id of the champion's translation, if the requirement has `no_worse`, or the champion meets it already."""
     champion = champion_of(connection, model, alias, now)
     if champion is None or champion.translation is None:
         return None

@@ -1,4 +1,4 @@
-"""The retraining rule of an alias. It acts with the current rights of the admin who made it."""
+"""Stores an alias's retraining rule, and its runs (*rounds*). A rule acts with the current rights of its admin."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def retrain(ports: Ports, caller: Caller, reference: str, body: Retrain) -> None
 
 
 def lock_round(connection: sa.Connection, rule: Rule, stored: Round | None, model: str | None) -> None:
-    """Take the locks for `save_round`. Raises Outdated unless the rule and its last round are still these."""
+    """Take the locks for `save_round`. Raises Outdated if the rule has changed, or its last round is not `stored`."""
     version = lock_asset(connection, model or rule.asset)
     assert version is not None
     lock_aliases(connection, version)
@@ -94,7 +94,10 @@ def acting_admin(connection: sa.Connection, ports: Ports, rule: Rule) -> Caller:
 
 
 def _with_current_roles(connection: sa.Connection, ports: Ports, creator: Caller, organisation: str) -> Caller:
-    """As for a webhook, a person's rights end with their login, unless a newer login follows.
+    """A rule's creator with the roles that they still have.
+
+    As for a webhook, a person's rights end with their login, unless a newer login follows. The user of a personal
+    registry can't leave, so their rights never end.
 
     The user of a personal registry can't leave, so those rights never end.
     """

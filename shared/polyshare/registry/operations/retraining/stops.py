@@ -15,7 +15,7 @@ from polyshare.registry.operations.retraining.rules import acting_admin
 
 @contextmanager
 def noticing_stops(ports: Ports, caller: Caller) -> Iterator[list[str]]:
-    """After the block, the list has a warning for each rule of the caller's organisations that it has stopped."""
+    """Yield a list that, after the block, has a warning for each rule of the caller's organisations that it stopped."""
     warnings: list[str] = []
     before = _stopped(ports, caller)
     yield warnings
@@ -23,7 +23,7 @@ def noticing_stops(ports: Ports, caller: Caller) -> Iterator[list[str]]:
 
 
 def _stopped(ports: Ports, caller: Caller) -> dict[str, str]:
-    """The causes, by org/name@alias."""
+    """The reason why each stopped rule of the caller's organisations has stopped, by org/name@alias."""
     found = {}
     query = RULES.where(retraining.c.organisation.in_(list(caller.organisations))).order_by(*retraining.primary_key)
     with ports.catalogue.reading() as connection:

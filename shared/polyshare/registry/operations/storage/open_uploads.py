@@ -18,7 +18,7 @@ from polyshare.registry.operations.uploads.blobs import key_of, prefix
 from polyshare.registry.ports import Bucket
 
 _IS_OPEN, _UPLOADING = ~uploads.c.closed, assets.c.state == State.UPLOADING
-_LFS = "/lfs-"  # in the key of a file from a client of the Hub; its size follows
+_LFS = "/lfs-"  # in the key of a file from a Hugging Face client; its size follows
 _FROM_HUB = (
     sa.select(assets.c.id, assets.c.organisation, multiparts.c.key)
     .join(multiparts, multiparts.c.upload == assets.c.id)
@@ -68,7 +68,7 @@ def open_uploads(connection: sa.Connection, organisation: str | None = None) -> 
 
 
 def uncommitted(connection: sa.Connection, organisation: str) -> list[tuple[str, int]]:
-    """The asset and size of each file that a client of the Hub sent for a version, but left for a later commit."""
+    """The asset and size of each file that a Hugging Face client sent for a version, but left for a later commit."""
     is_past = assets.c.state.not_in((State.UPLOADING, State.FAILED))
     sent = _FROM_HUB.where(assets.c.organisation == organisation, is_past, multiparts.c.completed)
     return [(row.id, _size_of(row.key)) for row in connection.execute(sent)]

@@ -23,7 +23,10 @@ class DiskFull(TooLarge):
 
 
 def check_room(ports: Ports, organisation: str, size: int, *, stored: int = 0) -> None:
-    """Raises TooLarge unless `size` bytes fit that no open upload lists. `stored` of them are in the store already."""
+    """Raises TooLarge unless `size` more bytes fit the quota and the disk, besides the open uploads.
+
+    `stored` of these bytes are in the store already.
+    """
     if not size:
         return
     with ports.catalogue.reading() as connection:

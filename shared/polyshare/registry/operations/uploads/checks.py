@@ -1,4 +1,4 @@
-"""Checks of the files in packs, which can outlast a request."""
+"""Checks the files in an upload's *packs*, which are archives of small files. A check can outlast a request."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from polyshare.registry.ports import Bucket
 
 _CHECKERS = ThreadPoolExecutor(8, thread_name_prefix="check")
 _checks: dict[tuple[str, bytes], Future[Any]] = {}  # by upload and blobs, until a request gets the result
-_EARLY = b""  # instead of blobs
+_EARLY = b""  # in a key of `_checks`, instead of the digest of the blobs: the check of `check_early`
 _UNUSED = 1000  # results to keep: a client that comes back later waits for a new check
 T = TypeVar("T")
 
@@ -115,7 +115,7 @@ def check_early(ports: Ports, upload: sa.Row[Any]) -> None:
 
 
 def _right_packs(ports: Ports, start: str, known: set[str]) -> set[str]:
-    """The keys of the packs below `start` that are right. Those in `known` are not checked again."""
+    """The keys of the packs below `start` that match their digests. Those in `known` are not checked again."""
     with suppress(PolyshareError):
         for key in [blob.key for blob in ports.store().list(Bucket.BLOBS, start) if is_of_pack(blob.key)]:
             if key not in known and not ports.ending():

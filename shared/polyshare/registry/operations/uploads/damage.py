@@ -31,7 +31,7 @@ LABEL = sa.case((files.c.part == WORK, "work file " + sa.cast(files.c.position +
 IS_MARKED = has_stage(files.c.asset, DAMAGED, LABEL)
 MISSING, CHANGED = "is missing", "does not match its digest"
 
-_READ_SECONDS = 10.0  # in a request. SeaweedFS tries for longer than this to read an object that has rotted
+_READ_SECONDS = 10.0  # in a request. SeaweedFS tries for longer than this to read a corrupt object
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,14 +127,14 @@ def _smallest(blobs: Iterable[Blob], total: int) -> Iterator[Blob]:
 
 
 def _noted_damage(store: Store, blob: Blob) -> str | None:
-    """What is wrong with a blob, according to the store's notes on it."""
+    """The damage of a blob according to the size and the checksum that the store has recorded, or None."""
     head = store.head(Bucket.BLOBS, blob.key)
     if problem := _size_damage(head, blob) or _parts_damage(store, blob):
         return problem
     assert head is not None
     if not head.keeps_digests:
         return None
-    if head.sha256 is None:  # so are the large files of Hugging Face's clients, whose ETag counts their parts
+    if head.sha256 is None:  # normal only for Hugging Face's large files, whose ETag counts their parts
         return None if "-" in head.etag else CHANGED
     parts = _parts(store, blob)
     if len(parts) == 1:
@@ -153,7 +153,7 @@ def _size_damage(head: Head | None, blob: Blob) -> str | None:
 
 
 def _parts_damage(store: Store, blob: Blob) -> str | None:
-    """A blob of several parts can't be downloaded without their digests."""
+    """The damage of a blob's list of part digests, or None. A blob of several parts can't be downloaded without it."""
     if blob.digest.parts == 1:
         return None
     try:

@@ -33,7 +33,10 @@ _RENAMED = 3  # files to compare with one whose path is new
 
 
 class EarlierParts:
-    """Copies parts for one request. The function reads each, so the store checks it like an uploaded one."""
+    """Copies parts for one request.
+
+    Each part passes through this process, so the store checks it like an uploaded one.
+    """
 
     def __init__(self, ports: Ports, caller: Caller, asset: Asset) -> None:
         self._ports, self._caller, self._asset = ports, caller, asset
@@ -41,7 +44,7 @@ class EarlierParts:
         self._places: dict[str, dict[str, tuple[str, int, int]]] = {}  # path → digest → key, start, length
 
     def copy(self, path: str, key: str, multipart: str, part: int, digest: bytes) -> bool:
-        """Store a part of a file's upload from the previous version. False if that lacks it."""
+        """Store a part of a file's upload from the previous version. Returns False if that version lacks the part."""
         if self._asset.name is None or self._ports.clock.now() > self._until:
             return False
         if path not in self._places:

@@ -116,7 +116,7 @@ def sign(ports: Ports, upload: str, wanted: Sequence[Part], earlier: EarlierPart
 
 
 def _keep_open(ports: Ports, upload: sa.Row[Any]) -> None:
-    """An upload expires only if its client has stopped: large ones take days."""
+    """Postpone an upload's expiry, so that it expires only if its client has stopped. Large uploads take days."""
     later = ports.clock.now() + ports.settings.upload_seconds
     if upload.expires < later - ports.settings.upload_seconds / 2:
         with ports.catalogue.transaction() as connection:

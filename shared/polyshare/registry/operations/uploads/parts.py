@@ -42,7 +42,9 @@ def take_uploads(ports: Ports, prefix: str) -> Intake:
 def sign_parts(
     ports: Ports, upload: str, wanted: Sequence[WantedPart | None], earlier: EarlierParts | None = None
 ) -> list[SignedUrl | None]:
-    """Signed PUT URLs; None for None and for parts that are already uploaded, or copied from `earlier`.
+    """A signed PUT URL for each wanted part. An entry is None if the wanted one is, or if the part needs no upload.
+
+    A part needs none if it is stored already, or can be copied from `earlier`.
 
     Raises Conflict if a part was signed for another digest before.
     """

@@ -21,7 +21,7 @@ from polyshare.registry.operations.rule import NOT_ERASED, READABLE, caller_valu
 from polyshare.registry.operations.uploads.blobs import is_of_pack, prefix, upload_of
 from polyshare.registry.operations.uploads.damage import IS_MARKED, Blob, find_damaged, mark
 
-_READ_BYTES = 64 * 1024 * 1024  # of a registration that has no new file
+_READ_BYTES = 64 * 1024 * 1024  # of reused blobs that are read to find damage, if a registration has no new file
 
 
 def reusable(

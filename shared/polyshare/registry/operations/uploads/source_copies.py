@@ -1,4 +1,4 @@
-"""Finds the files of a training's source that give an input's data to the model's readers."""
+"""Finds the files in a training's source code that are copies of its input data. The model's readers can read them."""
 
 from __future__ import annotations
 

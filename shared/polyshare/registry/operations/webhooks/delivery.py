@@ -48,7 +48,7 @@ class _Claim:
 def send_due(ports: Ports) -> None:
     """Make the attempts that are due. Safe to run concurrently: a webhook is paused during an attempt.
 
-    It returns at once where work can continue, so that no sender of the platform's events waits for a receiver.
+    If the process can work after its response, this returns at once, so that no internal event waits for a receiver.
     """
     ports.detach(lambda: asyncio.run(_deliver(ports)))
 
@@ -76,7 +76,10 @@ async def _attempt(destinations: Destinations, claim: _Claim, now: float) -> Del
 
 
 def _claim(ports: Ports, webhook: str, until: float) -> _Claim | None:
-    """The oldest due event that the subscriber can still read. Those before it are deleted."""
+    """Pause a webhook for an attempt, and return its oldest due event that the subscriber can still read.
+
+    The unreadable events before it are deleted. Returns None if there is nothing to send, or after the time `until`.
+    """
     while True:
         with ports.catalogue.transaction(flushed=False) as connection:
             now, mine = ports.clock.now(), webhooks.c.id == webhook
@@ -98,7 +101,7 @@ def _claim(ports: Ports, webhook: str, until: float) -> _Claim | None:
 
 
 def _event(connection: sa.Connection, caller: Caller, row: sa.Row[Any], now: float) -> Event | None:
-    """None without read access."""
+    """The event to send for a row of `deliveries`; None if the subscriber may not read it."""
     is_evaluation = get_asset(connection, row.asset).kind == Kind.EVALUATION
     describe = _of_evaluation if is_evaluation else _of_asset
     data = describe(connection, caller, row, now)
@@ -108,7 +111,10 @@ def _event(connection: sa.Connection, caller: Caller, row: sa.Row[Any], now: flo
 
 
 def _of_asset(connection: sa.Connection, caller: Caller, row: sa.Row[Any], now: float) -> WebhookData | None:
-    """Of an erased asset, only the revocation is sent: copies of it exist."""
+    """The data of an event about an asset; None if the caller may not get it.
+
+    Of an erased asset, only the revocation is sent, because copies of the asset exist.
+    """
     try:
         asset = find(connection, caller, row.asset, now)
     except NotFound:
@@ -142,7 +148,10 @@ def _of_asset(connection: sa.Connection, caller: Caller, row: sa.Row[Any], now: 
 
 
 def _of_evaluation(connection: sa.Connection, caller: Caller, row: sa.Row[Any], now: float) -> WebhookData | None:
-    """Only from the caller's view of it, so that a partner gets no more than the function evaluate shows."""
+    """The data of an event about an evaluation; None if the caller can't see it.
+
+    They come only from the caller's view, so that a partner gets no more than the function `evaluate` shows.
+    """
     evaluation = seen_by_id(connection, caller, row.asset, now)
     if evaluation is None:
         return None
@@ -187,6 +196,6 @@ def _record(ports: Ports, claim: _Claim, attempt: DeliveryAttempt) -> None:
 
 
 def _with_jitter(ports: Ports, seconds: float) -> float:
-    """Events that failed together must not all return at the same moment."""
+    """Shorten a delay by a random share, so that events that failed together are not all retried at the same moment."""
     share = int.from_bytes(ports.random.bytes(2)) / 2**16
     return seconds * (1 - _JITTER * share)

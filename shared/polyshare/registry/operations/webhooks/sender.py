@@ -26,7 +26,7 @@ ATTEMPT_SECONDS = 15.0  # from the lookup to the last header of the answer
 
 @dataclass(frozen=True, slots=True)
 class DeliveryAttempt:
-    """`detail` is for users. It quotes neither the URL's path nor the receiver."""
+    """The outcome of an attempt. `detail` is for users, and quotes neither the URL's path nor the receiver's answer."""
 
     detail: str
     status: int = 0  # 0 without an answer

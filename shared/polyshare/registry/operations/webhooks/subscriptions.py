@@ -32,7 +32,7 @@ _PENDING = sa.select(sa.func.count()).where(deliveries.c.webhook == webhooks.c.i
 
 
 def add(ports: Ports, caller: Caller, body: AddWebhook) -> Webhook:
-    """The webhook with its secret. A repeated request enables, renews and returns the first one.
+    """Add a webhook, and return it with its secret. A repeated request enables, renews and returns the existing one.
 
     Raises Forbidden for a destination that the operator doesn't permit, Conflict if there are too many webhooks.
     """
