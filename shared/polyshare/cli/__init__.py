@@ -1,8 +1,19 @@
-"""The command line. Exit codes: 0 done or verified, 1 mismatch or failed, 2 can't decide or unavailable, 64 usage.
+"""The command line: the program `polyshare`, which parses a command, runs it, and prints the result as text or JSON.
 
-`table` imports a command's module when it is called, which keeps the start fast. Shell completion imports all of
-them, also on Windows and without extras. So the commands import the server's side, and other large packages, only when
-they run.
+This part runs in a user's or an operator's terminal, on Linux, macOS and Windows. Most commands call the registry
+through `Client`. Some, such as `up` and `backup`, manage a registry on this machine and need Linux. `main` turns errors
+into exit codes: 0 done or verified, 1 mismatch or failed, 2 can't decide or unavailable, 64 usage.
+
+`start`, `register`, `find`, `evaluate`, `use`, `share` and `operate` have the commands of the sections of
+`polyshare --help`, and `serving` has `serve` and `fetch --watch`. `output` prints the results.
+
+`table` lists the commands. It imports a command's module only when that command is called, which keeps the start fast.
+Shell completion imports all of these modules, even on Windows and without the optional extras. So the commands import
+the server's code, and other large packages, only when they run.
+
+Read these first: table.py, output.py and register/dataset.py, which is a typical command.
+
+No other part imports the command line.
 """
 
 from __future__ import annotations
@@ -29,7 +40,7 @@ _EXTRA_OF_PACKAGE = {"mlflow": "mlflow", "fsspec": "files"}
 
 
 class _Commands(click.Group):
-    """Imports a command when it is called."""
+    """The group of all commands. It imports a command's module only when the command is needed."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(table.PLACES)
@@ -83,7 +94,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except PolyshareError as error:
         return _fail(as_json, error.slug, error.message, FAILED)
     except ModuleNotFoundError as error:
-        if error.name in sys.stdlib_module_names:  # no extra has it
+        if error.name in sys.stdlib_module_names:  # no extra can install a module of the standard library
             return _fail_unexpectedly(as_json, error)
         return _fail(as_json, "missing-extra", _missing_extra(arguments, error), UNDECIDED)
     except Exception as error:
@@ -96,7 +107,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _has_reader_left(error: Exception) -> bool:
-    """Whether the reader of our output closed it. Windows calls that an invalid argument, like many other errors."""
+    """Whether the error means that the next program in a pipe has closed our standard output.
+
+    Windows reports a closed pipe as an invalid argument, like many other errors, so a flush has to confirm it.
+    """
     if sys.platform == "win32" and isinstance(error, OSError) and error.errno == errno.EINVAL:
         try:
             sys.stdout.flush()
@@ -107,7 +121,7 @@ def _has_reader_left(error: Exception) -> bool:
 
 def _show_usage(error: click.UsageError) -> None:
     is_help = type(error).__name__ == "NoArgsIsHelpError"  # click 8.1 lacks this class
-    is_own_text = is_help or isinstance(error, click.MissingParameter)  # these quote no argument
+    is_own_text = is_help or isinstance(error, click.MissingParameter)  # no user input to escape
     shown = error if is_own_text else click.UsageError(printable(error.format_message()), error.ctx)
     shown.show()
 
@@ -141,7 +155,10 @@ def _missing_extra(arguments: Sequence[str], error: ModuleNotFoundError) -> str:
 
 
 def _fail(as_json: bool, slug: str, message: str, code: int) -> int:
-    """Each line break in `message` must be our own."""
+    """Print an error, and return the exit code `code`.
+
+    Line breaks in `message` are printed as they are, so the caller must escape untrusted text first.
+    """
     if as_json:
         _echo_error(slug, message)
     first, *more = message.split("\n")

@@ -1,4 +1,7 @@
-"""What reproduce, conform and show have in common: statements of organisations about an asset."""
+"""The options and the output for attestations, which `reproduce`, `conform` and `show` share.
+
+An attestation is an organisation's statement on the ledger: the outcome of repeating a job or testing a translation.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ COLOURS = {"MATCH": "green", "SAME-MODEL": "green", "MISMATCH": "red", "DIFFEREN
 
 @dataclass(frozen=True, slots=True)
 class AttestOptions:
-    """The options of an attestation."""
+    """The values of --attest (`wanted`), --organisation and --sign."""
 
     wanted: bool
     organisation: str | None
@@ -31,7 +34,7 @@ class AttestOptions:
     def __call__(
         self, client: Client, document: AssetDocument, outcome: Repeated, machine: Mapping[str, str], detail: str = ""
     ) -> Attestation | None:
-        """Record the outcome, if the user wants that."""
+        """Record the outcome on the ledger, and return the attestation. Returns None without --attest."""
         if not self.wanted:
             return None
         return client.attest(document, outcome, machine, detail=detail, organisation=self.organisation, sign=self.sign)
@@ -64,7 +67,7 @@ def print_attestation(made: Attestation | None) -> None:
 
 
 def print_attestations(document: AssetDocument) -> None:
-    """The tally by class of machine."""
+    """Print a table that counts an asset's attestations by outcome, with a row for each class of machine."""
     from polyshare.verify.checks import outcome_of
 
     heading("repeated by organisations")

@@ -1,4 +1,4 @@
-"""Print an asset's document and its lineage."""
+"""Prints an asset's summary, result and lineage, for commands such as `show`, `status` and `fetch`."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def print_summary(document: AssetDocument, more: Sequence[tuple[str, object]] = 
 
 
 def withdrawal_of(asset: Listed | Status) -> str | None:
-    """The word that replaces the state of a recalled or erased asset."""
+    """The word to show instead of the state if the asset is erased, or it or a source is revoked; otherwise None."""
     if asset.revoked:
         return "revoked"
     if asset.erased:
@@ -63,12 +63,12 @@ def print_title(name: str, kind: str, state: str) -> None:
 
 
 def result_of(document: AssetDocument) -> dict[str, Scalar]:
-    """The fields of a job's result; none without a result."""
+    """The fields of a job's result. They are empty if the asset has no result."""
     return dict(Metadata.from_json(document.result.metadata).values()) if document.result else {}
 
 
 def verdict(document: AssetDocument) -> str | None:
-    """Whether a translation gives the outputs of its model; None for other assets."""
+    """A text that says how well a translation agrees with its model. Returns None for other assets."""
     return verdict_of(result_of(document)) if document.kind == "translation" else None
 
 
@@ -89,13 +89,16 @@ def _own_metadata(document: AssetDocument) -> dict[str, Scalar]:
 
 
 def whole_report(client: Client, document: AssetDocument) -> StoredReport:
-    """The report on a training's data, with the lines for the readers of those data if the user is one."""
+    """The report on how a training read its data.
+
+    If the user can read those data, it includes the lines that can quote them.
+    """
     messages = client.reader_messages(document.id) if document.kind == "model" else ""
     return StoredReport(messages) if messages else data_report(document)
 
 
 def failure_of(client: Client, found: Status) -> str:
-    """The reason of a failure, with the reader's errors if the user may read them."""
+    """The reason why a job failed, with the data loader's error messages if the user may read them."""
     reason = found.reason or ""
     if MESSAGES not in reason:
         return reason
@@ -103,7 +106,7 @@ def failure_of(client: Client, found: Status) -> str:
 
 
 def print_data_report(lines: Sequence[Line]) -> None:
-    """Print the lines of the reader's report, if there are any."""
+    """Print the data loader's report on how it read the data, if the report has any lines."""
     if lines:
         heading("how the data were read")
         fields([(line.topic, style(line.text, fg="yellow") if line.is_warning else line.text) for line in lines])
@@ -119,7 +122,7 @@ def print_lineage(family: Lineage) -> None:
         relative = known.get(at)
         again = at in seen and relative is not None and relative.parents
         seen.add(at)
-        named = "" if role in ("", "dataset", "model") else f"{role}: "  # those two are the kind, which follows
+        named = "" if role in ("", "dataset", "model") else f"{role}: "  # `describe` prints these two as the kind
         text = describe(relative, family) if relative is not None else at
         if again:
             text += "  (see above)"

@@ -119,7 +119,7 @@ ledger transfer NEW_OWNER --key-file owner.key --yes
 
 
 def examples_of(name: str) -> list[str]:
-    """The examples of a command such as `alias set`. A group has those of its subcommands."""
+    """The examples of a command such as `alias set`. For a group, returns the examples of all its subcommands."""
     return [f"polyshare {line}" for line in _EXAMPLES.splitlines() if f"{line} ".startswith(f"{name} ")]
 
 

@@ -1,4 +1,4 @@
-"""Lets a feature outside the core add options to a command, without the command importing the feature."""
+"""Lets another module add options to a command without the command importing it, such as --watch to `fetch`."""
 
 from __future__ import annotations
 

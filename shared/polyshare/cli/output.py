@@ -35,7 +35,11 @@ _ASCII_MARKS = {"✓": "+", "✗": "x", "–": "-"}
 
 
 def configure_streams() -> None:
-    """Let the output show every text. On Windows, files and pipes would get an encoding that lacks most characters."""
+    """Make stdout and stderr accept any character.
+
+    On Windows, they use UTF-8 unless the user chose an encoding: files and pipes would otherwise get an encoding that
+    lacks most characters.
+    """
     is_chosen = "PYTHONIOENCODING" in os.environ
     encoding = "utf-8" if sys.platform == "win32" and not is_chosen else None
     for stream in (sys.stdout, sys.stderr):
@@ -59,7 +63,7 @@ def mark(symbol: str, colour: str) -> str:
 
 
 def echo_json(value: object, *, indent: int | None = None) -> None:
-    """Print a JSON document, in ASCII unless its reader expects UTF-8."""
+    """Print a JSON document. Non-ASCII characters are escaped, unless the output will be decoded as UTF-8."""
     for line in json.dumps(value, indent=indent, ensure_ascii=not _is_read_as_utf8()).split("\n"):
         echo(line)
 
@@ -231,7 +235,7 @@ def when(at: float) -> str:
 
 
 def look_up_reference(client: Client, asset_id: str) -> str:
-    """As `reference_of`, if only the UUID is known."""
+    """Ask the registry for an asset's `org/name@version`. Returns the UUID if it has no name, or is unreadable."""
     try:
         return reference_of(client.status(asset_id))
     except NotFound:  # an admin can govern a private asset without read access

@@ -1,4 +1,4 @@
-"""What the commands for the registry on this machine have in common."""
+"""The options and the progress output that the commands for the registry on this machine share."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ json_option = click.option("--json", "as_json", is_flag=True, help="Print JSON."
 
 
 def served(command: Callable[..., None]) -> Callable[..., None]:
-    """Options for where a registry is reached: the arguments `port` and `address`."""
+    """Add the options for the registry's port and public address. The command gets them as `port` and `address`."""
 
     @click.option(
         "--port", type=click.IntRange(1, 65535), help="The registry's port.  [default: 8080, or the next free one]"

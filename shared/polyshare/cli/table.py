@@ -12,7 +12,7 @@ from polyshare.cli.examples import add_examples
 from polyshare.cli.extension import extend
 from polyshare.core.advice.systems import ASK_THE_OPERATOR, NO_SANDBOX, USE_A_REGISTRY, refuse_windows, require_linux
 
-# By the sections of `polyshare --help`: each command's place and its summary.
+# By the sections of `polyshare --help`: each command's `module:attribute` and its summary.
 COMMANDS: dict[str, dict[str, tuple[str, str]]] = {
     "Start": {
         "up": ("start.stack:up", "run a registry on this machine"),

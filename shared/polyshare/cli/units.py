@@ -1,4 +1,4 @@
-"""Durations, times and sizes in options."""
+"""Parses the durations, times and sizes in the options of commands."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from polyshare.core.domain.sizes import read_bytes
 
 
 def duration(limit: str | None) -> int | None:
-    """Parse --time, in seconds."""
+    """Parse the value of --time, and return it in seconds."""
     if limit is None:
         return None
     if (found := read_seconds(limit)) is None:
@@ -39,7 +39,7 @@ max_age_option = click.option(
 
 
 def size(text: str | None, option: str = "--memory") -> int | None:
-    """Parse an option in bytes."""
+    """Parse a size such as 512M, and return it in bytes."""
     if text is None:
         return None
     if (found := read_bytes(text)) is None:
@@ -50,7 +50,7 @@ def size(text: str | None, option: str = "--memory") -> int | None:
 
 
 def moment(text: str | None, option: str = "--until", *, direction: int = 1) -> float | None:
-    """A date, or a duration from now: into the past if `direction` is -1."""
+    """Parse a date, or a duration from now, into a Unix time. A duration counts backwards if `direction` is -1."""
     if text is None:
         return None
     is_ambiguous = re.fullmatch(r"[\d.:\s]+[mM]?", text.strip())  # a year, a time of day, or months

@@ -1,4 +1,7 @@
-"""ONNX models in MLflow. Unlike mlflow.onnx, this converts the cells of a table to the types of the model's inputs."""
+"""The loader with which `mlflow.pyfunc` runs polyshare's ONNX models.
+
+Unlike mlflow.onnx, it converts the cells of a table to the types of the model's inputs.
+"""
 
 from __future__ import annotations
 
@@ -52,7 +55,7 @@ _load_pyfunc = OnnxModel  # MLflow calls it with the path
 
 
 def _open(path: Path, rules: Rules) -> Predictor:
-    """MLflow has no option for the provider, so a GPU is used if there is one."""
+    """Open the model on a GPU if one can run it, or else on the CPU. MLflow has no option to choose the provider."""
     if CUDA in available_providers():
         try:
             return Predictor(path, rules, provider=CUDA, allow_cpu=True)

@@ -1,4 +1,4 @@
-"""evaluate."""
+"""The command `polyshare evaluate`, which scores a model on a dataset."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""evaluations and leaderboard."""
+"""The commands `polyshare evaluations` and `polyshare leaderboard`, which list and rank existing evaluations."""
 
 from __future__ import annotations
 
@@ -129,7 +129,7 @@ def _print_ranking(dataset: str, ranking: Ranking) -> None:
 
 
 def _print_program_ranking(ranking: Ranking, scorer: Scorer) -> None:
-    """A program's scores have neither intervals nor baselines."""
+    """Print a ranking by the scores of a user's scoring program, which have neither intervals nor baselines."""
     echo(f"scoring program: {describe(scorer)}; {'lower' if ranking.lower_is_better else 'higher'} is better")
     labels = list(ranking.columns)
     rows = []

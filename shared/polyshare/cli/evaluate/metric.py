@@ -12,7 +12,10 @@ from polyshare.errors import Invalid
 
 
 class _Metric(click.Choice[str]):
-    """One of the choices, which a shell can complete; a metric of a class, as in recall:fault; or a program's."""
+    """Accepts a built-in metric, a metric of one class such as recall:fault, or the name of a scoring program's score.
+
+    The built-in metrics are the choices, so that a shell can complete them.
+    """
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> str:
         if SCORE_NAME.fullmatch(name_of(value)):  # only the registry knows the scores of programs

@@ -1,4 +1,4 @@
-"""The options of a scoring program, which evaluate, alias require and share have in common."""
+"""The options for a user's own scoring program, which `evaluate`, `alias require` and `share` have in common."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ _KEYWORDS_OF_FILES = ("include", "exclude", "follow_links")
 
 @dataclass(frozen=True, slots=True)
 class ScorerOptions:
-    """The keywords of `Client.add_scorer` that the user has set; none for the built-in metrics."""
+    """The keywords of `Client.add_scorer` that the user has set. They are empty if the built-in metrics are used."""
 
     keywords: dict[str, Any]
 
@@ -64,7 +64,7 @@ class ScorerOptions:
 
 
 def with_scorer(command: Callable[..., Any]) -> Callable[..., Any]:
-    """Add the options. The command gets them as one argument, `scorer`."""
+    """Add the options of a scoring program to a command. The command gets them as one argument, `scorer`."""
 
     @functools.wraps(command)
     def call(*arguments: Any, **options: Any) -> Any:
@@ -84,7 +84,7 @@ def with_scorer(command: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def describe(scorer: Scorer) -> str:
-    """A program in one line, as far as the caller may see it."""
+    """Describe a scoring program in one line. If the user may not see its details, the line has only its hash."""
     parameters = "".join(f", {name}={value}" for name, value in scorer.parameters.items())
     known = f"{scorer.program} on the answers to {scorer.model_inputs}{parameters}" if scorer.program else "the owner's"
     return f"{known} (hash {scorer.hash})"

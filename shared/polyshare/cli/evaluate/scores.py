@@ -1,4 +1,4 @@
-"""Prints an evaluation."""
+"""Prints one evaluation with its scores and details, for the commands `evaluate` and `evaluations`."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ def _print_against(model: str, against: Against) -> None:
 
 
 def _references(scores: Sequence[Score]) -> list[str]:
-    """The titles of the trivial models that these scores are compared with."""
+    """The column titles for the scores of trivial models: the baseline and, if it was scored, the previous value."""
     return ["BASELINE", _PREVIOUS] if any(score.previous is not None for score in scores) else ["BASELINE"]
 
 

@@ -1,4 +1,4 @@
-"""list, show and lineage."""
+"""The commands `polyshare list`, `polyshare show` and `polyshare lineage`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""diff."""
+"""The command `polyshare diff`, which compares the files of an asset with another asset or a folder."""
 
 from __future__ import annotations
 

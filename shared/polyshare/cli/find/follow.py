@@ -1,4 +1,7 @@
-"""status."""
+"""The command `polyshare status`, and the live progress that it and other commands print while a job runs.
+
+A stage is one timed step in an asset's history, such as "queued" or "running".
+"""
 
 from __future__ import annotations
 
@@ -28,10 +31,10 @@ if TYPE_CHECKING:
     from polyshare.client import Client
 
 _LOG_LINES = 20
-_EARLIER_OUTPUT = 2000  # bytes that are shown of a training that already runs
+_EARLIER_OUTPUT = 2000  # bytes of earlier output to show if the training is already running
 _LOG_SECONDS, _LONG_POLL, _RESTART_SECONDS = 1, 20, 120
-_AFTER_THE_PROGRAM = ("publishing", "trained", "failed")
-_REQUEST_SECONDS = 30  # for the registry to request the translation of a trained model
+_AFTER_THE_PROGRAM = ("publishing", "trained", "failed")  # the stages after the training program has ended
+_REQUEST_SECONDS = 30  # to wait for the registry to request the translation of a trained model
 
 
 @click.command()
@@ -77,7 +80,10 @@ def _print_result(client: Client, document: AssetDocument) -> None:
 
 
 def _await_translation(out: Output, client: Client, model: Status) -> Status:
-    """The status of a trained model after its automatic translation. No problem here fails the command."""
+    """Wait for the automatic translation of a trained model, and return the model's new status.
+
+    An error while waiting only prints a warning, because the training has succeeded.
+    """
     try:
         for _ in polls(_REQUEST_SECONDS, pause=0.1, longest=1):
             model = client.status(model.id)
@@ -118,7 +124,11 @@ def _follow(out: Output, client: Client, ref: str, *, is_new: bool) -> Status:
 
 
 def _own_programs_log(client: Client, job: Status, *, is_new: bool) -> LogReader | None:
-    """None for a built-in trainer, whose report is printed in the end."""
+    """An object that reads the new log lines of an unfinished training with the user's own program.
+
+    Returns None for other assets, and for a built-in trainer, whose report is printed at the end. Unless the job
+    `is_new`, most of its earlier output is skipped.
+    """
     if job.kind != "model" or job.state not in ("queued", "running") or job.erased:
         return None
     request = job_request_of(client.document(job.id))
@@ -218,7 +228,7 @@ def _print_withdrawal(found: Status) -> None:
 
 
 def _print_job(client: Client, found: Status) -> None:
-    """The reason of a failure, or how far a running job is."""
+    """Print why a job failed, or the metrics and the last log lines of a running job."""
     has_failed = found.state == "failed"
     if found.cancelled:
         echo(style(found.reason, fg="yellow", bold=True))

@@ -1,4 +1,4 @@
-"""The sections of `show`, in the order in which a reader needs them."""
+"""Prints the sections of `polyshare show`, with the most important ones first."""
 
 from __future__ import annotations
 
@@ -73,11 +73,11 @@ def print_overview(client: Client, document: AssetDocument, aliases: Sequence[st
 
 @contextmanager
 def _optional(section: str) -> Iterator[None]:
-    """A section that needs another request must not hide the following ones."""
+    """Wrap a section that needs another request, so that its failure doesn't hide the following sections."""
     try:
         yield
     except NotFound:
-        pass  # the reader has no access
+        pass  # the user has no read access
     except PolyshareError as error:
         heading(section)
         echo(f"not available: {error.message}")
@@ -130,7 +130,10 @@ def _print_scores(document: AssetDocument) -> None:
 
 
 def _split(metric: str) -> str | None:
-    """The rows of a metric, by its name. The built-in trainers give their test scores no prefix."""
+    """The split on which a metric was measured, such as "test", according to its name; None if the name doesn't say.
+
+    The built-in trainers give their test scores no prefix.
+    """
     if metric in METRICS:
         return "test"
     return next((split for split in _SPLITS if metric.startswith(f"{split}_")), None)

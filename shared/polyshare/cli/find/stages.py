@@ -1,4 +1,4 @@
-"""The stored stages of an asset, in the words of a user."""
+"""Describes the stages of an asset, the timed steps in its history, in the words that `polyshare status` prints."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ _OF_KIND: Mapping[str, _Words] = {
 
 
 def describe_stage(stage: Stage, status: Status) -> str | None:
-    """The line of a stage; None if the stage tells a user nothing."""
+    """The line to print for a stage. Returns None for a stage that is of no interest to a user."""
     words = {**_OF_ALL, **_OF_KIND.get(status.kind, _OF_UPLOADS)}.get(stage.stage, stage.stage)
     if stage.stage == State.FAILED:
         words = shown_state(State.FAILED, status.cancelled)

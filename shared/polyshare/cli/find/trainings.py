@@ -1,4 +1,4 @@
-"""logs and compare."""
+"""The commands `polyshare logs` and `polyshare compare`."""
 
 from __future__ import annotations
 
@@ -45,7 +45,10 @@ def logs(out: Output, ref: str, follow: bool, metrics: bool) -> None:
 
 
 def print_newer_version(client: Client, ref: str) -> None:
-    """A name without a version stands for the newest usable one, although a newer one may be running."""
+    """Print a note if `ref` is a name without a version, and the job of a newer version is queued or running.
+
+    Such a name stands for the newest usable version, which may not be the one that the user wants to see.
+    """
     if "@" in ref or "/" not in ref:
         return
     found = client.status(ref)
@@ -109,7 +112,7 @@ def compare(out: Output, refs: tuple[str, ...]) -> None:
 def _column(client: Client, document: AssetDocument) -> dict[str, Any]:
     found = facts(document)
     if document.kind == "model":
-        with suppress(Forbidden):  # a log has only the readers of the training's inputs
+        with suppress(Forbidden):  # the log needs read access to the training's inputs
             found |= curve_facts({name: value for step in client.metrics(document.id) for name, value in step.items()})
     if document.kind in EVALUATED_KINDS:
         found |= evaluation_facts(client.evaluations(document.id).evaluations)
@@ -117,7 +120,7 @@ def _column(client: Client, document: AssetDocument) -> dict[str, Any]:
 
 
 def _news(client: Client, ref: str) -> Iterator[str]:
-    """The lines of a job's log, until the job is finished."""
+    """Yield the lines of a job's log as they appear, until the job is finished."""
     asset = client.status(ref).id  # a name can get a newer version meanwhile
     reader, follower = LogReader(client.log_piece, asset), LogFollower()
     for _ in polls(FOREVER, pause=1):

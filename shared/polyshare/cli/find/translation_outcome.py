@@ -1,4 +1,4 @@
-"""The outcome of a translation, in the status of the translation or of its model."""
+"""Prints the outcome of a translation to ONNX, as part of the status of the translation or of its model."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""webhook add, list, test and remove."""
+"""The commands `polyshare webhook add`, `list`, `test` and `remove`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""backup and restore, of the registry on this machine."""
+"""The commands `polyshare backup` and `polyshare restore`, for the registry on this machine.
+
+A withdrawal is a change such as a revocation or an erasure. A restore would undo those made after the backup.
+"""
 
 from __future__ import annotations
 

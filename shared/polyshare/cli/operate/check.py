@@ -1,4 +1,4 @@
-"""check: finds damage in a registry or a backup."""
+"""The command `polyshare check`, with which an operator finds damage in a registry or a backup."""
 
 from __future__ import annotations
 
@@ -153,6 +153,7 @@ def _check_cluster(out: Output, namespace: str, restart: bool) -> tuple[CheckTal
 
 @contextmanager
 def _registry(out: Output, data: str | None) -> Iterator[Ports]:
+    """Open the registry to check: inside a cluster, the one in the environment's settings; else a data folder's."""
     has_store = "POLYSHARE_S3_ENDPOINT" in os.environ or "POLYSHARE_STORE_URL" in os.environ
     if data is None and has_store and "POLYSHARE_LEDGER_RPC" in os.environ:
         from polyshare.registry.bootstrap import build
@@ -167,6 +168,7 @@ def _registry(out: Output, data: str | None) -> Iterator[Ports]:
         from polyshare.stack.folder import FORMAT, format_of
 
         layout = Layout.find(data)
+        # `polyshare up` can't migrate format 1. `opened_registry` refuses that format, and advises `polyshare upgrade`.
         if 1 < (format_of(layout) or FORMAT) < FORMAT:
             raise Conflict(f"the registry in {layout.data} has an older format: migrate it first, with polyshare up")
         with opened_registry(layout, out.progress.note) as ports:

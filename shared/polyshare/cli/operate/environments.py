@@ -1,4 +1,4 @@
-"""env list, env install and env remove."""
+"""The commands `polyshare env list`, `install` and `remove`, which manage the job environments on this machine."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ def remove(out: Output, names: tuple[str, ...]) -> None:
 
 
 def _warn_of_old_gpus(references: list[str]) -> None:
-    """Only a warning, because uv:torch also trains on the CPU."""
+    """Warn if this machine's GPUs are too old for these environments. It is no error: uv:torch also trains on a CPU."""
     from polyshare.runner.sandbox import OLD_GPU_ADVICE, are_all_old, gpu_cards, needs_turing, old_gpu_problem
 
     names = [reference.partition("@")[0] for reference in references if needs_turing(reference)]

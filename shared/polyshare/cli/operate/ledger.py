@@ -1,4 +1,4 @@
-"""ledger: for operators. Deploy the contracts, manage writers, and transfer ownership."""
+"""The commands of `polyshare ledger`, with which operators deploy the contracts and manage their writers and owner."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""queue."""
+"""The command `polyshare queue`, which shows admins the running and waiting jobs."""
 
 from __future__ import annotations
 

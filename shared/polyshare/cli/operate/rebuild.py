@@ -1,4 +1,4 @@
-"""rebuild."""
+"""The command `polyshare rebuild`, which recreates the database of the registry on this machine."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""service install and service remove."""
+"""The commands `polyshare service install` and `remove`, which manage the registry's systemd service."""
 
 from __future__ import annotations
 

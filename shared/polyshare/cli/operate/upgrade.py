@@ -1,4 +1,4 @@
-"""The command `polyshare upgrade`."""
+"""The command `polyshare upgrade`, which converts a registry of release 0.1.0."""
 
 from __future__ import annotations
 

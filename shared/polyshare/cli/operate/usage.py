@@ -1,4 +1,4 @@
-"""usage: the stored bytes by organisation and name."""
+"""The command `polyshare usage`, which shows the stored bytes by organisation and name."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def usage(out: Output, organisation: str | None, everything: bool, data: str | N
 
 
 def _from_data_folder(data: str | None, organisation: str | None) -> Usage:
-    """Read the database itself, so that it needs neither a role nor a running stack."""
+    """Read the usage directly from the database, which needs neither a role nor a running registry."""
     systems.refuse_windows("`polyshare usage` with --all or --data", systems.ASK_THE_OPERATOR)
     from polyshare.registry.bootstrap import build
     from polyshare.registry.operations import operator_usage

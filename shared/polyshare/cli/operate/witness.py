@@ -1,4 +1,7 @@
-"""witness: others who sign the checkpoints of a registry's log, and a witness to run for other registries."""
+"""The commands of `polyshare witness`, which manage this registry's witnesses, or run one for other registries.
+
+A witness is an independent server that signs the ledger's log, so that the operator can't rewrite it unnoticed.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""cancel."""
+"""The command `polyshare cancel`, which ends an upload or a job."""
 
 from __future__ import annotations
 

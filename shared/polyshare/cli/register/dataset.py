@@ -1,4 +1,4 @@
-"""`polyshare dataset add`."""
+"""The command `polyshare dataset add`, which registers a file or a folder as a dataset."""
 
 from __future__ import annotations
 

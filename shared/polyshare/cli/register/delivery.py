@@ -1,4 +1,4 @@
-"""Prints the answer to the import of a delivery."""
+"""Prints the result of `polyshare model import` for a delivery, a folder with a model from another registry."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""edit."""
+"""The command `polyshare edit`, which registers a next version with corrected metadata."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""model import mlflow://."""
+"""Extends `polyshare model import`, so that a path that starts with mlflow:// imports from an MLflow registry."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`polyshare model import`."""
+"""The command `polyshare model import`, which registers a model that was trained elsewhere."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from polyshare.cli.register.options import (
 from polyshare.cli.register.registered import print_registered
 from polyshare.core.domain.assets import reference_of
 
-_OF_DELIVERIES = "name", "organisation", "visibility", "sign", "allow_revoked"  # the options that apply to them
+_OF_DELIVERIES = "name", "organisation", "visibility", "sign", "allow_revoked"  # the options that apply to a delivery
 
 
 @click.command("import")

@@ -1,4 +1,4 @@
-"""`polyshare inbox credentials`."""
+"""The command `polyshare inbox credentials`. The inbox is a bucket whose uploads become datasets."""
 
 from __future__ import annotations
 
@@ -68,7 +68,10 @@ def _print_credentials(found: InboxCredentials) -> None:
 
 
 def _for_aws(found: InboxCredentials) -> dict[str, Any]:
-    """https://docs.aws.amazon.com/sdkref/latest/guide/feature-process-credentials.html"""
+    """The credentials in the format of an AWS `credential_process`.
+
+    See https://docs.aws.amazon.com/sdkref/latest/guide/feature-process-credentials.html
+    """
     answer: dict[str, Any] = {"Version": 1, "AccessKeyId": found.access_key, "SecretAccessKey": found.secret_key}
     if found.expires is not None:
         expiration = datetime.fromtimestamp(found.expires, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")

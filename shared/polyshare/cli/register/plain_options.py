@@ -13,7 +13,10 @@ Command = Callable[..., Any]
 
 
 def plain_options(request: type[Struct], *, besides: type[Struct]) -> Callable[[Command], Command]:
-    """An option for each described field that is a text, a whole number or a switch, except for those of a base."""
+    """A decorator that adds an option for each field of `request` that is a text, an integer or a boolean.
+
+    The fields of the base class `besides` get no option.
+    """
     info = type_info(request)
     assert isinstance(info, StructType)
     fields = [field for field in info.fields if field.name not in besides.__struct_fields__]

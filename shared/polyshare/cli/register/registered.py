@@ -1,4 +1,4 @@
-"""Prints the answer to a registration."""
+"""Prints the name, the id and the contract of a newly registered asset."""
 
 from __future__ import annotations
 

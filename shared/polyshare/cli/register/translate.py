@@ -1,4 +1,4 @@
-"""translate."""
+"""The command `polyshare translate`, which requests a model's translation to ONNX."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The outcome of model add --trial."""
+"""Prints the outcome of `polyshare model add --trial`, a training on this machine that registers nothing."""
 
 from __future__ import annotations
 

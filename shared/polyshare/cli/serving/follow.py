@@ -1,4 +1,4 @@
-"""What `serve` and `fetch --watch` share: the options for following an alias."""
+"""The options that `serve` and `fetch --watch` share. Both keep running, and switch versions when an alias moves."""
 
 from __future__ import annotations
 
@@ -18,19 +18,19 @@ if TYPE_CHECKING:
     from polyshare.client.profile import Profile
     from polyshare.client.serving import CopiedRegistry, Follower, Policy
 
-_INTERVAL = "5s"  # of retries, and with a registry that gives no hints
+_INTERVAL = "5s"  # between retries, and between polls while the registry sends no notices of changes
 _Command = Callable[..., int | None]
 
 
 @dataclass(frozen=True, slots=True)
 class Follow:
-    """The values of the options."""
+    """The values of the options. `interval` is in seconds."""
 
     interval: int
     fall_back: bool
     allow_revoked: bool
     trust: Path | None
-    waits: bool = False  # for the registry's hints, instead of asking at each interval
+    waits: bool = False  # whether to wait for the registry's notices of changes, instead of polling
 
     def policy(self, max_age: float | None) -> Policy:
         from polyshare.client.serving import Policy
@@ -59,7 +59,7 @@ class Follow:
 
 
 def with_follow(command: _Command) -> _Command:
-    """Add the options; the command gets them as `follow`."""
+    """Add the options for following an alias to a command. The command gets them as one argument, `follow`."""
 
     @click.option("--interval", metavar="TIME", help="Ask the registry this often, instead of waiting for its news.")
     @click.option("--fall-back", is_flag=True, help="After a revocation, use the previous version instead of none.")
@@ -84,7 +84,7 @@ def with_follow(command: _Command) -> _Command:
 
 
 def given(names: Collection[str]) -> list[click.Parameter]:
-    """Those of the current command's parameters that the user typed."""
+    """The current command's parameters that have one of these names, and that the user typed."""
     context = click.get_current_context()
     typed = [name for name in names if context.get_parameter_source(name) is click.core.ParameterSource.COMMANDLINE]
     return [one for one in context.command.params if one.name in typed and context.params[one.name] != ()]
@@ -96,7 +96,7 @@ def refuse_given(names: Collection[str], problem: str) -> None:
 
 
 def configure_logs(out: Output) -> None:
-    """Log lines are JSON with --json, and if the output is no terminal."""
+    """Write log lines as JSON if the user passed --json, or if the output is not a terminal."""
     from polyshare.core.telemetry import logs
 
     logs.configure(as_json=out.as_json or not sys.stdout.isatty())

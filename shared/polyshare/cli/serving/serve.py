@@ -1,4 +1,4 @@
-"""serve."""
+"""The command `polyshare serve`, which serves a model over HTTP, on this machine or as a Knative Service."""
 
 from __future__ import annotations
 
@@ -117,7 +117,7 @@ def _of_folder(folder: Path, follow: Follow, hardware: RuntimeOptions) -> Callab
 def _follow(
     ref: str, max_age: int | None, follow: Follow, hardware: RuntimeOptions, folder: Path | None
 ) -> Callable[[], Model]:
-    """Load the first version, and follow the reference in a thread."""
+    """Load the first version, and follow the reference in a thread. Returns a function that gets the current model."""
     from polyshare.client.serving import CopyStore, Follower
     from polyshare.core.disk.state_folder import state_folder
 

@@ -1,4 +1,4 @@
-"""fetch --watch."""
+"""Extends `polyshare fetch` with --watch, which keeps a symbolic link pointing to the current version's files."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""alias: set, remove, list, require, unrequire and retrain."""
+"""The commands `polyshare alias set`, `remove`, `list`, `require`, `unrequire` and `retrain`.
+
+A move is one change of an alias. A round is one run of a retraining rule, on one new version of its dataset.
+"""
 
 from __future__ import annotations
 
@@ -219,7 +222,7 @@ def _print(found: Aliases) -> None:
 
 
 def _print_moves(moves: Sequence[AliasMove]) -> None:
-    """A column for approvers or reasons appears only if a move has one."""
+    """Print the history of aliases as a table. A column for approvers or reasons appears only if a move has one."""
     ends: dict[str, AliasMove] = {}  # by alias: its next move
     rows = []
     for move in moves:

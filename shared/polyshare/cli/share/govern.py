@@ -1,4 +1,4 @@
-"""share, unshare, visibility, grants and audit."""
+"""The commands for access to assets: `polyshare share`, `unshare`, `visibility`, `grants` and `audit`."""
 
 from __future__ import annotations
 
@@ -160,7 +160,12 @@ def audit(out: Output, since: str | None, until: str | None, cursor: str | None,
 
 
 def _confirmed(out: Output, change: Callable[..., Grants], reveal: list[Reveal], yes: bool) -> Grants:
-    """Make a change of readers. If it would reveal other row values, ask on a terminal, and else raise Conflict."""
+    """Call `change`, which changes an asset's readers, and get the user's confirmation if the registry demands it.
+
+    The registry refuses if a model would reveal values of its training rows, of kinds that are not in `reveal`. With
+    `yes`, these kinds count as confirmed. Otherwise a user at a terminal is asked. Raises Conflict without a
+    confirmation.
+    """
     try:
         return change(reveal=reveal)
     except Conflict as refusal:

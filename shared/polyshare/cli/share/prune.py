@@ -1,4 +1,4 @@
-"""prune: erase the old versions of a name."""
+"""The command `polyshare prune`, which erases the old versions of a name."""
 
 from __future__ import annotations
 

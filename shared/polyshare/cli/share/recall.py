@@ -1,4 +1,8 @@
-"""revoke and erase, and what they affect."""
+"""The commands `polyshare revoke` and `polyshare erase`, which also print the affected assets, aliases and readers.
+
+Other versions of the name can have the same files. The option --same-files (`same_files`) says whether the command
+applies to them too ("all"), or only to the named version ("this"). It is None if the user has not chosen.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +64,7 @@ def revoke(out: Output, ref: str, reason: str | None, descendants: bool, same_fi
 
 
 def _revoked_version(client: Client, asset: str) -> str:
-    """The revocation holds, so a failure to look up the name must not fail the command."""
+    """The name of the revoked version, or its UUID if the lookup fails: the revocation has already succeeded."""
     try:
         return look_up_reference(client, asset)
     except PolyshareError:
@@ -68,7 +72,10 @@ def _revoked_version(client: Client, asset: str) -> str:
 
 
 def _print_revoked(found: Governed, version: str, reason: str, *, is_alone: bool) -> None:
-    """The advice must give the exact version: after a rollback, an alias points to a good one."""
+    """Print a revocation, its effects and the next commands. `is_alone` means that the user chose --same-files this.
+
+    The suggested command names the exact `version`, because after a rollback an alias points to a good version.
+    """
     echo(f"{style('revoked', fg='red', bold=True)} {version}: {reason}")
     _print(found, others="source revoked")
     if any(one.governable and not one.revoked for one in found.descendants):
@@ -111,6 +118,7 @@ def erase(
     The trainings that read the asset, and those that resumed them, lose their logs, reports and work files. Their
     models stay, unless you add --descendants. The exit code is 1 if you can't erase all that you have asked for.
     """
+    # `versions` is the choice that the registry will apply, including its defaults. The request sends `same_files`.
     versions = same_files
     if containing or (descendants and same_files is None):
         versions = "all"
@@ -119,7 +127,7 @@ def erase(
         return 0
     with out.client() as client:
         affected = client.impact(ref, containing=containing)
-        if affected.versions and versions is None:  # before the user confirms in vain
+        if affected.versions and versions is None:  # the registry would refuse, so fail before the prompt
             raise choice_needed(ref, list(map(reference_of, affected.versions)))
         for line in _further_losses(affected, versions, descendants=descendants):
             echo(line, err=True)
@@ -211,6 +219,10 @@ def _work_loss(loss: WorkLoss) -> str:
 
 
 def _inbox_loss(copy: InboxCopy) -> str:
+    """Say which objects an erasure deletes in the inbox, the bucket from which uploads become datasets.
+
+    `copy.objects` is their number, or None if the inbox can't be listed.
+    """
     if copy.objects is None:
         return f"its files in {copy.source} are deleted, unless a live version has them too"
     if not copy.objects:
@@ -221,7 +233,10 @@ def _inbox_loss(copy: InboxCopy) -> str:
 
 
 def _print(found: Governed, others: str = "in use") -> None:
-    """`others` is the standing of the descendants that are neither revoked nor erased themselves."""
+    """Print the affected versions, descendants, aliases, readers and deliveries.
+
+    `others` is the status to show for descendants that are neither revoked nor erased themselves.
+    """
     if found.versions:
         table(
             ["OTHER VERSION", "ID", "STANDING"],

@@ -1,4 +1,4 @@
-"""The command doctor."""
+"""The command `polyshare doctor`, which diagnoses this machine, its GPUs or a cluster."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ def _examine_cluster(namespace: str, probe_image: str, end_to_end: bool, say: Ca
     from polyshare.core.transport.kubernetes import KubernetesApi
     from polyshare.stack.doctor import examine_cluster
 
-    before = signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the probes are deleted then too
+    before = signal.signal(signal.SIGTERM, signal.default_int_handler)  # delete the test pods after SIGTERM too
     try:
         return examine_cluster(
             lambda: KubernetesApi.of_kubeconfig(namespace), probe_image=probe_image, end_to_end=end_to_end, say=say
@@ -104,7 +104,7 @@ def _print_json(well: bool, findings: list[Finding], variables: Variables) -> No
 
 
 def _as_json(finding: Finding) -> dict[str, object]:
-    """The names of these fields are part of the public interface."""
+    """A finding as --json prints it. The names of these fields are part of the public interface."""
     return {
         "what": finding.what,
         "well": finding.well,

@@ -72,6 +72,9 @@ def join(as_json: bool) -> None:
 
 
 def _link_in(line: str) -> str:
-    """The echo of cmd keeps the quotes around the link, and PowerShell can put a byte order mark before it."""
+    """Extract the link from a line of input.
+
+    On Windows, `echo` in cmd keeps the quotes around the link, and PowerShell can put a byte order mark before it.
+    """
     found = re.search(r"https?://[^\s'\"]+", line)
     return found[0] if found else line

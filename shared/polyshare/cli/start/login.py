@@ -87,7 +87,10 @@ def print_login(profile: dict[str, Any], path: Path) -> None:
 def _remote(
     url: str, token: str | None, organisation: str | None, path: Path, rpc: str | None, trust_root: Path | None
 ) -> dict[str, Any]:
-    """A profile of a registry elsewhere. The authority and the ledger that an earlier login pinned stay pinned."""
+    """Log in to a registry on another machine, and return the new profile.
+
+    The profile keeps the certificate authority and the trust root that an earlier login to the same URL has saved.
+    """
     known = read_json(path)
     known = known if isinstance(known, dict) and known.get("url") == url else {}
     pinned, authority = known.get("ledger", {}), known.get("authority", "")
@@ -113,7 +116,11 @@ def _remote(
 
 
 def _sign_in(registry: Profile) -> dict[str, Any]:
-    """Sign in with a browser, here or on another device, if the registry has an issuer for people."""
+    """Get a token, and return it as fields of a profile.
+
+    If the registry has an OpenID Connect issuer, the user signs in with a browser, here or on another device. Otherwise
+    the user types the token.
+    """
 
     def show(page: str, code: str) -> None:
         echo(f"open {page}", err=True)

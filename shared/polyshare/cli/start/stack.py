@@ -1,4 +1,4 @@
-"""up and down."""
+"""The commands `polyshare up` and `polyshare down`, which start and stop a whole registry on this machine."""
 
 from __future__ import annotations
 
@@ -97,7 +97,10 @@ def _announce(running: Running, data: Path, as_json: bool, *, detached: bool) ->
 
 
 def _outage_of_store(layout: Layout) -> str:
-    """Why the operator's own store can't be used, or "". The registry starts anyway, and resumes with the store."""
+    """The reason why the operator's own object store can't be used, or "" if there is no problem.
+
+    The registry starts anyway, and continues its work when the store is available again.
+    """
     from polyshare.registry.bootstrap import open_store
     from polyshare.registry.ports import Bucket
     from polyshare.registry.settings import Settings
@@ -113,7 +116,10 @@ def _outage_of_store(layout: Layout) -> str:
 
 
 def _sandbox(layout: Layout) -> tuple[str | None, list[str]]:
-    """The name of the jobs' sandbox, if one works, and the lines of a warning, unless it is bubblewrap."""
+    """The name of the sandbox for jobs, or None if none works, and the lines of a warning about it.
+
+    There is no warning for bubblewrap, the preferred sandbox.
+    """
     from polyshare.runner.sandbox import Container, choose_sandbox, trusts_all
 
     try:

@@ -1,4 +1,4 @@
-"""audit-ledger."""
+"""The command `polyshare audit-ledger`, which compares the registry's list of records with the ledger."""
 
 from __future__ import annotations
 

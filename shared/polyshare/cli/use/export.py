@@ -1,4 +1,4 @@
-"""export, and show --kserve."""
+"""The command `polyshare export`, and the option --kserve that extends `polyshare show`."""
 
 from __future__ import annotations
 

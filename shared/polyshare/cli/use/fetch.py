@@ -1,4 +1,4 @@
-"""fetch."""
+"""The command `polyshare fetch`, which downloads and verifies an asset's files."""
 
 from __future__ import annotations
 
@@ -106,7 +106,7 @@ def fetch(
         print_summary(document, [("contract", document.address)])
         if fetched.revoked_sources:
             echo(style(f"warning: REVOKED sources: {', '.join(fetched.revoked_sources)}", fg="yellow"), err=True)
-        if part == "main":  # verify knows only these files
+        if part == "main":  # `polyshare verify` checks only the main files
             following(f"polyshare verify {shell.quote(folder)}")
 
     out.answer(answer, print_text)

@@ -17,7 +17,7 @@ from polyshare.cli.units import duration, size
 if TYPE_CHECKING:
     from polyshare.runner.sandbox import Limits
 
-MOST_NAMED_NODES = 20  # of those that the provider leaves to the CPU
+MOST_NAMED_NODES = 20  # the most ONNX nodes to list that ran on the CPU instead of the provider
 
 
 def on_hardware(command: Callable[..., int | None]) -> Callable[..., int | None]:

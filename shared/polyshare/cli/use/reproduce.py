@@ -1,4 +1,9 @@
-"""reproduce."""
+"""The command `polyshare reproduce`, which repeats a training or an evaluation here, and compares the files.
+
+Some frameworks save the same model as different bytes in each run. The model's translation, its ONNX version, can then
+show that the models are the same. For files that no translation covers, the training may run once more: if they differ
+between the two local runs too, their bytes prove nothing, and the exit code is 2.
+"""
 
 from __future__ import annotations
 

@@ -171,14 +171,21 @@ def _runnable(client: Client, ref: str) -> AssetDocument:
 
 
 def _runs_without_translation(model: AssetDocument) -> bool:
-    """Only a translation applies the steps of a description, or those that the observer has seen."""
+    """Whether a model's own ONNX file can run as it is.
+
+    The model must have exactly one, and no description, neither the user's nor one recorded during its training: only a
+    translation applies the processing steps in a description.
+    """
     is_described = any(file.path.startswith((SIGNATURE, OBSERVED)) for file in files_of(model))
     return len(_onnx_files(model)) == 1 and not is_described
 
 
 @contextmanager
 def _onnx(out: Output, model: str, trust: Path | None, allow_revoked: bool, no_sandbox: str | None) -> Iterator[Path]:
-    """The path of an ONNX file. An asset is fetched and verified first. `no_sandbox` says why there is none."""
+    """Yield the path of the ONNX file to run. An asset is fetched and verified first.
+
+    `no_sandbox` is the reason why this machine has no sandbox, or None if it has one.
+    """
     if trust is not None and not Path(model).is_dir():
         raise click.UsageError(f"--trust is for a fetched folder or a delivery, and {model} is no folder")
     if Path(model).is_file():
@@ -222,7 +229,7 @@ def _warn_of_sources(out: Output, model: str, revoked: tuple[str, ...]) -> None:
 
 
 def _require_verified_translation(report: Report, model: str, rule: str) -> None:
-    """A revocation is the caller's matter."""
+    """Raises Invalid unless the report is of a verified translation. The caller checks for revocations."""
     if report.document is None or report.document.kind != "translation":
         raise Invalid(f"{rule}: run polyshare translate {model} --wait")
     if report.verdict in ("mismatch", "undecided"):

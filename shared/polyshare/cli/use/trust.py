@@ -1,4 +1,7 @@
-"""trust: the ledger that verification trusts, and who vouches for its blocks."""
+"""The commands of `polyshare trust`, which manage the trust root: the trusted ledger, and the keys that sign it.
+
+To pin a trust root is to save it in the user's profile.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,7 @@ def pin(out: Output, source: Path | None) -> None:
     document = _document(read_trust(source)) if source else _from_registry(out)
     document["first_use"] = source is None
     path = profile_path(os.environ)
-    saved = read_profile(path)  # only now: asking the registry can renew the token in it
+    saved = read_profile(path)  # after the request to the registry, which can renew the token in this file
     known = saved.get("ledger") or {}
     if source is None:
         _check_same_registry(path, saved, document)
@@ -198,7 +201,7 @@ def _document(root: TrustRoot) -> dict[str, Any]:
 
 
 def _comparable(value: Any) -> Any:
-    """The validators' block is only where they were read."""
+    """A field of a trust root without its `block`, which only says at which block the validators were read."""
     return {name: one for name, one in value.items() if name != "block"} if isinstance(value, dict) else value
 
 

@@ -1,4 +1,9 @@
-"""The trust root of a command: from a file, or from the profile."""
+"""Chooses the trust root with which a command verifies the ledger: the file of --trust, or the one in the profile.
+
+A trust root can name the key of the log in which the operator signs the ledger's blocks. After a restore, the operator
+may replace that log, and the user accepts the new log with `polyshare trust accept`. `with_accepted_log` then puts the
+new log's key into the trust root.
+"""
 
 from __future__ import annotations
 
@@ -27,18 +32,18 @@ def read_trust(path: Path) -> TrustRoot:
 
 
 def pinned() -> TrustRoot | None:
-    """The trust root in the profile."""
+    """The trust root in the profile, or None if the profile has none."""
     root = pinned_trust_root(_ledger_of_profile())
     return with_accepted_log(root) if root else None
 
 
 def chosen(trust: Path | None) -> TrustRoot | None:
-    """The trust root of the option --trust, or else that in the profile."""
+    """The trust root in the file of --trust, or else the one in the profile."""
     return with_accepted_log(read_trust(trust)) if trust else pinned()
 
 
 def profile_with(trust: Path | None) -> Profile:
-    """The user's profile, with the trust root of the option --trust."""
+    """The user's profile, with the trust root of --trust if that is set. `Profile.trust_root` adds an accepted log."""
     from polyshare.client.profile import Profile
 
     profile = Profile.read()

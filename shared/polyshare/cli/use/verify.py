@@ -1,4 +1,4 @@
-"""verify and prove."""
+"""The commands `polyshare verify`, `prove`, `disclose` and `verifier`, which check proofs or write them for others."""
 
 from __future__ import annotations
 
@@ -129,7 +129,10 @@ def prove(out: Output, ref: str, paths: tuple[str, ...], output: Path | None) ->
 
 
 def _write_list(listing: FileList, path: Path) -> None:
-    """Raises Conflict if the folder is a working copy, which needs its own list of files."""
+    """Write an asset's list of files to `path`.
+
+    Raises Conflict if that would put another list into a fetched folder, which needs its own.
+    """
     data = io.BytesIO()
     write(listing, data)
     if path.is_file() and path.read_bytes() == data.getvalue():
@@ -181,7 +184,10 @@ def verifier(out: Output, output: Path) -> None:
 
 
 def _disclosure(path: Path) -> Disclosure | None:
-    """The disclosure in a file, if it is one. An asset's file that was replaced by a disclosure is not."""
+    """Parse a file from `polyshare disclose`. Returns None for any other file.
+
+    It also returns None for a file of a fetched asset that was replaced by a disclosure, so that the change is noticed.
+    """
     if not path.is_file() or path.stat().st_size > 2**24:
         return None
     with path.open("rb") as file:
@@ -196,7 +202,7 @@ def _disclosure(path: Path) -> Disclosure | None:
 
 
 def _client(root: TrustRoot | None) -> Client | None:
-    """A client of the registry in the profile, if that has the ledger that is trusted."""
+    """A client of the profile's registry. None if there is no profile, or it trusts another ledger than `root`."""
     from polyshare.client import Client, Profile
 
     try:

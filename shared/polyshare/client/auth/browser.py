@@ -1,4 +1,7 @@
-"""Open a secret link in the user's browser. A link in a command's arguments is visible to all users of the machine."""
+"""Opens a secret sign-in link in the user's browser, for `polyshare web`.
+
+All users of a machine can see a command's arguments, so the browser gets the link through a local redirect instead.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ _SECONDS = 20.0
 
 
 def open_link(link: str) -> bool:
-    """Open a page of our own that leads to the link, for our user only. False if no browser came for it."""
+    """Open a local page that redirects only this user to the link. Returns False if no browser requested the page."""
 
     class Redirect(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
@@ -42,7 +45,7 @@ def open_link(link: str) -> bool:
 
 
 def _is_ours(port: int) -> bool:
-    """Whether the other end of a connection belongs to our user, or to root. Only Linux says it."""
+    """Whether the local connection from this port belongs to our user, or to root. True if the system can't tell."""
     if sys.platform != "linux":
         return True
     try:

@@ -11,12 +11,12 @@ from polyshare.client.profile import Profile, read_profile, save_profile, templa
 from polyshare.core.transport import oidc
 from polyshare.errors import Unauthenticated, Unavailable
 
-_EARLY = 60.0  # seconds before its end, a token is renewed
+_EARLY = 60.0  # a token is renewed this many seconds before it expires
 _DEVICE = "urn:ietf:params:oauth:grant-type:device_code"
 
 
 def sign_in(issuer: str, client: str, scope: str, show: Callable[[str, str], None]) -> dict[str, Any]:
-    """The token and renewal of a profile. `show` tells the user which page to open, and the code to confirm there.
+    """Sign in, and return a profile's fields `token` and `renewal`. `show` prints the page to open, and the code.
 
     Raises Unauthenticated if the user refuses or takes too long.
     """
@@ -52,7 +52,7 @@ def _confirmed(issuer: str, client: str, scope: str, show: Callable[[str, str], 
 
 
 class ProfileToken:
-    """The token of a profile, which is renewed before it ends if the issuer allows it."""
+    """The token of a profile. It is renewed before it expires, if the issuer allows that."""
 
     def __init__(self, profile: Profile) -> None:
         self._token, self._renewal, self._path, self._url = profile.token, profile.renewal, profile.path, profile.url
@@ -60,7 +60,7 @@ class ProfileToken:
         self._lock = threading.Lock()
 
     def token(self) -> str:
-        """Raises Unauthenticated if the issuer no longer renews the token."""
+        """The current token. Raises Unauthenticated if it needs a renewal, and the issuer refuses that."""
         with self._lock:
             if self._is_ending():
                 self._renew()
@@ -70,7 +70,7 @@ class ProfileToken:
         return bool(self._renewal) and time.time() > float(self._renewal["expires"]) - _EARLY
 
     def _renew(self) -> None:
-        """A refresh token works once, so processes with the same profile take turns."""
+        """Renew the token under a file lock: a refresh token works only once, and other processes share the profile."""
         # Late, because few commands renew a token.
         from filelock import FileLock
 
@@ -96,7 +96,10 @@ class ProfileToken:
 
 
 def _kept(issuer: str, client: str, answer: Mapping[str, Any]) -> dict[str, Any]:
-    """What a profile keeps of an issuer's answer. Without a refresh token, the user logs in again."""
+    """A profile's fields `token` and `renewal`, from an issuer's answer.
+
+    Without a refresh token, `renewal` is empty, and the user has to log in again when the token expires.
+    """
     renewal = {}
     if answer.get("refresh_token"):
         expires = time.time() + float(answer.get("expires_in", 300))

@@ -1,4 +1,4 @@
-"""Signs registrations with an SSH key, by OpenSSH: with a key file, or with a key that an SSH agent keeps."""
+"""Signs registrations, moves of aliases and attestations with `ssh-keygen`, using a key file or an SSH agent."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ _SECONDS = 120  # to enter a passphrase, or to touch a token
 
 
 def sign(key: Path, statement: bytes) -> str:
-    """An SSH signature in base64. `key` is a private key's file, or the public one's if an agent has it."""
+    """Sign a statement, and return the signature in base64.
+
+    `key` is the file of the private key, or of the public key if an SSH agent has the private one.
+    """
     command = ["ssh-keygen", "-q", "-Y", "sign", "-n", NAMESPACE, "-f", str(key.expanduser())]
     try:
         public = key.expanduser().with_name(key.name.removesuffix(".pub") + ".pub")

@@ -1,4 +1,4 @@
-"""Local copies of files, by SHA-256. Each is checked when it is used, so a damaged one is only downloaded again."""
+"""The user's cache of downloaded files, by SHA-256. Each use checks the hash, so a damaged file is downloaded again."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class Cache:
 
     @classmethod
     def of_user(cls, environ: Mapping[str, str] = os.environ) -> Cache:
-        """Raises Misconfigured."""
+        """The cache in the user's cache folder. Raises Misconfigured for an invalid size limit."""
         home = environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
         return cls(Path(home, "polyshare", "files"), cache_limit(_BYTES, environ))
 

@@ -1,4 +1,7 @@
-"""Call the functions with JSON. Problem documents are raised as the errors that they describe."""
+"""Sends JSON requests to the registry's functions, which are its HTTP services, and retries temporary failures.
+
+An error response is a problem document (RFC 9457), and is raised as the error that it describes.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ from polyshare.errors import PolyshareError, TooManyRequests, Unavailable
 _T = TypeVar("_T")
 _BRIEF = 2.0  # seconds to wait for an unreachable server
 _BUSY = 60.0  # seconds to wait for a server that sends Retry-After
-_FULL_DISK = 10.0  # seconds to wait for a registry to release its reserve
+_FULL_DISK = 10.0  # seconds to wait for a registry with a full disk to release its reserved space
 _BACKOFF = Backoff(first=0.4, longest=4.0)
 _KINDS = {one.slug: one for one in vars(errors).values() if isinstance(one, type) and issubclass(one, PolyshareError)}
 _RETRIED = {kind.status: kind for kind in (TooManyRequests, Unavailable)}

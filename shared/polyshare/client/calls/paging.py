@@ -1,4 +1,4 @@
-"""Reads all pages of a list, from a registry that may never send the last one."""
+"""Reads all pages of a list, up to a limit, because an untrusted registry may never send the last page."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ PAGE = 100  # entries; a shorter page counts as this many, so that empty pages r
 
 
 def entries(page: Callable[[str | None], tuple[Sequence[T], str | None]], name: str, limit: int) -> Iterator[T]:
-    """`page` returns the entries at a cursor, and the next cursor. Raises Mismatch if pages follow `limit` entries."""
+    """Yield the entries of all pages. `page` returns the entries at a cursor, and the next cursor.
+
+    Raises Mismatch if the cursor repeats, or if there are further pages after more than `limit` entries.
+    """
     cursor, count = None, 0
     while count <= limit:
         found, following = page(cursor)

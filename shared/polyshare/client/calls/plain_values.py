@@ -15,7 +15,7 @@ from polyshare.errors import Invalid
 
 
 def plain_values(fields: Mapping[str, Any]) -> dict[str, Any]:
-    """The fields, with Python's numbers and lists for those of numpy or PyTorch. Raises Invalid."""
+    """The fields, with numpy's and PyTorch's values converted to Python's numbers and lists. Raises Invalid."""
     return {name: _plain_value(name, value) for name, value in fields.items()}
 
 
@@ -27,7 +27,7 @@ def parameter_texts(parameters: Mapping[str, object] | None) -> dict[str, str]:
 
 
 def from_path_or_array(value: Any) -> Any:
-    """msgspec's hook for the types that it doesn't know. Raises TypeError."""
+    """Convert a path or an array to a plain value, as msgspec's `enc_hook`. Raises TypeError for other types."""
     if isinstance(value, os.PathLike):
         return os.fspath(value)
     if str(getattr(value, "dtype", "")).lower() == "float32":

@@ -1,4 +1,4 @@
-"""The registry's answers about its assets. They are not checked against the ledger."""
+"""The requests that read the registry's information about assets. The answers are not checked against the ledger."""
 
 from __future__ import annotations
 
@@ -38,7 +38,12 @@ def follow(connection: Connection, ref: str, seconds: float | None) -> Iterator[
 
 
 def hint(connection: Connection, ref: str, contract: str | None, since: str | None, wait: float) -> api.Hint | None:
-    """The next hint after the cursor `since`, for a follower whose copy has this contract. None after `wait`."""
+    """Wait up to `wait` seconds for a hint: the registry's unproven notice that `ref` has changed, or is revoked.
+
+    `polyshare serve` and `fetch --watch` call this to keep a downloaded version current. `contract` is the ledger
+    address of the version that they use, if any, and `since` is the cursor of the previous hint. Returns None if
+    nothing changed in that time.
+    """
     query = {"ref": ref, "contract": contract, "since": since, "wait": wait or None}
     reply = connection.endpoint.reply("GET", "prove", "/changes", query=query, patience=0)
     return read(reply, api.Hint) if reply.body else None
@@ -58,7 +63,7 @@ def log_piece(connection: Connection, ref: str, start: int) -> api.LogPiece:
 
 
 def reader_messages(connection: Connection, asset: str) -> str:
-    """The lines that only the readers of a job's data get; empty for other callers, and if there are none."""
+    """The data loader's messages about a job's data. Empty if there are none, or the caller can't read the data."""
     path = f"{segment(asset)}/files/{MESSAGES}"
     try:
         reply = connection.endpoint.reply("GET", "fetch_asset", path, query={"part": "work", "allow_revoked": "true"})

@@ -1,1 +1,1 @@
-"""Write a delivery to a folder or as an OCI image, and import one."""
+"""Writes and imports deliveries. A delivery is a folder that moves a model, with its proofs, to another registry."""

@@ -1,4 +1,8 @@
-"""Import a delivery. The registry verifies its document first, and all files are checked before one is uploaded."""
+"""Imports a delivery: a folder with a model from another registry, its translation, and a document with proofs.
+
+The registry verifies the document first. All files are checked against it before any file is uploaded. A delivery can
+also have recalls, which are the revocations of delivered models.
+"""
 
 from __future__ import annotations
 
@@ -78,14 +82,17 @@ def import_delivery(
 
 
 def model_of(imported: api.Imported) -> api.Registered:
-    """Raises Conflict if the delivery contains only recalls."""
+    """The imported model. Raises Conflict if the delivery contains only recalls."""
     if imported.model is None:
         raise Conflict(f"the delivery has only a recall, which now holds for {few(imported.recalled) or 'its imports'}")
     return imported.model
 
 
 def _checked_folders(folder: Path, delivered: api.Delivered, progress: Progress) -> dict[str, list[LocalSource]]:
-    """The hashed files of both folders. Raises Mismatch, or Invalid for an operator."""
+    """Hash the files of the model and of its translation, and return them by folder.
+
+    Raises Mismatch if they differ from the document, and Invalid if an ONNX file uses an operator that is not allowed.
+    """
     if problem := why_other_entries(folder):
         raise Mismatch(f"nothing was imported, because these are {problem}")
     sources = {name: _checked(folder, name, document, progress) for name, document in documents_of(delivered).items()}

@@ -1,4 +1,4 @@
-"""A delivery as an OCI image layout (github.com/opencontainers/image-spec), with its folder at /models.
+"""Writes a delivery as an OCI image layout (github.com/opencontainers/image-spec), with its folder at /models.
 
 Equal folders give equal bytes. The layers are not compressed, because weights hardly shrink, and compressed bytes
 depend on the library's version. The document has the last layer, so a newer proof changes only that small one.
@@ -41,7 +41,10 @@ _File = tuple[str, str | None]  # its path in the delivery, and the SHA-256 that
 
 
 def write_layout(folder: Path, delivered: Delivered, layout: Path) -> str:
-    """Returns the digest of the image's index. Raises Conflict if `layout` has files, Mismatch for a changed file."""
+    """Write the delivery in `folder` as an image in `layout`, and return the digest of the image's index.
+
+    Raises Conflict if `layout` has files, and Mismatch if a file of the delivery has changed.
+    """
     with scratch_beside(layout) as draft:
         blobs = draft / "blobs" / "sha256"
         blobs.mkdir(parents=True)
@@ -62,7 +65,7 @@ def write_layout(folder: Path, delivered: Delivered, layout: Path) -> str:
 
 @contextmanager
 def scratch_beside(layout: Path) -> Iterator[Path]:
-    """A new temporary folder on the disk of a future layout. Raises Conflict if that has files already."""
+    """Yield a new temporary folder on the same disk as `layout`. Raises Conflict if `layout` already has files."""
     if layout.exists() and (not layout.is_dir() or any(layout.iterdir())):
         raise Conflict(f"{layout} exists: choose a new folder for the image")
     parent = layout.absolute().parent
@@ -81,7 +84,7 @@ def _files(folder: Path, name: str, document: AssetDocument) -> list[_File]:
 
 
 def _layer(folder: Path, files: list[_File]) -> Iterator[bytes]:
-    """Its folders are entries too, so that any user of a container can enter them."""
+    """Yield the bytes of a tar layer. It has entries for the folders too, so that any user can enter them."""
     folders = {above for path, _ in files for above in PurePosixPath(_ROOT, path).parents[:-1]}
     for above in sorted(folders):
         entry = tarfile.TarInfo(str(above))

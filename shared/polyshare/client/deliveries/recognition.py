@@ -1,4 +1,7 @@
-"""Tells a delivery from an ordinary model. Registered as plain files, it would lose its proofs and its recalls."""
+"""Recognises a delivery, a model's folder from another registry, among the paths that a user imports.
+
+If a delivery were registered as plain files, it would lose its proofs and the revocations that it reports.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ IMAGE_MARK = "polyshare.delivery"  # an annotation in the index.json of an OCI l
 
 
 def is_meant_as_delivery(path: Path) -> bool:
-    """Also if it lacks its document."""
+    """Whether a path is a delivery's document or folder, even a folder that lacks its document."""
     if path.name == DELIVERY or (path / DELIVERY).exists():
         return True
     return (path / MODEL_FOLDER).is_dir() and (path / ONNX_FOLDER / "certificate.json").is_file()

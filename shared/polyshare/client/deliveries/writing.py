@@ -1,4 +1,8 @@
-"""Write a delivery to a folder. Its document comes last, so a folder that has one is complete."""
+"""Writes a delivery: a folder with a model, its translation and their proofs, for another registry.
+
+The delivery's document is written last, so a folder that has one is complete. The delivery of a revoked model has only
+the recall, which is the proof of the revocation.
+"""
 
 from __future__ import annotations
 
@@ -78,7 +82,7 @@ def write_folder(
     with (folder / _DRAFT).open("wb") as draft:
         draft.write(encode_delivery(delivery))
         draft.flush()
-        os.fsync(draft.fileno())  # a stick can be pulled out at any time
+        os.fsync(draft.fileno())  # a USB stick can be pulled out at any time
     (folder / _DRAFT).replace(folder / DELIVERY)
     return WrittenDelivery.of(folder, delivery)
 
@@ -101,7 +105,7 @@ def image_of(folder: Path, layout: Path) -> WrittenDelivery:
 
 
 def _earlier_delivery(folder: Path) -> api.Delivery | None:
-    """Raises Conflict if the folder has anything that no complete or interrupted delivery has."""
+    """The delivery that is already in the folder, or None. Raises Conflict if the folder has unrelated files."""
     if folder.exists() and not folder.is_dir():
         raise Conflict(f"{folder} is a file: a delivery needs a folder")
     names = {entry.name for entry in folder.iterdir()} if folder.exists() else set()
@@ -112,7 +116,7 @@ def _earlier_delivery(folder: Path) -> api.Delivery | None:
 
 
 def _replaces(later: api.Delivery, earlier: api.Delivery) -> bool:
-    """Whether a delivery has all that an earlier one says: its recalls, and its translation or the recall of that."""
+    """Whether `later` may overwrite `earlier`: it must keep all recalls, and keep or recall the same translation."""
     recalled = {recall.address for recall in later.recalls}
     if not {recall.address for recall in earlier.recalls} <= recalled:
         return False
@@ -132,7 +136,7 @@ def _check(connection: Connection, delivered: api.Delivered) -> None:
 
 
 def _download(connection: Connection, document: api.AssetDocument, folder: Path, progress: Progress) -> None:
-    """Files that the folder has already are kept."""
+    """Download the files of a model or a translation. Files that the folder already has are kept."""
     listed = open_listing(connection.endpoint, document)
     wanted = list(listed)
     with locked(folder, progress) as incomplete:

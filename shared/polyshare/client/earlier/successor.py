@@ -1,7 +1,7 @@
-"""Follows a profile of format 1 to the contracts of the upgraded registry.
+"""Keeps a profile of release 0.1.0 (format 1) working after the registry was upgraded to new contracts.
 
-Such a profile trusts its node and pins a registry contract. The registry may name a successor, which counts only if
-the node shows that the owner of the pinned contract created it.
+Such a profile trusts its ledger node and the address of one registry contract. The registry may name a new contract,
+the successor. The client accepts it only if the node shows that the owner of the old contract created it.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _MOST_NONCES = 500  # `polyshare ledger deploy` refuses a key that has sent more
 
 
 def follow(profile: Profile, current: Callable[[], Chain]) -> Profile:
-    """The profile with the `current` contracts if they succeed the pinned ones; otherwise the same profile."""
+    """The profile with the `current` contracts if they are the valid successors of its own; else the same profile."""
     pinned = profile.trust_root()
     if pinned is None or pinned.finality is not None or not profile.rpc:
         return profile

@@ -1,4 +1,8 @@
-"""Verified copies of a version: found in the registry and downloaded, or checked again without a network."""
+"""Downloads and verifies copies of a version for `load`, `serve` and `fetch --watch`, and checks them again later.
+
+A copy is a local folder with an asset's verified files. A recall is the revocation of the asset or of one of its
+sources. A hint is the registry's unproven notice of a change. A contract is an asset's address on the ledger.
+"""
 
 from __future__ import annotations
 
@@ -66,7 +70,7 @@ class Policy:
         return check_freshness(proven_at, self.max_age, time.time()).outcome != Outcome.PROVEN
 
     def is_recall(self, copy: Copy, hint: Hint) -> bool:
-        """Whether the copy must not be used, if the hint is true."""
+        """Whether the hint, if it is true, reports a revocation that forbids using this copy."""
         if hint.contract != copy.document.address:
             return False
         revoked = {address.lower() for address in hint.revoked_contracts}
@@ -75,7 +79,7 @@ class Policy:
         return not self.allow_revoked and (hint.sources_revoked or bool(revoked))
 
     def refuse_revoked(self, name: str, report: Report) -> None:
-        """Raises Revoked, even if the registry's revocation is not on the ledger yet."""
+        """Raises CopyRevoked if a revocation in the report forbids use, even one that is not on the ledger yet."""
         own = {}
         if report.revoked is not None and report.document is not None:
             own[report.document.address] = Revocation(name, report.revoked.reason)
@@ -83,7 +87,7 @@ class Policy:
         self.refuse(name, own, sources)
 
     def refuse(self, name: str, own: Mapping[str, Revocation], sources: Mapping[str, Revocation]) -> None:
-        """Raises Revoked if these revocations of a version and of its sources, by contract, forbid its use."""
+        """Raises CopyRevoked if the revocations of a version (`own`) or its sources, by contract, forbid its use."""
         for revocation in own.values():
             raise CopyRevoked(
                 f"{name} is revoked: {revocation.reason or 'the reason is not available'}", {**sources, **own}
@@ -110,7 +114,10 @@ class Copy:
         return self.document.address if self.document.kind == Kind.TRANSLATION.label else None
 
     def onnx(self) -> Path:
-        """The file of a translation. Raises Invalid for other assets: only the gate vouches for a file's operators."""
+        """The path of a translation's ONNX file.
+
+        Raises Invalid for other assets, because the platform checks the ONNX operators only of translations.
+        """
         if self.translation is None:
             raise Invalid(f"{self.folder} has no ONNX translation: get it with polyshare fetch {self.version} --onnx")
         return self.folder / "model.onnx"
@@ -118,7 +125,7 @@ class Copy:
 
 @dataclass(frozen=True, slots=True)
 class CopiedRegistry:
-    """The source of copies. With `onnx`, the copy of a model is that of its translation."""
+    """The registry from which copies are downloaded. With `onnx`, the copy of a model has its translation's files."""
 
     connection: Connection
     policy: Policy
@@ -127,16 +134,16 @@ class CopiedRegistry:
     paths: tuple[str, ...] = ()  # if only some files are wanted
 
     def trust_root(self) -> TrustRoot:
-        """Raises Misconfigured if the profile pins no ledger."""
+        """The profile's trust root. Raises Misconfigured if it has none."""
         return required(trusted(self.connection).trust_root())
 
     def describe(self, ref: str) -> str:
-        """A text that differs between followers whose copies must not be mixed up."""
+        """A key for the copies of `ref`. It differs for another ledger or other files, to keep their copies apart."""
         root = self.trust_root()
         return " ".join([ref, "onnx" if self.onnx else "files", str(root.chain_id), root.registry.hex(), *self.paths])
 
     def check(self, ref: str) -> AssetDocument:
-        """The proven document of a reference. Raises Revoked, or as `documents.check` does."""
+        """The proven document of a reference. Raises CopyRevoked, or as `documents.check` does."""
         document, report = documents.check(self.connection, ref, proven=True, max_age=self.policy.max_age)
         name = identify(document)[0]
         self.policy.refuse_revoked(name, report)
@@ -158,10 +165,10 @@ class CopiedRegistry:
         return self.translation(document)
 
     def proven_again(self, copy: Copy, hint: Hint | None = None) -> Copy:
-        """The copy with the time of a new proof, or the same object if there is none.
+        """Get a new proof, and return the copy with that proof's time. Returns the same object if there is no proof.
 
         It needs only the ledger, so a recall also reaches a copy whose asset is erased, or no longer shared.
-        Raises Revoked, and Rewritten if the ledger contradicts an earlier proof.
+        Raises CopyRevoked, and Rewritten if the ledger contradicts an earlier proof.
         """
         explains = hint and self.policy.is_recall(copy, hint) and (hint.revoked or hint.revoked_contracts)
         files, source = LocalFiles(copy.document, ()), proof_source(self.connection, hint if explains else None)
@@ -191,7 +198,7 @@ class CopiedRegistry:
         return _copy(folder, report, self.policy)
 
     def translation(self, document: AssetDocument) -> AssetDocument:
-        """A model's translation, or the document itself if it is one. Raises Invalid, Conflict or Revoked."""
+        """A model's translation, or the document itself if it is one. Raises Invalid, Conflict or CopyRevoked."""
         name = identify(document)[0]
         if document.kind == Kind.DATASET.label:
             raise Invalid(why_untranslated(document, name))
@@ -206,7 +213,7 @@ class CopiedRegistry:
         return found
 
     def _refuse_if_stated_revoked(self, copy: Copy) -> None:
-        """While the ledger is down, the registry's word is enough for a recall."""
+        """Raises CopyRevoked if the registry reports a revocation. While the ledger is down, that needs no proof."""
         stated = None
         with suppress(PolyshareError):
             stated = queries.document(self.connection, copy.document.id).revoked
@@ -215,7 +222,7 @@ class CopiedRegistry:
 
 
 def verified(folder: Path, trust_root: TrustRoot, policy: Policy) -> Copy:
-    """Verify a fetched folder, or a delivery, with the proofs in it. Raises Revoked, Mismatch or Undecided.
+    """Verify a fetched folder, or a delivery, with the proofs in it. Raises CopyRevoked, Mismatch or Undecided.
 
     The copy of a delivery is its translation.
     """
@@ -242,7 +249,10 @@ def required(trust_root: TrustRoot | None) -> TrustRoot:
 
 
 def for_predictor(document: AssetDocument) -> list[str]:
-    """The paths to fetch of a translation that has files for devices. Empty, for all files, of any other asset."""
+    """The paths to fetch for predictions: a translation's files without its standalone copy for devices.
+
+    Returns an empty list, which means all files, if the asset has no such copy.
+    """
     paths = [file.path for file in files_of(document)] if document.kind == Kind.TRANSLATION.label else []
     needed = without_standalone(paths)
     return needed if needed != paths else []
@@ -267,7 +277,7 @@ def _reason(report: Report, outcome: Outcome) -> str:
 
 
 def identify(document: AssetDocument) -> tuple[str, str]:
-    """The name and the contract of a checked document's version: for a translation, those of its model."""
+    """The name and the contract address of a checked document's version. For a translation, returns its model's."""
     if document.kind != Kind.TRANSLATION.label:
         return reference_of(document), document.address
     contract = "0x" + Record.decode(Kind.TRANSLATION, bytes.fromhex(document.record)).parents[0].hex()

@@ -40,8 +40,11 @@ def fetch_asset(
     allow_revoked: bool,
     max_age: float | None = None,
 ) -> Fetched:
-    """Download an asset's files into a folder. Raises Conflict if it is recalled before they are in place."""
-    document, report = check(connection, ref, proven=False, max_age=max_age)  # `verify` says what is open
+    """Download an asset's files into a folder.
+
+    Unless `allow_revoked`, raises Conflict if the asset or a source is revoked before the files are in place.
+    """
+    document, report = check(connection, ref, proven=False, max_age=max_age)  # `verify` reports what is unproven
     name = reference_of(document)
     is_recalled = document.is_recalled() or report.revoked_sources  # the lineage can end at an unreadable source
     if is_recalled and not allow_revoked:
@@ -73,7 +76,7 @@ def fetch_asset(
 
 
 def translation_of(connection: Connection, ref: str | api.AssetDocument) -> api.AssetDocument | None:
-    """The translation that a model serves. Raises Mismatch if the registry names that of another model."""
+    """A model's current translation, or None. Raises Mismatch if the registry names another model's translation."""
     model = checked_document(connection, ref)
     if model.kind == Kind.EVALUATION.label:
         raise Invalid(f"{model.id} is an evaluation, not a model: polyshare evaluations {model.id} shows its model")

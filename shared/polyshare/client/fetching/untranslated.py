@@ -7,7 +7,7 @@ from polyshare.core.domain.assets import Kind, State
 
 
 def why_untranslated(document: AssetDocument, ref: str) -> str:
-    """`ref` is the asset's name as the user wrote it."""
+    """The message for an asset without a translation. `ref` is the asset's name as the user wrote it."""
     if document.kind == Kind.DATASET.label:
         return f"{ref} is a dataset, not a model"
     if document.state == State.FAILED:

@@ -1,6 +1,7 @@
-"""Download an asset's files in parallel. Each part is verified as it streams.
+"""Downloads an asset's files in parallel, into a folder for incomplete files. Each part is verified as it streams.
 
-A resumed download hashes the parts of its incomplete files and keeps valid ones. So does one that replaces a file.
+Large files come in parts, and small files can come from packs, which are tar files. A resumed download keeps the valid
+parts of its incomplete files. A download that replaces a file reuses that file's unchanged parts.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ _MAX_URLS = 500
 _MAX_BYTES = 256 * 1024 * 1024
 _AT_ONCE = 8 * 1024 * 1024  # bytes of packs for one request for URLs
 _PATIENCE = 30.0
-_OPEN = os.O_RDWR | os.O_CREAT | getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_BINARY", 0)  # Windows has the last only
+_OPEN = os.O_RDWR | os.O_CREAT | getattr(os, "O_NOFOLLOW", 0) | getattr(os, "O_BINARY", 0)  # Windows has only O_BINARY
 
 
 def open_listing(
@@ -51,7 +52,7 @@ def open_listing(
     file = tempfile.TemporaryFile(prefix="polyshare-", buffering=0)  # noqa: SIM115 - the list reads it
     if not (cache and cache.copy(listed.digest.sha256.hex(), file)):
         file.truncate(0)
-        (signed,) = ask_urls(endpoint, document.id, [LIST], part, allow_revoked=True)  # it belongs to the record
+        (signed,) = ask_urls(endpoint, document.id, [LIST], part, allow_revoked=True)  # the list is part of the record
         parts = expected_parts(listed.digest, [bytes.fromhex(one) for one in signed.parts])
         for number, sha256 in enumerate(parts, 1):
             get_part(endpoint.connections, signed.url, signed.headers, file, listed.size, number, sha256, LIST)
@@ -81,7 +82,10 @@ Pack = tuple[str, list[ListedFile]]  # its path, and some or all of its files
 
 
 class StoredPart:
-    """The stored objects of one part of an asset, even of a revoked one: `fetch` checks that before and afterwards."""
+    """Access to the stored objects of one group of an asset's files (`part`), such as "main" or "report".
+
+    It also reads a revoked asset: `fetch_asset` checks for revocations before and after the download.
+    """
 
     def __init__(self, endpoint: Endpoint, asset: str, part: str = "main") -> None:
         self.endpoint, self.asset, self.part = endpoint, asset, part
@@ -136,20 +140,20 @@ class StoredPart:
 
 
 def pack_batches(files: Iterable[ListedFile]) -> Iterator[list[Pack]]:
-    """The packs of those files that are in one, in batches for one request for URLs."""
+    """Group the packed files by pack, and the packs into batches that each need one request for URLs."""
     by_pack = groupby((file for file in files if file.pack is not None), lambda file: file.pack or 0)
     packs = ((pack_path(number), list(members)) for number, members in by_pack)
     return batches(packs, _weigh, max_items=_MAX_URLS, max_weight=_AT_ONCE)
 
 
 def staged(partial: Path, file: ListedFile) -> str:
-    """Where a file is downloaded to, and waits until all others are complete."""
+    """The path in the folder `partial` where a file is downloaded, and stays until all other files are complete."""
     name = hashlib.sha256(f"sha256:{file.sha256}/{file.size}/{file.path}".encode()).hexdigest()[:32]
     return f"{partial}/{name}"
 
 
 class Download:
-    """Files to their `staged` places in `partial`. `folder` has the files that they will replace."""
+    """Downloads files to their `staged` paths in `partial`. `folder` has the files that they will replace."""
 
     def __init__(self, remote: StoredPart, folder: Path, partial: Path, progress: Progress) -> None:
         self.remote, self.folder, self.partial, self.progress = remote, folder, partial, progress
@@ -172,7 +176,7 @@ class Download:
         self.progress.end()
 
     def _is_unpacked(self, file: ListedFile, begun: Set[str]) -> bool:
-        """Whether an interrupted download has left this file of a pack."""
+        """Whether an interrupted download has already extracted this file from its pack, with the right content."""
         if file.pack is None or (place := staged(self.partial, file)) not in begun or os.path.islink(place):
             return False
         data = read_small(place, file.size)
@@ -208,7 +212,7 @@ class _File:
         self.identity = self.partial.stat()
         self.lock = threading.Lock()
         self.there: set[int] = set()  # parts on disk
-        self.whole, self.hashed, self.hashing = hashlib.sha256(), 0, False  # the first `hashed` parts
+        self.whole, self.hashed, self.hashing = hashlib.sha256(), 0, False  # `whole` covers the first `hashed` parts
 
     def download(self, number: int) -> Callable[[], None]:
         def download() -> None:
@@ -230,7 +234,7 @@ class _File:
         return download
 
     def reuse(self, file: IO[bytes], number: int) -> bool:
-        """Take a part from the file that this one replaces, if it is the same there."""
+        """Copy a part from the old file that this download replaces. Returns False unless that part is unchanged."""
         if not self.replaces:
             return False
         size, sha256 = self.entry.size, self.expected[number - 1]
@@ -243,7 +247,7 @@ class _File:
         return _is_valid(file, size, number, sha256)
 
     def add(self, number: int) -> bool:
-        """Note that a part is on disk, and hash the parts in order; returns whether that was the last one."""
+        """Note that a part is on disk, and hash the parts in order. Returns whether all parts are now hashed."""
         with self.lock:
             self.there.add(number)
             if self.hashing:
@@ -261,7 +265,7 @@ class _File:
 
 
 def _is_valid(file: IO[bytes], size: int, number: int, sha256: bytes) -> bool:
-    """Check a part that is on disk."""
+    """Whether part `number` of a file on disk has this SHA-256."""
     state = hashlib.sha256()
     hash_part(file, size, number, state)
     return state.digest() == sha256

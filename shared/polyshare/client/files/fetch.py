@@ -1,4 +1,4 @@
-"""Bring a folder to a version of an asset, without destroying anything that the registry can't bring back.
+"""Updates a folder to a version of an asset, without destroying any file that the registry can't supply again.
 
 All changes are planned first. New files are downloaded beside the old ones, and move into place after a last check.
 """
@@ -92,10 +92,10 @@ class _Fetch:
     cache: Cache | None
     trust_root: TrustRoot | None
     renew_proof: bool
-    found: Mapping[str, FoundFile] = field(default_factory=dict)  # the last survey, so that no file is read twice
+    found: Mapping[str, FoundFile] = field(default_factory=dict)  # from the last scan, so that no file is read twice
 
     def without_writing(self, chosen: set[str] | None) -> Fetched | None:
-        """The result if the folder is up to date. It takes no lock, because that is a write too."""
+        """The result if the folder is already up to date, or else None. It takes no lock, which would be a write."""
         is_writable = os.access(self.folder, os.W_OK)
         if not self.folder.is_dir() or (is_writable and os.path.lexists(self.folder / PARTIAL)):
             return None
@@ -126,7 +126,7 @@ class _Fetch:
 
         self._check_documents(saved, supply)
         if claimed := supply.claimed():
-            self._plan(self.found, wanted, claimed)  # the refusals that need no transfer
+            self._plan(self.found, wanted, claimed)  # raises the conflicts that need no transfer to find
             supply.read_back(StoredPart(self.endpoint, self.document.id), self.progress)
         planned = self._plan(self.found, wanted, supply.confirmed())
         self._stage(planned, partial)
@@ -159,7 +159,7 @@ class _Fetch:
         return Update.plan(self.folder, found, wanted, expendable, self.force)
 
     def _document_to_save(self, chosen: set[str] | None) -> AssetDocument | None:
-        """None if the folder needs none, or has it."""
+        """The document to save in the folder. Returns None if this fetch needs none, or the folder already has it."""
         if self.part != "main":
             return None
         document = self.document.to_pass_on()
@@ -170,7 +170,7 @@ class _Fetch:
         return None if working_copy.is_saved(self.folder, document, self.listing, self.trust_root) else document
 
     def _check_documents(self, saved: AssetDocument | None, supply: Supply) -> list[str]:
-        """The folder's documents that `force` overwrites. Raises Conflict."""
+        """The names of polyshare's own files that only `force` may overwrite. Raises Conflict without `force`."""
         if saved is not None:
             return working_copy.overwritten_by_save(self.folder, saved, self.listing, supply.is_registered, self.force)
         if not self.force:
@@ -193,7 +193,7 @@ class _Fetch:
                     self.cache.add(file.sha256, source)
 
     def _copy(self, file: ListedFile, source: Path | None, partial: Path) -> bool:
-        """Stage a file from another one with its content, or from the cache. False if neither has it."""
+        """Copy a file into `partial` from the equal file `source`, or from the cache. False if neither has it."""
         if source is not None:
             with suppress(FileNotFoundError):
                 place = shutil.copyfile(source, staged(partial, file))

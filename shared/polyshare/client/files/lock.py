@@ -1,4 +1,4 @@
-"""One download at a time in a folder, also among processes and machines. The lock leaves no file behind."""
+"""Allows one download at a time into a folder, even across processes and machines. The lock leaves no file behind."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ _SILENT_WAIT = 1  # seconds
 def locked(folder: Path, progress: Progress) -> Iterator[Path]:
     """Wait for the folder's lock. Yields a folder for incomplete files, which are kept after an error.
 
-    On a file system without locks, each process gets its own, and no download is resumed.
+    On a file system without locks, each process gets its own such folder, and no download is resumed.
     """
     partial = folder / PARTIAL
     if partial.is_symlink():
@@ -49,7 +49,7 @@ def locked(folder: Path, progress: Progress) -> Iterator[Path]:
 
 
 def _acquire(path: Path, progress: Progress) -> BaseFileLock | None:
-    """None if the file system has no locks."""
+    """Wait for the lock at `path`, and return it. Returns None if the file system has no locks."""
     # Late, because only downloads need it.
     from filelock import FileLock, Timeout
 

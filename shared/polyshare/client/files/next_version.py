@@ -1,4 +1,4 @@
-"""A fetched folder that is registered again, as the next version of its asset."""
+"""Handles a folder that a user has fetched, edited, and now registers as the next version of its asset."""
 
 from __future__ import annotations
 
@@ -30,13 +30,13 @@ class Edited:
 
     @classmethod
     def read(cls, folder: Path) -> Edited:
-        """Raises Conflict if a download into the folder is unfinished."""
+        """Read the folder's document, if it has one. Raises Conflict if a download into the folder is unfinished."""
         if folder.is_dir() and has_incomplete_files(folder):
             raise Conflict(f"a download into {folder} is unfinished: fetch again, or remove its .polyshare-partial")
         return cls(folder, working_copy.read(folder))
 
     def origins(self, paths: Iterable[str]) -> list[str]:
-        """The ids of the assets that were fetched into this folder, into one above, or into those of these paths."""
+        """The ids of the assets that were fetched into this folder, a folder above it, or a subfolder among `paths`."""
         inner = (path.removesuffix(DOCUMENT) for path in paths if path.endswith(f"/{DOCUMENT}"))
         documents = filter(None, (working_copy.read(self.folder / folder) for folder in inner))
         return list(dict.fromkeys(filter(None, (self._origin(), *(document.id for document in documents)))))
@@ -53,7 +53,7 @@ class Edited:
         return None
 
     def selection(self, selection: Selection) -> Selection:
-        """The selection, with the hidden and temporary files of the fetched version."""
+        """The selection, extended so that it keeps the hidden and temporary files that the fetched version has."""
         listed = working_copy.files(self.folder, self.document) if self.document else ()
         names = [file.path.split("/") for file in listed if is_left_out(file.path)]
         known = frozenset("/".join(parts[:end]) for parts in names for end in range(1, len(parts) + 1))
@@ -66,7 +66,7 @@ class Edited:
         return self.document.name
 
     def version_of(self, organisation: str | None, name: str | None) -> AssetDocument | None:
-        """The folder's document, if it is that of a version of this name."""
+        """The folder's document if it describes a version of this name; otherwise None."""
         return self.document if self._is_named(organisation, name) else None
 
     def check_complete(self, organisation: str | None, name: str | None) -> None:

@@ -1,4 +1,4 @@
-"""The progress of Python programs: bars in notebooks, and otherwise only notes."""
+"""The SDK's default display of progress: bars in a notebook, and elsewhere only notes in the log."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from polyshare.core.disk.progress import Progress, Silent
 from polyshare.core.domain.sizes import show_bytes
 from polyshare.errors import printable
 
-_MIN_BYTES = 10_000_000  # less takes too short to show
+_MIN_BYTES = 10_000_000  # a smaller transfer ends too quickly for a bar
 
 
 def default_progress() -> Progress:

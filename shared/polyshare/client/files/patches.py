@@ -1,4 +1,7 @@
-"""Patches of packs: where a few small files changed, the registry takes the others from the previous version."""
+"""Uploads only the changes of a pack, a tar file of small files, if most of its files are in the previous version.
+
+A patch lists the byte ranges that the registry copies from the previous version's packs, and has the remaining bytes.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ class Patcher:
         self._old: ListedFile | None = None
 
     def ranges(self, pack: LocalSource) -> list[PackRange]:
-        """The ranges of a pack that the previous version has; none unless they are most of it."""
+        """The byte ranges of a pack that the previous version has too. Empty if they are under three quarters of it."""
         found: list[PackRange] = []
         at = 0
         for file in pack.files:

@@ -1,4 +1,4 @@
-"""Files of an asset, read by ranges. Bytes are returned only after the part of 16 MiB that they are in was verified."""
+"""A seekable file of an asset, for `Client.open`. It downloads parts of 16 MiB on demand, and verifies each first."""
 
 from __future__ import annotations
 

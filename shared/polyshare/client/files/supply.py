@@ -1,4 +1,4 @@
-"""Which files of other versions the registry can bring back.
+"""Finds out which local files of older versions the registry can supply again, so that a fetch may delete them.
 
 A document proves nothing here: its version can be erased, or lost by a restore, and the store can lack or damage an
 object. So the bytes that would leave the folder are read from the store, and compared with their digests.
@@ -28,7 +28,7 @@ _NOT_SUPPLIED = Conflict, Erased, Forbidden, Invalid, Mismatch, NotFound, Unavai
 
 
 class Supply:
-    """The unchanged files of `earlier` versions in a folder, which the `wanted` files would replace or leave over."""
+    """The unchanged files of `earlier` versions in a folder, which the `wanted` files replace or make obsolete."""
 
     def __init__(
         self,
@@ -45,16 +45,20 @@ class Supply:
             origin = known.get((path.casefold(), one.sha256))
             if origin and path not in right and not one.is_linked:
                 self._origins[path] = origin
-        self._staying = {file.sha256 for file in wanted if file.path not in right}  # they only move
+        self._staying = {file.sha256 for file in wanted if file.path not in right}  # contents that get another path
         self._large = {file.path: file for file in wanted if file.parts_root}
         self._supplied: dict[str, set[str]] = {}  # digests by asset
 
     def claimed(self) -> dict[str, str]:
-        """The SHA-256 of each of these files, by path."""
+        """The SHA-256, by path, of each local file that an earlier version lists. The store may still lack it."""
         return {path: file.sha256 for path, (_, file) in self._origins.items()}
 
     def confirmed(self) -> dict[str, str]:
-        """Those that the folder keeps under another path, or that were read back from a version that still exists."""
+        """The claimed files that are safe to delete or overwrite.
+
+        Either the folder keeps their content under another path, or `read_back` got it from a version that still
+        exists.
+        """
         safe = set(self._staying)
         for asset, digests in self._supplied.items():
             if self._refusal(asset) is None:
@@ -77,7 +81,7 @@ class Supply:
             self._supplied[asset] = reading.intact
 
     def is_registered(self, asset: str) -> bool:
-        """Whether the registry shows the caller an asset's record. It keeps that of an erased one."""
+        """Whether the registry shows the caller an asset's record. An erased asset still has its record."""
         return isinstance(self._refusal(asset), Erased | None)
 
     def _refusal(self, asset: str) -> PolyshareError | None:

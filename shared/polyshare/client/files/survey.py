@@ -1,4 +1,4 @@
-"""What a folder has at the paths of an asset's files."""
+"""Scans a local folder before a fetch: finds and hashes the files that already exist at the paths of an asset."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _ABSENT = errno.ENOENT, errno.ENOTDIR, errno.ELOOP
 
 
 class FoundFile(NamedTuple):
-    """Anything but a folder."""
+    """An entry on disk that is not a folder, such as a file or a link."""
 
     stamp: Stamp
     sha256: str  # empty if no listed file can be equal
@@ -29,7 +29,7 @@ class FoundFile(NamedTuple):
 def survey(
     folder: Path, listed: Sequence[ListedFile], progress: Progress, known: Mapping[str, FoundFile] | None = None
 ) -> dict[str, FoundFile]:
-    """What exists at the listed paths. Files that are still as `known` are not read again."""
+    """The entries that exist at the listed paths. Files that are unchanged since `known` are not read again."""
     stamps = _stamps(folder, listed)
     if not stamps:
         return {}
@@ -83,12 +83,15 @@ def _hash(folder: Path, sizes: Mapping[str, int], progress: Progress) -> Iterabl
 
 
 def has(found: Mapping[str, FoundFile], file: ListedFile) -> bool:
-    """Whether the file's path has its content."""
+    """Whether the scan found a file with the right content at this file's path."""
     return file.path in found and found[file.path].sha256 == file.sha256
 
 
 def stamp_of(place: str) -> Stamp | None:
-    """None if nothing is there. It has no ctime, which also changes when another hard link is removed."""
+    """The mode, size, inode and modification time of a path, or None if nothing is there.
+
+    It leaves out the ctime, which also changes when another hard link is removed.
+    """
     try:
         status = os.lstat(place)
     except OSError as error:

@@ -23,7 +23,7 @@ from polyshare.core.transport.connections import Connections, body_of
 from polyshare.core.transport.retry import Backoff, Expired, Temporary, retry
 from polyshare.errors import Mismatch, Unavailable
 
-ATTEMPTS = 7  # their pauses last half a minute: the embedded store is down during a purge
+ATTEMPTS = 7  # with half a minute of pauses in all: the embedded store is down while it purges erased data
 SLOWEST = 8 * 1024  # bytes a second
 _BLOCK = 1024 * 1024  # bytes per read
 _LONGEST_PAUSE = 32  # times the first pause
@@ -157,8 +157,8 @@ def _receive(response: httpx.Response, target: IO[bytes], meter: _Meter) -> byte
 
 
 def _failure(status: int, code: str, what: str) -> Exception:
-    """The error for an answer of the store: one of httpx if a retry can help."""
-    # 404: meanwhile the upload was cancelled or the file erased. ExpiredToken: that of the role that signed the URL.
+    """The error for a failed response of the store. It is an httpx error if a retry can help."""
+    # 404: meanwhile the upload was cancelled or the file erased. ExpiredToken: the URL's signing role expired.
     if status in (401, 403, 404) or code == "ExpiredToken":
         return Expired(f"the store's URL for {what} is no longer valid")
     problem = f"the store answered HTTP {status} {code}".rstrip()

@@ -1,4 +1,4 @@
-"""The changes that bring a folder's files to a version. They are all decided before the first one is made."""
+"""Plans and applies the changes that update a folder to a version. All are planned before the first one is made."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ class Occupied(Conflict):
 
 @dataclass(frozen=True, slots=True)
 class Update:
-    """Files to write and to remove in a folder, which was as `found`."""
+    """The files to write and to remove in a folder. `found` is the folder's content at the time of planning."""
 
     folder: Path
     found: Mapping[str, FoundFile]
     written: Sequence[ListedFile]
     removed: Sequence[str]
-    replaced: Sequence[str]  # those of the written paths that have a file or link of the user
+    replaced: Sequence[str]  # the written paths at which a file or link of the user is overwritten
 
     @classmethod
     def plan(
@@ -44,7 +44,7 @@ class Update:
         expendable: Mapping[str, str],
         force: bool,
     ) -> Update:
-        """Raises Conflict if something of the user is in the way. With `force`, files at wanted paths are not.
+        """Plan the changes. Raises Conflict if a user's file is in the way; `force` allows that at wanted paths.
 
         Args:
             expendable: The SHA-256, by path, of the files of other versions that may be overwritten or removed.
@@ -85,7 +85,7 @@ class Update:
             os.replace(staged(file), f"{self.folder}/{path}")
 
     def _unchanged(self, paths: Iterable[str]) -> Iterator[str]:
-        """Yield each path right after a last look at it."""
+        """Yield each path right after checking that it has not changed since planning. Raises Conflict if it has."""
         for _, siblings in groupby(paths, _parent):
             for number, path in enumerate(siblings):
                 if number == 0:
@@ -96,7 +96,7 @@ class Update:
                 yield path
 
     def _check_way(self) -> None:
-        """Raises Conflict for links and the user's files where a folder is needed, or within a displaced folder."""
+        """Raises Conflict for a link or a user's file where a folder is needed, or in a folder that must go."""
         paths = [file.path for file in self.written]
         self._check_links(paths)
         taken = (above for above in folders_above(paths) if os.path.lexists(f"{self.folder}/{above}"))
@@ -127,7 +127,7 @@ class Update:
                 raise Conflict(f"{place} is on another file system than {self.folder}: choose another folder (-o)")
 
     def _check_not_in_use(self) -> None:
-        """Windows replaces and deletes no file that is read-only, or open in a program. Raises Conflict."""
+        """Raises Conflict for a file that is read-only or open in a program: Windows can't replace or delete it."""
         for path in self.found.keys() & {*self.removed, *(file.path for file in self.written)}:
             place = self.folder / path
             if not os.access(place, os.W_OK):
@@ -146,7 +146,7 @@ class Update:
 def _to_write(
     folder: Path, found: Mapping[str, FoundFile], wanted: Sequence[ListedFile], removed: Sequence[str]
 ) -> list[ListedFile]:
-    """The files that differ, and those that are right only because they are another name of a changing file."""
+    """The wanted files that differ on disk, and those that are only a link to, or another name of, a changing file."""
     differing = {file.path for file in wanted if not has(found, file)}
     if len(differing) == len(wanted):
         return list(wanted)

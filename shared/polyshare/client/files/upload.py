@@ -1,4 +1,4 @@
-"""Register files: hash and declare them, upload missing ones to the store, confirm. Can be resumed."""
+"""Registers files in three resumable steps: declares their hashes, uploads the missing ones, and confirms."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ _PACK_STREAMS = 4  # more are not faster: making and checking packs keeps the co
 _PACKS_AT_ONCE = 8 * 1024 * 1024  # bytes in memory, for each of these streams
 _DECLARATIONS = 3  # a registration is declared again if the registry has lost its upload
 _PATIENCE = 30.0  # seconds to wait for a restarting server during a registration
-_FIRST_PATIENCE = 10.0  # seconds to wait before it: there may be no server
+_FIRST_PATIENCE = 10.0  # seconds to wait for the first request: there may be no server
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,7 +74,7 @@ def register(
         registered = _register(endpoint, function, path, request, sources, progress, begun.key, previous)
     except Mismatch:
         progress.end()
-        check_unchanged(sources, progress)  # says which file it is
+        check_unchanged(sources, progress)  # raises an error that names the changed file, if there is one
         raise
     except (Aborted, Unavailable, Unauthenticated):
         raise  # the same command can resume later
@@ -157,7 +157,7 @@ class _Upload:
             transfers.drain(2 * STREAMS)
 
     def _send_packs(self, packs: Sequence[tuple[LocalSource, list[PackRange]]]) -> None:
-        """Upload packs, which are made only now."""
+        """Build packs, the tar files of small files, in memory, and upload them."""
         contents, parts, patched = [], [], []
         for pack, ranges in packs:
             data = pack.read()

@@ -1,4 +1,7 @@
-"""A fetched folder. Its polyshare.json says which files came from the registry; all others are the user's own."""
+"""Reads and writes a fetched folder's document, polyshare.json, and the separate list of files of a large asset.
+
+They say which files came from the registry. All other files in the folder are the user's own.
+"""
 
 from __future__ import annotations
 
@@ -56,7 +59,7 @@ def save(folder: Path, document: AssetDocument, listing: FileList, partial: Path
 
 
 def renew_proof(folder: Path, document: AssetDocument) -> None:
-    """If the folder has this version, save its current proof there, so that offline checks see a recall."""
+    """If the folder has this version, save its current proof there, so that offline checks see a revocation."""
     saved = read(folder)
     if saved is None or saved.id != document.id or document.proof is None:
         return
@@ -72,7 +75,7 @@ def _write(folder: Path, document: AssetDocument, partial: Path) -> None:
 
 
 def is_saved(folder: Path, document: AssetDocument, listing: FileList, trust_root: TrustRoot | None) -> bool:
-    """Whether the folder's document says all that this one says. A later block alone is no news."""
+    """Whether the folder's document already has all facts of `document`. A proof from a later block is no new fact."""
     saved = read(folder)
     if saved is None or _without_proof(saved) != _without_proof(document):
         return False
@@ -142,7 +145,10 @@ def begin(partial: Path, document: AssetDocument, wanted: Iterable[ListedFile]) 
 
 
 def earlier_files(folder: Path, document: AssetDocument, partial: Path) -> list[tuple[str, ListedFile]]:
-    """The assets and files of other versions that the folder can have: of its document, and of interrupted updates."""
+    """The files of other versions that may be in the folder, each with its asset's id.
+
+    They come from the folder's document, and from the lists of interrupted updates.
+    """
     before = read(folder)
     if before is None or not is_version(before, document):
         return []
@@ -189,7 +195,7 @@ def _without_proof(document: AssetDocument) -> AssetDocument:
 
 
 def _findings(document: AssetDocument, trust_root: TrustRoot | None) -> object:
-    """What a document's own proof shows. Without a trust root, that is only the next version."""
+    """The findings of a document's own proof, for comparisons. Without a trust root, only the next version counts."""
     if document.proof is None:
         return None
     with suppress(PolyshareError):

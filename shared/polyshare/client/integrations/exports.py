@@ -1,6 +1,7 @@
-"""An asset in the forms that other tools read and verify. Each is made from its document, checked against the ledger.
+"""Describes an asset in the formats of other tools, such as CycloneDX and Croissant, for `polyshare export`.
 
-Two are signed, with the user's own key: the signature says that its holder found the files to be the registered ones.
+Each export is made from the asset's document, checked against the ledger. The formats in `SIGNED` are signed with the
+user's own key: the signature says that the key's holder found the files to be the registered ones.
 """
 
 from __future__ import annotations
@@ -207,7 +208,7 @@ def _croissant(client: Client, document: AssetDocument) -> Mapping[str, Any]:
 
 
 def _media_type(path: str) -> str:
-    """The type of a file's own bytes: that of a.csv.gz is gzip."""
+    """The media type of a file's own bytes, by its last suffix: a.csv.gz is gzip."""
     suffix = PurePosixPath(path).suffix.lower()
     return _MEDIA_TYPES.get(suffix) or mimetypes.guess_type(f"file{suffix}")[0] or "application/octet-stream"
 

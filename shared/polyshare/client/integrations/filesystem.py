@@ -78,7 +78,7 @@ class _Files:
             self.folders[above][name] = None
 
     def about(self, path: str) -> dict[str, Any]:
-        """Raises FileNotFoundError."""
+        """The size and type of a file or folder, and a file's SHA-256, for fsspec. Raises FileNotFoundError."""
         file = self.files.get(path)
         if file is None:
             if path not in self.folders:

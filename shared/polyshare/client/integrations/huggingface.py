@@ -1,4 +1,4 @@
-"""Repositories of the Hugging Face Hub: their commit, their name in a registry, and their formats of weights."""
+"""Supports the registration of hf:// URLs: finds a repository's commit, its default name, and duplicate weights."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def is_repository(source: object) -> bool:
 
 
 def pinned(url: str) -> tuple[str, dict[str, Any]]:
-    """The URL at its current commit, and that commit and the licence as metadata. Call it inside `refusals`."""
+    """The URL with its current commit, and metadata with that commit and the licence. Call it inside `refusals`."""
     # Late, because huggingface_hub is optional.
     from huggingface_hub import HfApi, HfFileSystem
 
@@ -59,7 +59,10 @@ def refusals(url: str) -> Iterator[None]:
 
 
 def default_name(url: str, versions: Callable[[str], list[Listed]], progress: Progress) -> str | None:
-    """The repository's name; with its owner's if the newest version of that name has another origin."""
+    """The asset name for a repository: its own name, or else that name with its owner as a prefix.
+
+    A name is skipped if its newest version has another origin. Returns None if both names are skipped.
+    """
     path = _path(url)
     parts = re.sub("^(datasets|spaces)/", "", path).split("/")
     for wanted in (parts[:2][-1], "-".join(parts)):

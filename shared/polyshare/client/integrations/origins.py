@@ -1,4 +1,4 @@
-"""Files to register that are elsewhere: on the Hugging Face Hub, in a bucket, or at a URL."""
+"""Downloads the files that a user registers by URL: from the Hugging Face Hub, a bucket, MLflow or a web server."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from polyshare.errors import Forbidden, Invalid, Misconfigured, Mismatch, NotFou
 def local(
     source: str | PathLike[str], progress: Progress, selection: Selection | None = None, *, all_formats: bool = True
 ) -> Iterator[SourcedFiles]:
-    """The files of a source on this machine, until the end of the block.
+    """Yield the files at a path or a URL as local files. Downloaded files are deleted at the end of the block.
 
     A URL that fsspec supports is downloaded first. `#sha256=<hex>` at its end is checked. mlflow://NAME/VERSION is a
     model version of an MLflow registry. Without `all_formats`, the Hub's weights come in one format.

@@ -34,7 +34,7 @@ class Unresolvable(Invalid):
 
 
 def for_gpus(environment: Environment, gpus: int | None) -> Environment:
-    """With GPUs, the environment's xgboost-cpu doesn't meet a requirement of xgboost."""
+    """The environment without its `-cpu` packages if the job has GPUs: xgboost-cpu then can't stand in for xgboost."""
     if not gpus:
         return environment
     usable = {name: version for name, version in environment.packages.items() if not name.endswith("-cpu")}
@@ -49,7 +49,10 @@ class _Pin:
 
 @dataclass(frozen=True, slots=True)
 class Resolver:
-    """Paths in `lines` are relative to `base`. `work` is a temporary folder."""
+    """Resolves the requirements in `lines` for a job's environment, and installs the missing packages.
+
+    Paths in `lines` are relative to `base`. `work` is a temporary folder.
+    """
 
     lines: Sequence[str]
     environment: Environment
@@ -57,7 +60,10 @@ class Resolver:
     work: Path
 
     def install(self, target: Path, note: Callable[[str], None]) -> dict[str, str]:
-        """Install the packages that the environment lacks in `target`. Returns the versions of the others."""
+        """Install the packages that the environment lacks in `target`.
+
+        Returns the versions of the required packages that the environment already provides.
+        """
         if line := next(filter(_NEEDS_BUILD.match, self.lines), None):
             raise Unresolvable(f"{without_passwords(line)} needs a build. {_BUILD_IT}")
         has = self.environment.packages
@@ -88,7 +94,7 @@ class Resolver:
                     return inputs, pins
 
     def _build_missing(self, outcome: str, note: Callable[[str], None]) -> bool:
-        """Build the known releases for the packages in a resolution's outcome. Returns whether a wheel is new."""
+        """Build wheels of the `sdists` that uv's result or error (`outcome`) mentions. Returns whether it built any."""
         if "--no-index" in self.lines:
             return False
         is_new = False

@@ -17,7 +17,7 @@ def pack(info: Path, folder: Path) -> Wheel:
     """Write the package of a .dist-info folder to `folder`. The same package gives the same bytes."""
     rows = Wheel.own_rows(info)
     record = [row for row in rows if not row.startswith("bin/")]
-    commands = {f"bin/{entry.name}" for entry in PathDistribution(info).entry_points}  # the job writes them
+    commands = {f"bin/{entry.name}" for entry in PathDistribution(info).entry_points}  # the job creates these scripts
     tag = re.findall(r"^Tag: *([\w.-]+)", (info / "WHEEL").read_text("utf-8"), re.MULTILINE) or ["py3-none-any"]
     with zipfile.ZipFile(folder / f"{info.stem}-{tag[-1]}.whl", "w") as archive:
 

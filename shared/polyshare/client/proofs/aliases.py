@@ -1,4 +1,7 @@
-"""Compare the move with which a registry resolves an alias with the newest move that this user saw."""
+"""Detects a registry that rolls an alias back, by comparing its answer with the newest move that this user saw.
+
+A move is one change of an alias. The ledger numbers the moves, and links each move to the next.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,10 @@ from polyshare.verify.ledger import move_address
 
 
 class AliasMemory:
-    """Create it before the request: another process may see a later move while the answer is on its way."""
+    """The newest proven move of one alias that this user has seen.
+
+    Create it before the request: another process may see a later move while the answer is on its way.
+    """
 
     def __init__(self, connection: Connection, root: TrustRoot, reference: str) -> None:
         self._connection, self._root, self._reference = connection, root, reference
@@ -44,7 +50,10 @@ class AliasMemory:
         self._last.advance(Seen(move.number, address.hex()))
 
     def _leads_to(self, move: SealedMove, address: bytes) -> bool:
-        """The move's own proof covers the last link. Each link before it takes a request."""
+        """Whether the ledger's links lead from the remembered move to `move`, whose contract is at `address`.
+
+        The move's own proof covers the last link. Each link before it takes a request.
+        """
         at = self._last.root
         if at == address:
             return True
@@ -55,7 +64,11 @@ class AliasMemory:
         return move.previous == f"0x{at.hex()}"
 
     def _contradiction(self, problem: str) -> Mismatch:
-        """Raises Rewritten if the whole ledger has lost entries, because that error has a way forward."""
+        """The error for an answer that contradicts the remembered move.
+
+        Raises Rewritten instead if the whole ledger has lost entries, because that error tells the user how to
+        continue.
+        """
         with suppress(NotFound, Unavailable):
             prove(self._connection, f"0x{self._root.registry.hex()}")
         seen = f"you saw move {self._last.size} of {self._reference} on the ledger"

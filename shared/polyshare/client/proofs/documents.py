@@ -1,4 +1,7 @@
-"""Check an asset's document against the pinned ledger, before its files are used."""
+"""Checks an asset's document against the ledger in the user's trust root, before the asset's files are used.
+
+That ledger is called pinned. An asset, or a move (a change) of an alias, is anchored once the ledger has its record.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ from polyshare.verify.checks import CheckName, with_freshness
 from polyshare.verify.document import content_of
 
 _ANCHOR_SECONDS = 15.0  # to wait for the ledger before files are fetched without a proof
-_NEW_SECONDS = 3600.0  # later, an asset that isn't on the ledger has a problem that does not pass soon
+_NEW_SECONDS = 3600.0  # an older asset that isn't on the ledger has a lasting problem, so don't wait for it
 _POLL_SECONDS = 0.5
 
 
@@ -89,7 +92,10 @@ def _resolve(connection: Connection, ref: str, end: float) -> AssetDocument:
 def _resolve_again(
     connection: Connection, ref: str, outdated: AssetDocument, claim: Check, end: float
 ) -> AssetDocument:
-    """An honest registry's alias can move between its document and its proof. It then names the later move."""
+    """Resolve an alias again after the proof has refuted its move. Raises Mismatch unless the move is now a later one.
+
+    Even at an honest registry, an alias can move between the requests for the document and for the proof.
+    """
     document = _resolve(connection, ref, end)
     if document.alias is None or outdated.alias is None or document.alias.move.number <= outdated.alias.move.number:
         raise Mismatch(f"nothing was fetched: the registry withholds the newest move of the alias: {claim.detail}")
@@ -108,7 +114,7 @@ def _without_alias(ref: str, report: Report, max_age: float | None) -> Report:
 
 def _verify(connection: Connection, document: AssetDocument, max_age: float | None) -> Report:
     """Add a new proof to a document, and verify both. Raises Mismatch, and Undecided if the proof is too old."""
-    document.proof = None  # it was not compared with what is known of the ledger
+    document.proof = None  # a proof that came with it was not compared with the remembered ledger
     with suppress(NotFound, Unavailable):  # nothing is proven then, but nothing refuted either
         document.proof = prove_asset(connection, document)
     _require_all_files(document)

@@ -26,7 +26,7 @@ _LAG_SECONDS = 2.0  # for a node to get the newest blocks
 
 
 def trusted(connection: Connection) -> Profile:
-    """The profile that verification uses. If it pins contracts of format 1, it has their successors instead."""
+    """The profile that verification uses. For a profile of release 0.1.0, it has the upgraded registry's contracts."""
     if connection.successor is None:
         found = follow(connection.profile, partial(queries.chain, connection))
         if found is not connection.profile:
@@ -35,9 +35,10 @@ def trusted(connection: Connection) -> Profile:
 
 
 def proof_source(connection: Connection, hint: api.Hint | None = None) -> ProofSource:
-    """The registry, or the profile's node if the trust root has no validators or log.
+    """The source of new proofs: the registry, or the profile's node if the trust root has no validators or log.
 
-    With each proof, the document gets the asset's present revocations. A `hint` has them too, and spares that request.
+    With each proof from the registry, the document also gets the asset's current revocations. A `hint`, the registry's
+    notice of a change, has them too, and saves that request.
     """
     profile = trusted(connection)
     root = profile.trust_root()
@@ -94,7 +95,10 @@ def prove(connection: Connection, address: str, move: str | None = None) -> api.
 
 
 def _prove_sealed(request: Callable[[], api.LedgerProof], pinned: TrustRoot) -> api.LedgerProof:
-    """A proof that is no older than the last one. The registry may have changed to a node that is a little behind."""
+    """Get a proof from a ledger with validators. Raises Rewritten if it is older than the last proof.
+
+    It tries a second time, because the registry may have changed to a node that is a little behind.
+    """
 
     def attempt() -> api.LedgerProof:
         memory, proof = SealedMemory(pinned), request()

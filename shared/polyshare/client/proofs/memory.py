@@ -1,4 +1,4 @@
-"""Remembers what was seen of a ledger last, to notice a registry that rewrites it or shows another one."""
+"""Remembers the last seen state of a ledger in files, to notice a registry that rewrites it or shows another one."""
 
 from __future__ import annotations
 
@@ -26,7 +26,10 @@ _unsaved: dict[Path, Seen] = {}  # containers may have no writable home: a proce
 
 
 class Seen(msgspec.Struct, frozen=True):
-    """The size of something that only grows, and the hash over it. Of a log, also the newest block."""
+    """The size and the hash (`root`) of something that only grows, such as a log or an alias's history.
+
+    For a ledger, `time`, `block` and `state_root` describe its newest block.
+    """
 
     size: int = 0
     root: str = ""
@@ -36,7 +39,7 @@ class Seen(msgspec.Struct, frozen=True):
 
 
 class Remembered:
-    """What was seen last, in a file."""
+    """One `Seen` value, which is stored in a file in the user's state folder."""
 
     def __init__(self, name: str) -> None:
         self.path = _folder() / name
@@ -83,7 +86,7 @@ class Remembered:
             self.save(seen)
 
     def set_aside(self) -> None:
-        """Begin anew, and keep what was seen as a record of the rewrite. Raises OSError."""
+        """Forget the value after an accepted rewrite, and keep it in another file as a record. Raises OSError."""
         self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
         kept = self.path.with_name(f"{self.path.name}{_ACCEPTED}{int(time.time())}")
         write_private(kept, msgspec.json.encode(self.seen))

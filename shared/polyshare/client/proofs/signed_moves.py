@@ -1,4 +1,4 @@
-"""Moves an alias with a signature, which covers the alias, the version and the move before."""
+"""Moves an alias with the user's SSH signature, which covers the alias, the version and the alias's previous move."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from polyshare.verify.ledger import move_statement
 
 
 def set_signed_alias(connection: Connection, ref: str, request: api.SetAlias, key: Path) -> api.Aliases:
-    """The version is verified first, so that the registry can't have another one signed."""
+    """Sign and send a move. The version is verified first, so the registry can't get another version signed."""
     alias = request.alias
     check_alias(alias)
     document = checked_document(connection, ref)

@@ -1,4 +1,7 @@
-"""What to do about a rewritten ledger. It depends on where the client keeps its trust root and its memory."""
+"""Words the advice in the error about a rewritten ledger.
+
+The steps depend on where this client keeps its trust root, and the ledger's last seen state.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A next version with the same files and other metadata. No file is transferred: the registry reuses them."""
+"""Implements `Client.edit`: registers a next version with other metadata. The registry reuses the stored files."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def _editable(connection: Connection, ref: str) -> api.AssetDocument:
 def _edited_fields(
     connection: Connection, document: api.AssetDocument, changes: Fields, unset: Collection[str]
 ) -> dict[str, Scalar]:
-    """Raises Invalid for a field that can't be removed."""
+    """The metadata after the changes and removals. Raises Invalid for a field that can't be removed."""
     before = inheritance.stated(next_metadata.fields_of(document))
     if unknown := [name for name in unset if inheritance.without(before, [name]) == before]:
         known = ", ".join(sorted(before)) or "none"

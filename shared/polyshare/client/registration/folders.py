@@ -105,7 +105,7 @@ def import_model(
 def _note_privacy(
     connection: Connection, request: api.RegisterDataset, registered: api.Registered, progress: Progress
 ) -> None:
-    """The registrant of a copy under another name may expect other readers."""
+    """Tell the user if a copy of a fetched asset under another name is private, which they may not expect."""
     if not request.copy_of or request.based_on or request.visibility:
         return
     if queries.status(connection, registered.id).visibility == Visibility.PRIVATE:
@@ -142,7 +142,7 @@ def _metadata(
     details: Details,
     progress: Progress,
 ) -> dict[str, Any]:
-    """The metadata of files. Explicit fields come first, then detected ones, inherited ones and README.md."""
+    """The metadata to register. By precedence: the user's fields, detected ones, inherited ones, and README.md's."""
     card = next_metadata.card_in(sources)
     if card.problem:
         progress.note(card.problem)

@@ -1,4 +1,4 @@
-"""Reads the request of an earlier training, to repeat it with changes."""
+"""Reads the request of an earlier training, so that `model add --like` or `--resume` can repeat it with changes."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from polyshare.verify.document import job_request_of, training_of
 def request_of(endpoint: Endpoint, document: AssetDocument) -> dict[str, Any]:
     """The fields of api.RegisterModel that describe the training of this model. Raises Invalid.
 
-    `inputs` has the dataset too; see `domain.like`.
+    `inputs` has the dataset too; see `core.domain.like`.
     """
     training = training_of(document)
     large = [file.path for file in document.source if file.parts_root]
@@ -43,7 +43,7 @@ def request_of(endpoint: Endpoint, document: AssetDocument) -> dict[str, Any]:
 def with_earlier_reading(
     connection: Connection, request: RegisterModel, model: AssetDocument, *, has_source: bool, is_signed: bool
 ) -> RegisterModel:
-    """The request with the target, the task and the character set that it keeps from a trained `model`."""
+    """The request, completed with how the earlier `model` read its data: the target, the task and the character set."""
 
     @cache
     def files_of(ref: str) -> str | None:

@@ -1,4 +1,7 @@
-"""The metadata of a next version: what it keeps of an earlier one, and a note of what it doesn't."""
+"""Decides which metadata a next version inherits from an earlier one, and tells the user which fields it loses.
+
+A card is an asset's README.md, which can set metadata fields too.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +46,10 @@ def inherited(
 
 
 def with_card(fields: Fields, card: Card, unset: Collection[str]) -> dict[str, Scalar]:
-    """The fields with those of README.md. The registry can't add them to signed metadata. Raises Invalid."""
+    """The fields, completed from README.md. Raises Invalid if README.md sets a field that is in `unset`.
+
+    The client adds these fields, because the registry can't add them to signed metadata.
+    """
     added = card.metadata(fields)
     if returning := sorted(added.keys() - inheritance.without(added, unset).keys()):
         raise Invalid(f"README.md sets {', '.join(returning)}: remove it there, and register the folder")
@@ -57,7 +63,7 @@ def note_losses(
     handled: Collection[str],
     progress: Progress,
 ) -> None:
-    """Name the fields of the fetched or the previous version that are not among those `handled` by the registration."""
+    """Tell the user which fields of the fetched or the previous version are lost: those that are not in `handled`."""
     named = {*handled, "framework"}  # the registry can detect it
     if registered.kind == "model":
         named.add("environment")
@@ -99,7 +105,7 @@ def card_of(connection: Connection, document: AssetDocument, known_files: Sequen
 
 
 def _corrected(connection: Connection, fetched: AssetDocument) -> AssetDocument:
-    """The newest version if it only corrects the metadata of the fetched one, or else that one."""
+    """The newest version if it has the same files as the fetched one; otherwise the fetched version."""
     with suppress(NotFound):
         newest = queries.document(connection, f"{fetched.organisation}/{fetched.name}")
         if (newest.version or 0) > (fetched.version or 0) and _root_of(newest) == _root_of(fetched):

@@ -1,4 +1,4 @@
-"""Registers resolved requirements as a dataset: a lock, and the wheels that the environment lacks."""
+"""Registers a job's resolved requirements as a dataset: a lock file, and the wheels that its environment lacks."""
 
 from __future__ import annotations
 
@@ -100,7 +100,10 @@ def build_packages(
 
 
 def _cache_key(lines: Sequence[str], environment: Environment, base: Path) -> object | None:
-    """What decides a resolution, and the date, since an index gets new versions. None if local files decide too."""
+    """The key under which a resolution is cached: its inputs, and the date, because an index gets new versions.
+
+    Returns None if the resolution also depends on local files.
+    """
     variables = sorted(item for item in os.environ.items() if item[0].startswith("UV_"))
     if not all(map(_FROM_AN_INDEX.fullmatch, lines)) or "UV_FIND_LINKS" in os.environ:
         return None

@@ -38,7 +38,7 @@ class ScorerFiles:
 def add_scorer(
     connection: Connection, scorer: api.Scorer, files: ScorerFiles, dataset: str, progress: Progress
 ) -> api.Scorer:
-    """See `Client.add_scorer`. A program can tell much about its dataset, so it is private if that is."""
+    """See `Client.add_scorer`. A program can reveal much about its dataset, so it is private if the dataset is."""
     is_private = queries.status(connection, dataset).visibility == Visibility.PRIVATE
     visibility = Visibility.PRIVATE if is_private else Visibility.ORGANISATION
     required = training_packages.find(files.requirements, files.source, (), progress)
@@ -59,7 +59,11 @@ def add_scorer(
 def _register_packages(
     connection: Connection, file: Path, image: str, of_source: api.RegisterDataset, progress: Progress
 ) -> str | None:
-    """Unlike a training, a scoring program never runs without its packages, because it would get another hash."""
+    """Register the requirements in `file`, and return the dataset's id, or None if the environment meets them all.
+
+    A failure raises Invalid. Unlike a training, a scoring program never runs without its packages, because it would get
+    another hash.
+    """
     progress.note(f"resolving {file}")
     try:
         found = requirements.read(file)
@@ -81,7 +85,10 @@ def _register_packages(
 def _register_source(
     connection: Connection, sources: list[LocalSource], request: api.RegisterDataset, progress: Progress
 ) -> str:
-    """An equal dataset is reused, so that the same request returns the same evaluation."""
+    """Register the program's files as a dataset, and return its id.
+
+    An equal dataset is reused, so that the same request returns the same evaluation.
+    """
     for one in queries.by_content(connection, next_metadata.root(sources)).assets:
         is_usable = one.state == State.REGISTERED and not one.revoked and not one.erased
         has_same_readers = one.visibility == request.visibility and request.organisation in (None, one.organisation)

@@ -1,4 +1,7 @@
-"""Selects the files of a training's source. All readers of the model can read them, so private files are left out."""
+"""Selects the files of a training's source code to upload.
+
+All readers of the model can read these files. So ignored files, copies of the data and notebook outputs are left out.
+"""
 
 from __future__ import annotations
 
@@ -83,7 +86,10 @@ def _with_gitignore(selection: Selection, root: Path, program: str) -> Selection
 
 
 def _read_gitignore(root: Path, subfolder: str) -> str:
-    """Paths are in NFC, whatever their form on the disk is. Raises Invalid."""
+    """The text of a subfolder's .gitignore in Unicode NFC, or "" if there is none. Raises Invalid.
+
+    `subfolder` is in NFC, but its name on the disk can be in NFD.
+    """
     for file in (root / subfolder / GITIGNORE, root / unicodedata.normalize("NFD", subfolder) / GITIGNORE):
         try:
             if file.is_file():
@@ -124,5 +130,5 @@ def _outermost(left_out: set[str], kept: set[str]) -> list[str]:
 
 
 def _folders_of(path: str) -> list[str]:
-    """The outermost first, each with its final slash."""
+    """The folders above a path, the outermost first, each with its final slash."""
     return [path[: index + 1] for index, character in enumerate(path) if character == "/"]

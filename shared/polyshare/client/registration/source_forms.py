@@ -1,4 +1,4 @@
-"""The forms in which a source can contain data, other than as a plain copy."""
+"""Finds data that are hidden in a training's source folder: in archives, with other line ends, or in notebooks."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _TABLES = (".csv", ".tsv", ".txt", ".dat", ".data", ".json", ".jsonl", ".arff")
 
 
 def digests_of(file: LocalSource) -> set[str]:
-    """The digests of a file, of its unpacked content or members, and of these with the other system's line ends."""
+    """The SHA-256 digests of a file, of its unpacked content or members, and of these with either line end."""
     digests = {file.hashed.digest.sha256.hex()}
     suffix = PurePosixPath(file.path).suffix.lower()
     with suppress(*content.BROKEN):  # then it is no readable copy
@@ -34,7 +34,7 @@ def digests_of(file: LocalSource) -> set[str]:
 
 
 def without_outputs(notebook: LocalSource) -> LocalSource:
-    """A notebook's outputs often show rows. Returns the notebook itself if it has none. Raises Invalid."""
+    """The notebook without its outputs, which often show data; the same object if it has none. Raises Invalid."""
     try:
         document = json.loads(notebook.read())
         cells = [cell for cell in document["cells"] if cell.get("outputs")]

@@ -80,7 +80,7 @@ def plan(connection: Connection, training: Training, progress: Progress) -> Trai
         earlier = _earlier_model(connection, like, training)
         defaults = request_of(connection.endpoint, earlier)
         if requirements is not None and defaults["inputs"].get(PACKAGES) is None:
-            defaults["inputs"].pop(PACKAGES, None)  # the user can't read them, and brings others
+            defaults["inputs"].pop(PACKAGES, None)  # the user can't read the earlier packages, and supplies others
         if training.resume and earlier.request:
             defaults["translate"] = earlier.request.request["translate"]
         defaults["visibility_like"] = earlier.id
@@ -146,7 +146,7 @@ def _sign(connection: Connection, planned: TrainingPlan, files: list[LocalSource
 
 
 def _note_warnings(registered: api.Registered, progress: Progress) -> None:
-    """The client resolves the requirements itself, and has already reported those that it could not install."""
+    """Show the registry's warnings, except those about requirements, which the client has already reported itself."""
     for warning in registered.warnings:
         if not warning.startswith(REQUIREMENTS_FILE):
             progress.note(f"warning: {warning}")
@@ -189,9 +189,10 @@ def _request(connection: Connection, training: Training, defaults: Mapping[str, 
 
 
 def _pin(connection: Connection, request: api.RegisterModel, source: str | None) -> bytes:
-    """The root of a training to sign: see `training_root`. `source` is the content root of its code.
+    """Fix the request's inputs and environment, and return the hash that the user signs: see `training_root`.
 
-    Inputs are verified and named by their ids, the environment by its digest: so the registry can't choose others.
+    Inputs are verified and named by their ids, and the environment by its digest, so the registry can't choose others.
+    `source` is the content root of the training's code.
     """
     if "@sha256:" not in request.image:
         request.image = _pinned_environment(request.image)

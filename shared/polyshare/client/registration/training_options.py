@@ -1,4 +1,4 @@
-"""The keywords of `Client.add_model` and `Client.trial`: those of the request, and those about the user's files."""
+"""The keyword arguments of `Client.add_model` and `Client.trial`: the request's fields, and options for local files."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The requirements file of a training."""
+"""Finds a training's requirements file, makes its packages an input of the training, and removes its passwords."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _REQUIREMENTS = re.compile(r".*(requirements|constraints).*\.(txt|in)", re.IGNOR
 def find(
     chosen: str | PathLike[str] | None, source: str | PathLike[str] | None, inputs: Collection[str], progress: Progress
 ) -> Path | None:
-    """The file to resolve: the chosen one, else that of the source, unless packages are among the inputs."""
+    """The requirements file to resolve, or None: `chosen`, or else the source's, unless an input has the packages."""
     if chosen is not None:
         return Path(chosen)
     if source is None or PACKAGES in inputs:
@@ -111,7 +111,7 @@ def without_passwords(sources: list[LocalSource], file: Path | None, progress: P
 
 
 def _default_visibility(connection: Connection, request: RegisterModel) -> Visibility:
-    """Private if the model's name is, or the model that it repeats."""
+    """The visibility of the packages: private if the repeated model, or a version of the model's name, is private."""
     if request.visibility_like and queries.status(connection, request.visibility_like).visibility == Visibility.PRIVATE:
         return Visibility.PRIVATE
     versions = (

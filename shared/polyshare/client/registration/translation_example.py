@@ -1,4 +1,7 @@
-"""The rows on which a translation is compared with its model, as a private dataset without a name."""
+"""Registers the files of `translate --example` as a private dataset without a name.
+
+The example has the rows on which the platform compares a model with its translation to ONNX.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,11 @@ from polyshare.core.domain.selection import Selection
 
 
 def register(connection: Connection, path: Path, progress: Progress) -> str:
-    """The id of an example with the files at `path`. An equal one is reused, and so is its translation."""
+    """Register the files at `path` as an example, and return the dataset's id.
+
+    An existing example with the same files is reused. A repeated request to translate the model then has the same
+    inputs, so the registry returns the existing translation instead of making another.
+    """
     organisation = connection.profile.organisation
     sources = folder.hash_sources(path, progress, Selection())
     for one in queries.by_content(connection, next_metadata.root(sources)).assets:

@@ -1,4 +1,7 @@
-"""The packages of a translation: those of a requirements file, or the versions that saved the model."""
+"""Registers the Python packages that the translator needs to load a model and convert it to ONNX.
+
+They come from the user's requirements file, or are the versions that saved a pickled model.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,10 @@ def of_file(
     path: Path,
     progress: Progress,
 ) -> str | None:
-    """Register the packages of the requirements at `path`; None if the translator has them. Raises Invalid."""
+    """Register the packages of the requirements file at `path`, and return the dataset's id.
+
+    Returns None if the translator's environment already has them. Raises Invalid.
+    """
     found = requirements.read(path)
     for note in found.notes:
         progress.note(note)
@@ -58,16 +64,16 @@ def of_file(
 def of_pickle(
     connection: Connection, model: AssetDocument, file: str | None, signature: Mapping[str, Any], progress: Progress
 ) -> str | None:
-    """Register the packages that saved a model; None if the translator has them.
+    """Register the package versions that saved a model, and return the dataset's id, or None if none are needed.
 
-    A failure is only a warning: a translation may exist already, and else the job refuses a version that differs.
+    A failure is only a warning: a translation may exist already, and otherwise the job refuses a version that differs.
     """
     if model.kind not in (Kind.MODEL.label, Kind.IMPORTED_MODEL.label):
         return None
     request = job_request_of(model)
     inputs = request["inputs"] if request else {}
     if PACKAGES in inputs and connection.profile.organisation in (None, model.organisation):
-        return None  # the registry adds those of the training
+        return None  # the registry adds the training's packages
     stated = Metadata.from_json((model.result or model).metadata).values().get("framework")
     with suppress(PolyshareError):  # the registry explains why a model has no readable files
         is_chosen = file or chooses_translator(signature)

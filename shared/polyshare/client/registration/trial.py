@@ -1,4 +1,4 @@
-"""Starts a trial with the code and the packages that a registration would upload."""
+"""Starts a trial, a training on this machine, with the code and the packages that a registration would upload."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Keeps a verified model on a user's machine, and predicts with it.
 
 `model` loads a model, and `runtime` opens its files. A `follower` replaces the model when its alias moves, and stops
-using it when it is recalled. `link` does the same for programs that read the files themselves. `server` answers
-predictions over HTTP, and `knative` and `rollout` put that server on a cluster.
+using it when it is recalled, which means that it or a source is revoked. `link` does the same for programs that read
+the files themselves. `server` answers predictions over HTTP, and `knative` and `rollout` put that server on a cluster.
 """
 
 from typing import TYPE_CHECKING

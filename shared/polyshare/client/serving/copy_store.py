@@ -1,4 +1,7 @@
-"""A follower's folder: a subfolder for each copy, and a file that lists the copies that it may use."""
+"""The folder in which `serve` or `fetch --watch` keeps its copies, the downloaded and verified versions.
+
+It has a subfolder for each copy, and a file that lists the copies that may be used.
+"""
 
 from __future__ import annotations
 
@@ -47,10 +50,11 @@ class _List(msgspec.Struct):
 
 
 class CopyStore:
-    """The copies of what `following` describes. Only the list decides, and it changes in one atomic step.
+    """Stores the copies of one followed reference, which the key `following` identifies.
 
-    The folder belongs to one store at a time. Raises Conflict if another one has it. The `recalls` are those of
-    the whole `cache`, which can have several stores.
+    A copy counts only if the list has it, and the list changes in one atomic step. The folder belongs to one store at a
+    time: the constructor raises Conflict if another store has locked it. `recalls` has the known revocations of the
+    whole `cache`, a folder that can contain several stores.
     """
 
     def __init__(self, folder: Path, following: str, cache: Path | None = None) -> None:
@@ -65,7 +69,7 @@ class CopyStore:
 
     @classmethod
     def below(cls, parent: Path, following: str) -> CopyStore:
-        """The first free store for this subject, in a subfolder of its own."""
+        """Open a store for `following` in the first of its numbered subfolders of `parent` that is not locked."""
         name = hashlib.sha256(following.encode()).hexdigest()[:16]
         numbers = itertools.count(1)
         while True:
@@ -76,7 +80,7 @@ class CopyStore:
         return self._folder / str(asset)
 
     def read(self) -> list[Kept]:
-        """The newest first. A list that is damaged, or for something else, counts as empty."""
+        """The listed copies, newest first. A list that is damaged, or for another reference, counts as empty."""
         try:
             found = decoding.decode((self._folder / _LIST).read_bytes(), _List)
         except (OSError, ValueError, msgspec.MsgspecError):
@@ -91,7 +95,10 @@ class CopyStore:
         (self._folder / _LIST).unlink(missing_ok=True)
 
     def make_room(self, asset: str, copies: Sequence[Kept]) -> Path:
-        """The folder for a download, which may hold an earlier attempt. One with changed files is set aside."""
+        """Delete unneeded copies, and return the folder for the download of `asset`.
+
+        The folder may have the files of an earlier attempt. If somebody changed them, that folder is set aside.
+        """
         self.tidy([asset, *(one.id for one in copies)])
         folder = self.folder_of(asset)
         if _has_changes(folder):

@@ -1,4 +1,9 @@
-"""Runs a follower's steps: when the registry hints at a change, and on a slow timer in case it hides one."""
+"""Runs the steps of a `Follower`, which keeps the model of `serve` or `fetch --watch` current, in threads.
+
+`poll` runs them at a fixed interval. `Listener` runs them when the registry sends a hint, an unproven notice of a
+change, and on a slow timer in case the registry hides a change. A copy is a downloaded version, a recall is its
+revocation, and a fleet is the many devices that follow the same reference.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +29,7 @@ _PROOF_SECONDS = 3600.0  # between two proofs without a hint
 _PROOFS_PER_MAX_AGE = 3  # so that one or two can fail
 _FIRST_RECALL_RETRY_SECONDS = 1.0
 _LAST_RETRY_SECONDS = 300.0
-_WAIT_SECONDS = 48, 55  # many load balancers close a connection that is silent for 60
+_WAIT_SECONDS = 48, 55  # the range of a long poll: many load balancers close a connection that is silent for 60
 _RECONNECT_SECONDS = 5.0, 10.0, 20.0  # the longest pause after one, two and more failed waits
 _log = logging.getLogger("polyshare")
 
@@ -70,7 +75,7 @@ class Listener:
         self._connections.resume()
         began = time.monotonic()
         try:
-            if self._failures:  # this needs no place among the waiting requests, and no patient proxy
+            if self._failures:  # first ask without waiting, which needs no long-poll slot and no long proxy timeout
                 self._ask(0)
             self._ask(round(between(*_WAIT_SECONDS)))
         except Exception as error:  # the follower must outlive any failure
@@ -97,7 +102,7 @@ class Listener:
             return
         if self._policy.is_recall(copy, hint):
             self._recalls.run_within(0)
-            if hint is not known:  # the fleet's proofs come first
+            if hint is not known:  # let the fleet's requests for proofs reach the registry first
                 time.sleep(between(0, min(hint.spread / 5, _RECONNECT_SECONDS[-1])))
         elif self._policy.is_too_old(copy.proven_at):  # such as after an outage
             self._recalls.run_within(self._interval)

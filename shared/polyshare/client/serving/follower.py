@@ -1,4 +1,6 @@
-"""Follows a reference such as `acme/late@production`: changes over to each new version, and obeys recalls.
+"""Keeps the model of `serve` or `fetch --watch` current, by following a reference such as `acme/late@production`.
+
+A copy is a downloaded version. A recall is the revocation of that version or of one of its sources.
 
 The follower alone decides which copy may be used. A copy may be used if it is verified, if the cache knows no recall
 of it, and if its newest proof is young enough. `driver` runs three steps, and none waits for another:
@@ -46,7 +48,7 @@ class _Prepared(Generic[_T]):
 
 
 class Follower(Generic[_T]):
-    """Any thread can call `current`.
+    """Switches to each new version of a reference, and stops using a recalled one. Any thread can call `current`.
 
     Args:
         prepare: Makes a verified copy usable, for example by loading its model. If it raises, the copy is not used.
@@ -68,12 +70,12 @@ class Follower(Generic[_T]):
         self._registry, self._ref, self._store, self._fall_back = registry, ref, store, fall_back
         self._prepare, self._changed = prepare, changed
         self._trust_root = registry.trust_root()
-        self._patience: float | None = None  # for a proof, before a stored copy is used without one
+        self._patience: float | None = None  # seconds to wait for a proof before a stored copy is used without one
         self._failures: dict[str, Exception] = {}  # the last one of each step
         self._ready: _Prepared[_T] | None = None  # downloaded, but not in use yet
         self._failed: tuple[str, float, Exception] | None = None  # an asset, the time of its next try, and the cause
         self._resuming = threading.Lock()
-        self._lock = threading.RLock()  # of the fields below; it is never held during a request
+        self._lock = threading.RLock()  # guards the fields below; it is never held during a request
         self._kept = store.read()
         self._active: _Prepared[_T] | None = None  # of the first kept copy
         self._recall: CopyRevoked | None = None
@@ -97,7 +99,7 @@ class Follower(Generic[_T]):
         return active.copy if active else None
 
     def start(self, interval: float) -> None:
-        """Take a stored copy, or else download the first. Raises the download's error if waiting will not help."""
+        """Use a stored copy, or else download the first one. Raises the download's error if waiting will not help."""
         self._patience = interval
         self.check_recall()
         if self._active is None and self._recall is None:
@@ -113,7 +115,8 @@ class Follower(Generic[_T]):
     def check_recall(self, hint: Hint | None = None) -> bool:
         """Prove the copy in use again. If there is none, take the newest stored one.
 
-        Returns False if this should be repeated soon: it got no new proof, or none of the recall in the `hint`.
+        Returns False if this should be repeated soon: it got no new proof, or no proof yet of the recall that the
+        registry's notice `hint` reports.
         """
         before = self._active
         self._attempt(_CHECK, partial(self._prove_again, hint))
@@ -127,7 +130,7 @@ class Follower(Generic[_T]):
         return after.copy is not before.copy and not (hint and self._registry.policy.is_recall(after.copy, hint))
 
     def follow(self) -> bool:
-        """Returns False if this should be repeated soon."""
+        """Switch to the version that the reference points to now. Returns False if this should be repeated soon."""
         before = self._active
         self._attempt(_FOLLOW, self._follow)
         self.tick()
@@ -181,7 +184,7 @@ class Follower(Generic[_T]):
                     self._learn(recall, kept)
 
     def _stored(self, kept: Kept) -> _Prepared[_T]:
-        """Verify a stored copy again, and prepare it. Raises Revoked."""
+        """Verify a stored copy again, and prepare it. Raises CopyRevoked."""
         copy = verified(self._store.folder_of(kept.id), self._trust_root, self._registry.policy)
         copy = replace(copy, proven_at=max(copy.proven_at, kept.proven_at))
         self._check_known(copy.document)
@@ -206,7 +209,7 @@ class Follower(Generic[_T]):
             raise
 
     def _wanted(self, known: _Prepared[_T] | None) -> AssetDocument:
-        """The document of the asset to copy. Raises Revoked also if only the cache knows the recall."""
+        """The document of the asset to copy. Raises CopyRevoked, even if only the cache knows the recall."""
         wanted = self._registry.wanted(self._ref, known.copy if known else None)
         try:
             self._check_known(wanted)
@@ -237,7 +240,7 @@ class Follower(Generic[_T]):
             self._use(prepared, [new, *others][:_COPIES])
 
     def _use(self, prepared: _Prepared[_T], kept: list[Kept]) -> None:
-        """The only way for a copy to come into use. Raises Revoked."""
+        """Make a copy the one in use. No other method activates a new copy. Raises CopyRevoked."""
         self._check_known(prepared.copy.document)
         if kept != self._kept:
             self._store.write(kept)
@@ -249,7 +252,7 @@ class Follower(Generic[_T]):
         self._store.recalls.check(document, self._registry.policy)
 
     def _learn(self, recall: CopyRevoked, kept: list[Kept]) -> None:
-        """Obey the recall of the first of these copies."""
+        """Save the recall of `kept[0]`, and stop using that copy."""
         self._save(recall)
         self._drop(recall, kept)
 
@@ -265,7 +268,7 @@ class Follower(Generic[_T]):
                 self._drop(recall, self._kept)
 
     def _drop(self, recall: CopyRevoked, kept: list[Kept]) -> None:
-        """Give up the first of these copies, unless another has taken its place."""
+        """Stop using the recalled copy `kept[0]`, unless another thread has changed the list of copies meanwhile."""
         with self._lock:
             if self._kept is not kept:
                 return

@@ -1,4 +1,4 @@
-"""The command of `fetch --watch --exec`. It runs beside the follower, so that it delays no change of the link."""
+"""Runs the command of `fetch --watch --exec` after each change, in a thread, so that it never delays the link."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ class Hook:
         threading.Thread(target=self._work, name="exec", daemon=True).start()
 
     def run(self, variables: Mapping[str, str], *, is_urgent: bool = False) -> None:
-        """Returns at once. An urgent run ends the current one, which is about a version that may no longer be used."""
+        """Schedule a run with these environment variables, and return at once.
+
+        An urgent run kills the current one, which is about a version that may no longer be used.
+        """
         with self._changed:
             self._waiting = variables
             if is_urgent and self._running is not None:
@@ -58,7 +61,7 @@ class Hook:
         return None
 
     def _finish(self) -> str | None:
-        """Wait for the run, and say why it failed."""
+        """Wait for the running command. Returns why it failed, or None if it succeeded."""
         process = self._running
         assert process is not None
         try:

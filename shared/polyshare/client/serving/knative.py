@@ -58,14 +58,14 @@ def knative_objects(
         "ports": [{"containerPort": _PORT}],
         "env": variables,
         "resources": {"requests": _REQUESTS},
-        # Knative holds all requests until a pod has its model, or knows that the model is recalled.
+        # Knative holds all requests until a pod has its model, or knows that the model is revoked.
         # It doesn't fill in this probe's port.
         "startupProbe": {
             "httpGet": {"path": "/readyz?recalled=ok", "port": _PORT},
             "periodSeconds": 1,
             "failureThreshold": _STARTUP_SECONDS,
         },
-        "readinessProbe": {"httpGet": {"path": "/healthz"}},  # after a recall, callers get the reason at once
+        "readinessProbe": {"httpGet": {"path": "/healthz"}},  # after a revocation, callers get the reason at once
         "volumeMounts": [
             {"name": "trust", "mountPath": _TRUST, "readOnly": True},
             {"name": "state", "mountPath": _STATE},
@@ -106,7 +106,7 @@ def knative_objects(
 
 
 def _toleration(taint: str) -> dict[str, str]:
-    """Without a value, it matches any value. Without an effect, it matches any effect."""
+    """Parse KEY[=VALUE][:EFFECT] into a Kubernetes toleration. A missing value or effect matches any."""
     parsed = _TAINT.fullmatch(taint)
     if parsed is None:
         raise Invalid(f"the toleration {taint!r} is not KEY[=VALUE][:EFFECT], such as pool=models:NoSchedule")

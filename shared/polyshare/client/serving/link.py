@@ -1,4 +1,4 @@
-"""A symbolic link that always leads to a complete, verified copy, for programs that read files."""
+"""The symbolic link of `fetch --watch`, through which other programs always read a complete, verified version."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from polyshare.errors import Conflict
 
 @dataclass(frozen=True, slots=True)
 class Link:
-    """The `hook` runs after each change. Raises Conflict if something else is at `path`."""
+    """The link at `path`. `hook` runs after each change. Raises Conflict if something else is at `path`."""
 
     path: Path
     hook: Hook | None = None

@@ -1,4 +1,4 @@
-"""`load`: a verified model that predicts in this process."""
+"""`polyshare.load` and `Model`: a verified ONNX model that predicts in this process."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ class Model:
         self.columns, self.classes = self.predictor.columns, self.predictor.classes
 
     def __getstate__(self) -> dict[str, Any]:
-        """The state has no weights, so that each task of a pool can carry it."""
+        """The state to pickle. It leaves out the weights, so that each task of a process pool can carry it cheaply."""
         if self._download is not None:
             self._download.keep_until_exit()
         state = vars(self) | {"_download": None}
@@ -134,7 +134,10 @@ def is_folder(model: str | PathLike[str]) -> bool:
 
 
 def from_folder(folder: Path, trust_root: TrustRoot | None, policy: Policy, hardware: RuntimeOptions) -> Model:
-    """Verify a fetched translation without a network, and load it. Raises Revoked, Mismatch, Undecided or Invalid."""
+    """Verify a fetched translation without a network, and load it.
+
+    Raises CopyRevoked, Mismatch, Undecided or Invalid.
+    """
     copy = verified(folder, required(trust_root), policy)
     if policy.is_too_old(copy.proven_at):
         raise Undecided(f"the proof in {folder} is from {minute(copy.proven_at)}, which is too old: fetch it again")

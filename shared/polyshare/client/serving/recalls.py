@@ -1,4 +1,7 @@
-"""The known revocations. This knowledge only grows, and all followers of a user or a cache share it."""
+"""Remembers the revocations (recalls) that `serve` and `fetch --watch` have seen, in files that are never removed.
+
+All such processes of one user, or with one cache folder, share these files.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +20,10 @@ from polyshare.core.domain import decoding
 
 
 class Recalls:
-    """Folders with a file for each revoked contract. The file's name decides; its content only explains.
+    """Two folders with a file for each revoked contract. The file's name marks the revocation; its content explains.
 
-    One folder is in the cache, which may outlast the user's state, as in a container. The other is in that state.
+    One folder is in the cache, which may outlast the user's state folder, as in a container. The other is in the state
+    folder.
     """
 
     def __init__(self, cache: Path) -> None:
@@ -27,7 +31,7 @@ class Recalls:
         self._known: dict[str, Revocation] = {}  # also those that the disk had no room for
 
     def add(self, revocations: Mapping[str, Revocation]) -> None:
-        """Raises OSError if another process with this cache would not learn of them."""
+        """Save revocations, by contract. Raises OSError if another process with this cache would not learn of them."""
         new = {contract.lower(): self._find(contract) or found for contract, found in revocations.items()}
         self._known |= new
         for contract, revocation in new.items():
@@ -36,7 +40,7 @@ class Recalls:
             _save(self._of_cache / contract, revocation)
 
     def check(self, document: AssetDocument, policy: Policy) -> None:
-        """Raises Revoked if the policy refuses this checked document, by what is known."""
+        """Raises CopyRevoked if the policy refuses this checked document because of a remembered revocation."""
         version, contract = identify(document)
         own = self._find(document.address) or self._find(contract)
         sources = {relative.address: found for relative in document.lineage if (found := self._find(relative.address))}

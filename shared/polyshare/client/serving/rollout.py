@@ -32,7 +32,7 @@ _APPLIED_AT = "polyshare/applied-at"
 _WAIT_SECONDS = 660  # by default, Knative itself gives up after 600
 _PAUSE_SECONDS = 0.5
 _RESTARTS = 2  # of a container, after which it counts as failed
-_LOG_BYTES = 256 * 1024  # the first ones of a pod; the lines of requests follow
+_LOG_BYTES = 256 * 1024  # to read from the start of a pod's log; later lines are about requests
 _NO_MODEL = b"can't get the current version"  # in the server's log
 _HAS_MODEL = re.compile(rb'"message": ?"using ')
 _SETTLING_SECONDS = 2  # a condition can be false for a moment while Knative's controllers catch up with each other
@@ -55,10 +55,10 @@ def apply_rollout(
     say: Callable[[str], None],
     seconds: float = _WAIT_SECONDS,
 ) -> ReadyService:
-    """Apply the objects of `knative.objects` to the kubeconfig's cluster; by default in its context's namespace.
+    """Apply the objects of `knative_objects` to the kubeconfig's cluster; by default in its context's namespace.
 
-    The revision is ready once a pod has downloaded and verified the model, or knows that it is recalled.
-    Raises Conflict with the reason for a recall or a failed revision, and Unavailable if it is not ready in time.
+    The revision is ready once a pod has downloaded and verified the model, or knows that it is revoked.
+    Raises Conflict with the reason for a revocation or a failed revision, and Unavailable if it is not ready in time.
     """
     cluster = KubernetesApi.of_kubeconfig(namespace)
     if "services" not in cluster.served(_SERVING):
@@ -71,7 +71,10 @@ def apply_rollout(
 
 
 def _with_new_revision(described: Object) -> Service:
-    """Knative makes a revision only for a changed template. Without one, a corrected Secret would have no effect."""
+    """The Service with the current time in its template, which makes Knative create a new revision.
+
+    Without a new revision, a corrected Secret would have no effect.
+    """
     service = Service.model_validate(described)
     assert service.spec
     assert service.spec.template
@@ -144,7 +147,7 @@ def _pods(cluster: KubernetesApi, revision: str | None) -> list[Object]:
 
 
 def _why_no_model(cluster: KubernetesApi, pods: list[Object]) -> str:
-    """A server without a model keeps trying, and only its log has the reason."""
+    """The reason why a pod has no model, or "". Such a server keeps trying, and only its log has the reason."""
     for pod in pods:
         server = pod["spec"]["containers"][0]["name"]
         with suppress(Unavailable, ValueError):  # the log is unreadable, or the line is no JSON
@@ -156,7 +159,10 @@ def _why_no_model(cluster: KubernetesApi, pods: list[Object]) -> str:
 
 
 def _crash(pods: list[Object]) -> Condition | None:
-    """A server that keeps exiting. Knative reports one that ran for some seconds only after ten minutes."""
+    """A failed condition if a pod's server keeps exiting, or else None.
+
+    If the server runs for some seconds before each exit, Knative itself reports that only after ten minutes.
+    """
     for pod in pods:
         for container in pod["status"].get("containerStatuses", ()):
             ended = container["lastState"].get("terminated")
@@ -166,7 +172,7 @@ def _crash(pods: list[Object]) -> Condition | None:
 
 
 def _failed(name: str, status: ServiceStatus, failure: Condition, problem: str) -> Conflict:
-    """Knative's message ends with the last lines of the server's log, if the server has exited."""
+    """The error for a failed Service. If the server has exited, Knative's message ends with its last log lines."""
     lines = (failure.message or "").strip().splitlines()
     if problem:
         lines.append(problem)

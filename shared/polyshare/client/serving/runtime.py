@@ -53,11 +53,11 @@ class VerifiedFiles:
 
     @classmethod
     def of(cls, copy: Copy) -> VerifiedFiles:
-        """The path is resolved, because a link or the working directory may change."""
+        """The files of a verified copy. The path is resolved, because a link or the working directory may change."""
         return cls(copy.onnx().resolve(), copy.version, _digest(copy.document, copy.folder))
 
     def open(self, hardware: RuntimeOptions) -> Predictor:
-        """Raises Invalid, or Misconfigured if a package is missing."""
+        """Load the ONNX file for predictions. Raises Invalid, or Misconfigured if a package is missing."""
         try:
             from polyshare.toolkit.inference import Predictor, Refused
         except ModuleNotFoundError as error:
@@ -118,7 +118,10 @@ def _digest(document: AssetDocument, folder: Path) -> str:
 
 
 def _permitted_cores() -> int | None:
-    """Their number if the process may not use all, as under taskset. ONNX Runtime would start threads for all."""
+    """The number of cores that this process may use, as under taskset, or None if it may use all.
+
+    By default, ONNX Runtime would start threads for all cores.
+    """
     if not hasattr(os, "sched_getaffinity"):
         return None
     permitted = len(os.sched_getaffinity(0))

@@ -1,4 +1,4 @@
-"""Decides when a step of a follower runs next."""
+"""Times the repeated steps of `serve` and `fetch --watch`, such as the check for a new version, with random jitter."""
 
 from __future__ import annotations
 
@@ -26,13 +26,13 @@ class Schedule:
         self._run_after(period)
 
     def run_within(self, seconds: float) -> None:
-        """Run the step at a random moment of the next seconds, also if it is running now."""
+        """Run the step at a random moment within the next `seconds`, even if it is running now."""
         with self._changed:
-            self._retry = max(self._first_retry, seconds)  # a fleet's retries are spread as widely
+            self._retry = max(self._first_retry, seconds)  # spread the retries of many devices over the same time
             self._run_by(time.monotonic() + between(0, seconds))
 
     def repeat(self, step: Callable[[], bool]) -> NoReturn:
-        """`step` returns whether it succeeded."""
+        """Run `step` for ever, each time that it is due. `step` returns whether it succeeded."""
         while True:
             self._wait_until_due()
             has_succeeded = step()

@@ -77,7 +77,7 @@ def _problems(records: dict[int, bytes], count: int, head: bytes, known: Remembe
 
 
 def _invented(client: Client, recorded: set[bytes], limit: int) -> Iterator[str]:
-    """Assets in the catalogue that aren't on the ledger, though they had the time."""
+    """Yield a problem for each asset in the catalogue that is over an hour old, but not on the ledger."""
 
     def page(cursor: str | None) -> tuple[list[Listed], str | None]:
         found = client.list(cursor=cursor, limit=PAGE)

@@ -1,4 +1,4 @@
-"""The files that define the environments of a job, for `polyshare reproduce`."""
+"""Downloads the files that define the environments of a job, for `polyshare reproduce`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Accept an invitation: log in, and pin what the inviting person's link has the digest of."""
+"""Accepts an invitation for `polyshare join`: logs in, and gets the registry's certificate authority and trust root.
+
+The invitation's link has the digest of both, so the client needs no earlier trust in the server.
+"""
 
 from __future__ import annotations
 

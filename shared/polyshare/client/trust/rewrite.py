@@ -1,4 +1,4 @@
-"""`polyshare trust accept`: going on with an embedded ledger that has lost entries."""
+"""Implements `polyshare trust accept`: continues with a single machine's ledger that lost entries, as in a restore."""
 
 from __future__ import annotations
 
@@ -26,7 +26,10 @@ class Rewrite:
 
 
 def find_rewrite(client: Client) -> Rewrite | None:
-    """None if the ledger is in order. Raises Misconfigured, or Mismatch if the log has another key."""
+    """The rewrite of the registry's ledger, or None if there is none.
+
+    Raises Misconfigured, or Mismatch if the ledger's log has another key than the trusted one.
+    """
     pinned = client.profile.trust_root()
     if pinned is None:
         raise Misconfigured("your profile trusts no ledger: run polyshare trust accept --trust FILE")
@@ -65,7 +68,10 @@ def _log_of(pinned: TrustRoot) -> VerifierKey:
 
 
 def _offered(client: Client) -> TrustRootDocument:
-    """The trust root is public, and a restore loses the tokens that were created after the backup."""
+    """Get the registry's trust root, without a token if the token is refused.
+
+    The trust root is public, and a restore loses the tokens that were created after the backup.
+    """
     with suppress(Unauthenticated, Forbidden):
         return client.trust_root()
     with Client(replace(client.profile, token="", renewal={})) as anonymous:

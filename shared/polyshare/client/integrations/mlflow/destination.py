@@ -1,7 +1,7 @@
-"""The folder of an MLflow download.
+"""Writes an asset's files into the destination folder of an MLflow download.
 
-MLflow's callers expect the model's files there whatever it had, and they have no `force`. So files in the way that
-the registry can't bring back are moved to a hidden folder, with a warning.
+MLflow's callers expect the model's files there, whatever the folder had before, and they have no option `force`. So
+files in the way that the registry can't supply again are moved to a hidden folder, with a warning.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ class Destination:
             self._place(staging, [one for one in paths if not is_own(one)])
 
     def write(self, name: str, text: str, is_generated: Callable[[str], bool]) -> None:
-        """Write a generated file. One that `is_generated` too is overwritten."""
+        """Write a generated file. An existing one is overwritten if its text `is_generated`, or else moved away."""
         target = self._folder / name
         present = target.read_text("utf-8", "replace") if target.is_file() else None
         if present == text:

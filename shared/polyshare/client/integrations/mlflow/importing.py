@@ -61,7 +61,10 @@ def import_versions(client: Client, source: str, name: str | None = None, **opti
 
 
 class _Import:
-    """The import of one model. With a name that the user chose, versions can follow others and get new numbers."""
+    """The import of one MLflow model. Revoked placeholders take the numbers of versions that MLflow has deleted.
+
+    If the user chose a `name`, the imported versions can follow existing ones, and so get new numbers.
+    """
 
     def __init__(
         self, client: Client, model: str, versions: dict[int, Any], name: str | None, options: dict[str, Any]
@@ -78,7 +81,7 @@ class _Import:
         self.known = self._known(self.existing)
 
     def run(self, only: int | None) -> Iterator[Registered]:
-        """Import one version or all. Earlier versions come with it, unless the name was chosen."""
+        """Import the version `only`, or all. Earlier versions are imported too, unless the user chose the name."""
         is_alone = self.is_chosen and only is not None
         wanted = self._wanted(only, is_alone)
         last = self._last_number()
@@ -109,7 +112,7 @@ class _Import:
         return [number for number in sorted(self.versions) if number <= only]
 
     def _revoke_leftover_placeholders(self) -> None:
-        """An interrupted import can leave a placeholder that it has not revoked yet."""
+        """Revoke the placeholders that an interrupted import has registered, but not yet revoked."""
         for one in self.existing:
             if self._is_placeholder(one) and not one.revoked:
                 self._revoke_placeholder(one.id)
@@ -125,7 +128,7 @@ class _Import:
         copy_aliases(self.client, self.name, aliases, self.versions, numbers, self.note)
 
     def _default_name(self, owner: str) -> str:
-        """Raises Conflict if the name belongs to another asset."""
+        """The `org/name` to import the model under. Raises Conflict if that name belongs to another asset."""
         name = names.stored_name(self.client, owner, self.model)
         existing, short = names.versions(self.client, name), name.partition("/")[2]
         if not existing and short != self.model and self._is_model(short):
@@ -147,7 +150,7 @@ class _Import:
             return bool(mlflow.search_registered_models(filter_string=f"name='{name}'", max_results=1))
 
     def _known(self, existing: list[Listed]) -> dict[int, Listed]:
-        """The versions that were imported before, by their numbers in MLflow. It may have deleted some since."""
+        """The versions that were imported before, by their numbers in MLflow. MLflow may have deleted some since."""
         same, deleted, is_replaced = {}, {}, False
         for one in sorted(existing, key=lambda one: not one.revoked):
             model, number = names.imported_from(one) or ("", 0)
@@ -160,7 +163,10 @@ class _Import:
         return {} if is_replaced and not same else deleted | same
 
     def _is_same(self, one: Listed) -> bool:
-        """False for a version of another model, also if that had the same name in this or another registry."""
+        """Whether a registered version was imported from one of this model's current versions in MLflow.
+
+        It is False for a version of another model, even if that had the same name in this or another MLflow registry.
+        """
         model, number = names.imported_from(one) or ("", 0)
         if model != self.model or number not in self.versions:
             return False

@@ -1,4 +1,4 @@
-"""MLflow's descriptions, tags, parameters and metrics as metadata, and back."""
+"""Converts MLflow's descriptions, tags, parameters and metrics to an asset's metadata fields, and back."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def fields_of(document: AssetDocument) -> dict[str, Any]:
 
 
 def tags_of(fields: Mapping[str, Any]) -> dict[str, str]:
-    """All fields, and each tag also under the name that it was written with."""
+    """MLflow's tags for a version: all its fields, and each field `tag_NAME` also under its original NAME."""
     written = {name.removeprefix(_TAG): value for name, value in fields.items() if name.startswith(_TAG)}
     return {name: str(value) for name, value in {**fields, **written}.items()}
 
@@ -85,6 +85,6 @@ def read_model(value: object) -> tuple[str | None, dict[str, str]]:
 
 
 def _number(text: str) -> object:
-    """MLflow stores parameters as text."""
+    """The number in a parameter's text, or else the text itself. MLflow stores all parameters as text."""
     value = read_metadata(text)
     return value if isinstance(value, int | float) else text

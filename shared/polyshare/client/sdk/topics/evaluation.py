@@ -293,7 +293,10 @@ def _wait_for_translation(client: Client, model: str) -> str:
 
 
 def wait_for_scores(endpoint: Endpoint, evaluation: api.Evaluation) -> api.Evaluation:
-    """A partner can't read an evaluation's status, so this repeats the request instead of following the status."""
+    """Poll an evaluation until it is finished, and return it.
+
+    It doesn't follow the status, because an organisation that may only evaluate on a dataset can't read the status.
+    """
     for _ in polls(FOREVER, _FIRST_PAUSE, longest=_LONGEST_PAUSE):
         if not evaluation.finished:
             evaluation = endpoint.call("GET", "evaluate", segment(evaluation.id), api.Evaluation)

@@ -120,7 +120,7 @@ class Governance(Session):
         return self._move_alias(ref, request, sign)
 
     def _compare(self, refusal: Conflict) -> None:
-        """Run the evaluation that a refused move asks for. Raises the refusal if the caller can't."""
+        """Run the evaluation that the registry demands before an alias moves. Raises `refusal` if it is denied."""
         body = replace(
             decoding.convert(refusal.fields["evaluate"], api.Evaluate), organisation=self.profile.organisation
         )

@@ -1,4 +1,4 @@
-"""The connection that the topics of a client share."""
+"""The base class of all topics of `Client`. It has the constructor, and the connection that the topics share."""
 
 from __future__ import annotations
 

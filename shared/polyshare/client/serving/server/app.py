@@ -1,4 +1,4 @@
-"""The ASGI application: its routes, its token and its errors."""
+"""The ASGI application of `polyshare serve`: it checks the token, routes requests, and turns errors into responses."""
 
 from __future__ import annotations
 
@@ -117,7 +117,10 @@ class Application:
         return len(body) <= _LARGEST_QUICK_BODY and self._current().predictor.takes == "rows"
 
     def _readiness(self, request: _RequestHead) -> Response:
-        """The protocol's specification reads `live`, and KServe's client `ready`."""
+        """The response to a readiness probe. With `?recalled=ok`, a revoked model also gives the status 200.
+
+        The body has two fields: the Open Inference Protocol specifies `live`, and KServe's client reads `ready`.
+        """
         try:
             self._current()
         except PolyshareError as error:
@@ -126,11 +129,11 @@ class Application:
         return as_json({"live": True, "ready": True})
 
     def _may_scrape(self, request: _RequestHead) -> bool:
-        """Otherwise `_route` refuses the request."""
+        """Whether a request for /metrics has the right method and token. If not, `_route` refuses it."""
         return request.method in ("GET", "HEAD") and self._is_authorised(request)
 
     def _scrape(self) -> Response:
-        """It also answers while the server is busy, or has no model."""
+        """The response to /metrics. It is available even while the server is busy, or has no model."""
         try:
             model = self._current()
         except PolyshareError:
@@ -138,7 +141,7 @@ class Application:
         return Response(self._metrics.exposition(model), media_type=prometheus.MEDIA_TYPE)
 
     def _route(self, request: _RequestHead, log: RequestLog) -> _Route:
-        """Raises all refusals that don't depend on the body."""
+        """Find the request's handler. Raises the errors for a wrong token, path or method, before the body is read."""
         if not self._is_authorised(request):
             raise Unauthenticated("this server needs its token, as the header Authorization: Bearer TOKEN")
         path = request.path
@@ -205,7 +208,7 @@ class _WrongMethod(NotAllowed):
 
 
 def _parameters(query: bytes) -> dict[str, str]:
-    """Raises Invalid if one has several values, because only one would count."""
+    """Parse a query string. Raises Invalid if a parameter has several values, because only one would count."""
     found: dict[str, str] = {}
     for name, value in QueryParams(query).multi_items():
         if found.setdefault(name, value) != value:

@@ -1,4 +1,4 @@
-"""What all routes share: a request with its body and its model, the limits, and JSON."""
+"""The code that all routes of `polyshare serve` share: a request with its model, the size limits, and JSON."""
 
 from __future__ import annotations
 
@@ -39,18 +39,18 @@ class ModelCall(msgspec.Struct):
 
 
 def sent_columns(model: Model) -> dict[str, str]:
-    """The kinds of all columns that a caller must send. A series also needs each reading's machine and time."""
+    """The kind of each column that a caller must send. A time series also needs each row's machine and time."""
     keys = {name: kind for name, kind in model.predictor.series_columns.items() if name not in model.columns}
     return model.columns | keys
 
 
 def for_http(message: str) -> str:
-    """A refusal or a notice of the predictor, with its parameters as in a query."""
+    """Reword a message of the predictor, so that it suggests `?name=value` instead of a command's `--param`."""
     return respelled(message, _as_query)
 
 
 def stated_charset(content_type: str, parameters: Mapping[str, str]) -> str | None:
-    """The character set of a body: that of the parameters, or else of its content type. Raises Invalid."""
+    """The character set that the parameters state, or else the content type; None if neither does. Raises Invalid."""
     charset = parameters.get("charset")
     if charset is None and ";" in content_type:
         header = Message()
@@ -62,7 +62,11 @@ def stated_charset(content_type: str, parameters: Mapping[str, str]) -> str | No
 
 
 def read_json(body: bytes, charset: str | None = None) -> Any:
-    """msgspec is faster, but only the standard library accepts NaN, which Python's clients write for a gap."""
+    """Parse a body as JSON. Raises Invalid.
+
+    msgspec is tried first, as it is faster. Only the standard library accepts NaN, which Python's clients write for a
+    missing value.
+    """
     text = decode_text("the body", body, charset)
     try:
         return decoding.decoder(Any).decode(text)
@@ -79,7 +83,7 @@ def as_json(value: object, status: int = 200) -> Response:
 
 
 class _JsonResponse(Response):
-    """Starlette's constructor takes several steps to work out these two headers."""
+    """A JSON response that sets its two headers directly, which is faster than Starlette's constructor."""
 
     def __init__(self, body: bytes, status: int) -> None:
         self.body, self.status_code, self.background = body, status, None

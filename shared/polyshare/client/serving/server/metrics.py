@@ -1,4 +1,7 @@
-"""The counts behind GET /metrics. No caller can add a series: routes, problems and labels come from fixed sets."""
+"""Counts requests and predictions for GET /metrics of `polyshare serve`.
+
+No caller can add a Prometheus series, because routes, problems and labels come from fixed sets.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,7 @@ _BOUNDS = (*SERVER[_DURATION].bounds, math.inf)
 
 
 class ServerMetrics:
-    """Only the event loop's thread may use it."""
+    """The counters of one server. Only the event loop's thread may use them."""
 
     def __init__(self) -> None:
         self._requests: Counter[tuple[str, int]] = Counter()  # by route and status
@@ -50,7 +53,7 @@ class ServerMetrics:
         return prometheus.exposition(SERVER, samples)
 
     def _answers_of(self, model: Model) -> _AnswerCounts:
-        """Forgets the previous version, because a follower can serve thousands."""
+        """The counts for this model's version. A new version replaces them, because a server can see thousands."""
         if self._answers is None or self._answers.version != model.version:
             self._answers = _AnswerCounts(model)
         return self._answers
@@ -81,7 +84,10 @@ class _Histogram:
 
 
 class _AnswerCounts:
-    """The labels and the far values of one version. An unknown label stays unnamed, because it can quote an input."""
+    """Counts one version's predicted labels, and its input values far outside the range of the training data.
+
+    An unknown label is counted without its name, because it can quote an input.
+    """
 
     def __init__(self, model: Model) -> None:
         classes = model.classes[:MOST_LABELS]

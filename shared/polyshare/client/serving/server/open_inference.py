@@ -112,7 +112,7 @@ def _reading_parameters(asked: _Request, query: Mapping[str, str]) -> dict[str, 
 
 
 def _data(model: Model, arrays: dict[str, np.ndarray], charset: str | None) -> Any:
-    """What the predictor takes: the ONNX file's own tensors, samples, or raw columns."""
+    """Convert a request's arrays to the predictor's input: the ONNX file's own tensors, samples, or raw columns."""
     takes = model.predictor.takes
     if takes in _SAMPLES and arrays.keys() == {_SAMPLES[takes]}:
         samples = arrays[_SAMPLES[takes]]
@@ -152,6 +152,6 @@ def _described(signature: Iterable[Tensor]) -> list[dict[str, Any]]:
 
 
 def _name_and_version(model: Model) -> tuple[str, str]:
-    """Of `acme/late@4`: `late` and `4`."""
+    """The model's name and version in this protocol: `late` and `4` for `acme/late@4`."""
     name, _, version = model.version.rpartition("/")[2].partition("@")
     return name, version or "1"

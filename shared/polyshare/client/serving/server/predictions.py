@@ -1,4 +1,4 @@
-"""`/predict`: rows or a file in, predictions out. A CloudEvent gets a CloudEvent."""
+"""The route `/predict`, which answers rows or a file with predictions. A CloudEvent gets a CloudEvent in reply."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def _document(model: Model, answers: Answers) -> dict[str, Any]:
 
 
 def _answer_event(call: ModelCall) -> Response:
-    """The answer has the mode of the event, binary or structured."""
+    """Predict on the data of a CloudEvent. The reply has the same mode as the event, binary or structured."""
     is_structured = call.headers.get("content-type", "").startswith("application/cloudevents")
     event = _read_event(call, is_structured)
     if event["type"] == PREDICTED:  # a trigger without a filter would send the answers back for ever
@@ -108,7 +108,10 @@ def _answers_to_event(call: ModelCall, event: CloudEvent) -> Answers:
 
 
 def _read_event(call: ModelCall, is_structured: bool) -> CloudEvent:
-    """In binary mode, its data are the body. In structured mode, they are bytes only if they were in Base64."""
+    """Parse the request as a CloudEvent. Raises Invalid.
+
+    In binary mode, the event's data are the body. In structured mode, they are bytes only if they were in Base64.
+    """
     try:
         if is_structured:
             event = from_http({}, events.without_null_attributes(_in_utf8(call)), data_unmarshaller=_unmarshal)
@@ -123,7 +126,7 @@ def _read_event(call: ModelCall, is_structured: bool) -> CloudEvent:
 
 
 def _in_utf8(call: ModelCall) -> bytes:
-    """A structured event. The query's character set concerns only data in Base64."""
+    """The body of a structured event, converted to UTF-8. The query's character set concerns only data in Base64."""
     return decode_text("the body", call.body, stated_charset(call.headers["content-type"], {})).encode()
 
 
@@ -132,7 +135,7 @@ def _unmarshal(data: str | bytes) -> Any:
 
 
 def _reply_attributes(model: Model, event: CloudEvent) -> dict[str, str]:
-    """An event that is delivered twice gets the same id twice, so that receivers can drop the repetition."""
+    """The attributes of the reply. A repeated event gets a reply with the same id, so receivers can drop duplicates."""
     cause = f"{event['source']} {event['id']} {model.translation}"
     attributes = {
         "type": PREDICTED,

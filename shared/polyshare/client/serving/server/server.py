@@ -22,7 +22,10 @@ _log = logging.getLogger("polyshare")
 
 
 def reserve_port(host: str, port: int, *, only_loopback: bool) -> socket.socket:
-    """Bind an address, which refuses connections until `run`. The host "" means all. Raises Conflict, Misconfigured."""
+    """Bind an address, which refuses connections until `run_server` starts. The host "" means all addresses.
+
+    Raises Conflict if it can't be bound, and Misconfigured if `only_loopback` forbids it.
+    """
     has_ipv6 = ":" in host or (not host and socket.has_dualstack_ipv6())
     listener = socket.socket(socket.AF_INET6 if has_ipv6 else socket.AF_INET)
     if os.name == "posix":  # on Windows, this option lets two servers share a port

@@ -42,7 +42,7 @@ def datatype_of(dtype: str) -> str:
 
 
 def read(tensor: RequestTensor, binary: BytesIO) -> np.ndarray:
-    """The values of an input, from its JSON or from the next bytes after that. Raises Invalid."""
+    """The values of an input, from its JSON or from the next bytes of `binary`. Raises Invalid."""
     name = f"input {tensor.name[:100]!r}"
     if tensor.datatype not in DTYPES:
         raise Invalid(f"{name} has the datatype {tensor.datatype[:20]!r}; supported: {', '.join(DTYPES)}")
@@ -65,7 +65,7 @@ def write(name: str, array: np.ndarray) -> dict[str, Any]:
 
 
 def _of_json(data: list[Any], datatype: str) -> np.ndarray:
-    """Raises ValueError. A null is a missing number."""
+    """Convert JSON values to an array, in which a null is a missing number. Raises ValueError."""
     with np.errstate(all="ignore"):
         values = np.array(data, DTYPES[datatype])
     if datatype == TEXT and not all(isinstance(one, str | None) for one in values.flat):

@@ -1,4 +1,4 @@
-"""Copies the aliases and stages of an imported model."""
+"""Copies a model's aliases and stages, such as Production, from MLflow to polyshare's aliases during an import."""
 
 from __future__ import annotations
 
@@ -20,9 +20,10 @@ def copy_aliases(
     numbers: Mapping[int, int],
     note: Callable[[str], None],
 ) -> None:
-    """Set the aliases of org/name as in MLflow, but undo no change that was made here. Differences are noted.
+    """Set the aliases of org/name as in MLflow, but undo no change that a user made in polyshare.
 
-    `versions` are MLflow's, and `numbers` has the number here for each imported one.
+    `note` reports the differences. `versions` has MLflow's versions by number, and `numbers` maps the MLflow number of
+    each imported version to its number in polyshare.
     """
     moves = client.aliases(name).moves
     last = {move.alias: move for move in reversed(moves)}
@@ -62,7 +63,10 @@ def _set_alias(client: Client, name: str, alias: str, target: int, last: AliasMo
 def _wanted(
     aliases: Mapping[str, str], versions: Mapping[int, Any], used: Collection[str], note: Callable[[str], None]
 ) -> dict[str, int]:
-    """MLflow's version numbers by alias. Its own aliases come first, then stages, then spellings in lower case."""
+    """MLflow's version number for each alias to set.
+
+    If names collide, MLflow's own aliases take precedence, then its stages, then the lower-case spellings of aliases.
+    """
     wanted = {}
     for alias, number in aliases.items():
         try:

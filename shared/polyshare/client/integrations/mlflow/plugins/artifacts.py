@@ -1,4 +1,4 @@
-"""The files of assets, for MLflow."""
+"""MLflow's artifact repository for polyshare:/ URIs, through which MLflow lists and downloads an asset's files."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ class _Loadable:
             self.sizes[_MLMODEL] = len(self._mlmodel())
 
     def download(self, folder: Path, path: str) -> None:
-        """A folder with an older version of the whole model is updated."""
+        """Download the file or subfolder at `path`. Without a path, update the folder to the whole model."""
         destination = Destination(folder)
         if not path:
             destination.fetch(self._client, self._document)
@@ -82,7 +82,7 @@ class _Loadable:
             destination.write(_MLMODEL, self._mlmodel(), is_generated=self._is_generated)
 
     def _is_generated(self, text: str) -> bool:
-        """Whether this is the MLmodel that another version got."""
+        """Whether the text is an MLmodel file that this class generated, for this or another version."""
         return _MODEL_UUID.sub("", text) == _MODEL_UUID.sub("", self._mlmodel())
 
     def _open(self, document: AssetDocument) -> None:

@@ -1,4 +1,4 @@
-"""The client of the plugins."""
+"""Creates the `Client` that the MLflow plugins use, and converts its errors to MLflow's."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A name and its versions as MLflow's entities."""
+"""Presents a name and its versions as MLflow's RegisteredModel and ModelVersion. MLflow's stages are aliases here."""
 
 from __future__ import annotations
 
@@ -27,19 +27,22 @@ STAGES = ("Production", "Staging", "Archived")
 
 
 def stage_aliases(stage: str) -> tuple[str, str]:
-    """The aliases that can hold a stage, by precedence. The first is for a model that uses the second otherwise."""
+    """The two aliases that can represent a stage, by precedence: a prefixed one, and the stage's name in lower case.
+
+    The prefixed alias is for a model that uses the plain name as an ordinary alias.
+    """
     return STAGE_PREFIX + stage.lower(), stage.lower()
 
 
 class NamedModel:
-    """The model org/name. It keeps the registry's answers, so it serves one call of MLflow."""
+    """The model org/name. It caches the registry's answers, so use an instance for only one call of MLflow."""
 
     def __init__(self, client: Client, name: str, versions: list[Listed] | None = None) -> None:
         self.client, self.name, self._versions = client, name, versions
 
     @property
     def versions(self) -> list[Listed]:
-        """Newest first. Raises NotFound if there are none."""
+        """The readable versions, newest first. Raises NotFound if there are none."""
         if self._versions is None:
             self._versions = names.versions(self.client, self.name)
         if not self._versions:
@@ -85,7 +88,10 @@ class NamedModel:
         return self.entity(self._document(which), name)
 
     def _document(self, which: int | str) -> AssetDocument:
-        """MLflow loads a model by the number that an alias has here, so this is the place to prove the alias."""
+        """The document of a version number or an alias.
+
+        An alias is proven here, because MLflow then loads the model by the version number alone.
+        """
         reference = f"{self.name}@{which}"
         if alias_in(reference):
             return self.client.checked_document(reference, proven=False)

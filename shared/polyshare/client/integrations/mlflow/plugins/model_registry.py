@@ -1,4 +1,4 @@
-"""MLflow's model registry at `polyshare:`."""
+"""The model registry that MLflow uses for the registry URI `polyshare:`. It stores MLflow's models as assets."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class Registry(AbstractStore):  # type: ignore[misc]
     def create_registered_model(
         self, name: str, tags: Any = None, description: str | None = None, deployment_job_id: str | None = None
     ) -> Any:
-        """The registry stores nothing before the first version, which then has the description and the tags."""
+        """Remember a new model in this process. The registry gets its description and tags with its first version."""
         if any(tag.key == metadata.IS_PROMPT for tag in tags or ()):
             raise MlflowException("polyshare stores no prompts: keep them in MLflow's own registry", NOT_IMPLEMENTED)
         with _model(name) as model:
@@ -121,7 +121,7 @@ class Registry(AbstractStore):  # type: ignore[misc]
             return self._add(model, path, fields)
 
     def copy_model_version(self, src_mv: Any, dst_name: str) -> Any:
-        """The copy of a private version is private."""
+        """Register a version's files under another name. The copy of a private version is private."""
         with tempfile.TemporaryDirectory(prefix="polyshare-") as folder, _model(dst_name) as model:
             source = src_mv.source.removeprefix("polyshare:/")
             fields = metadata.copied(metadata.fields_of(model.client.document(source))) | self._about(model, dst_name)
@@ -207,6 +207,6 @@ def _refuse(name: str, advice: str) -> None:
 for _names, _advice in _UNSUPPORTED.items():
     for _name in _names.split("|"):
         _refuse(_name, _advice)
-for _name, _method in vars(AbstractStore).items():  # those of later MLflow versions would do nothing, without an error
+for _name, _method in vars(AbstractStore).items():  # methods of later MLflow versions would silently do nothing
     if getattr(_method, "__isabstractmethod__", False) and _name not in vars(Registry):
         _refuse(_name, "see polyshare --help")

@@ -1,4 +1,4 @@
-"""MLflow's names of models, and the assets that they mean."""
+"""Maps MLflow's names of models, such as `acme.digits` or `Risk Model`, to the registry's `org/name`."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def locate(client: Client, name: str) -> str:
 
 
 def stored_name(client: Client, organisation: str, name: str) -> str:
-    """org/name of a model. `Risk Model` is risk-model, unless that is another asset: then it is `unique_name`."""
+    """The org/name for an MLflow name. `Risk Model` gets risk-model, or `unique_name` if that is another asset."""
     if is_name(name):
         return f"{organisation}/{name}"
     unique, plain = unique_name(organisation, name), f"{organisation}/{simplified(name)}"

@@ -1,4 +1,6 @@
-"""Searches, with MLflow's own filters, order and paging. Documents are read only for the results, or for their tags.
+"""Searches models and versions for MLflow, with MLflow's own filters, order and paging.
+
+To save requests, documents are read only for the results, or if the filter needs their tags.
 
 MLflow does not document `search_utils`, so only this module imports it, and pyproject.toml limits MLflow's version.
 """
