@@ -31,6 +31,7 @@ nav:
       - docs/tutorials/join-a-team.md
       - docs/install.md
       - docs/concepts.md
+      - docs/scope.md
       - docs/use.md
   - Work:
       - docs/data.md
