@@ -1,4 +1,4 @@
-"""Runs a step after a module's import, for the launcher's seeds and for the observer.
+"""Calls a function after a module's import. A training uses this to seed libraries, and to observe their calls.
 
 A training's processes load a copy of this file at their start. It can import only the standard library, so not wrapt.
 """
@@ -26,7 +26,7 @@ class _Finder:
     def __init__(self, names: Collection[str], step: Step) -> None:
         self._names = names
         self._step = step
-        self._searching: set[str] = set()  # another finder can call this one back
+        self._searching: set[str] = set()  # the names that are being searched: another finder can call this one back
 
     def find_spec(self, name: str, path: Any = None, target: ModuleType | None = None) -> ModuleSpec | None:
         if name not in self._names or name in self._searching:

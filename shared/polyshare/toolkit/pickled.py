@@ -21,7 +21,7 @@ _NAME = re.compile(
     r"(\.(pkl|pickle|joblib|dill|pt|pt2|pth|ckpt)(\.(gz|bz2|xz|lzma|z))?|(^|/)(pytorch_model[^/]*|training_args)\.bin)$",
     re.IGNORECASE,
 )
-_MOST_OPENED = 1000  # files; an asset can have millions
+_MOST_OPENED = 1000  # files whose content is examined; an asset can have millions
 
 
 def by_name(paths: Iterable[str]) -> list[str]:
@@ -30,7 +30,7 @@ def by_name(paths: Iterable[str]) -> list[str]:
 
 
 def on_disk(files: Mapping[str, str]) -> list[str]:
-    """The pickles among files, by name or by content. `files` has the place on disk of each path."""
+    """The paths of the pickles, recognised by name or by content. `files` maps each path to its location on disk."""
     opened = sorted(files, key=lambda path: path.count("/"))[:_MOST_OPENED]
     return sorted({*by_name(files), *(path for path in opened if _has_pickle(files[path]))})
 

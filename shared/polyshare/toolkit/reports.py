@@ -1,4 +1,4 @@
-"""The messages and the character sets of the data's reader, and the report that a training stored with its result."""
+"""Exports the data loader's messages and character sets, and parses the report that a training stored."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ __all__ = [
 class StoredReport:
     """How a training read its data, and what its scores mean, as lines that each have a topic.
 
-    It is sealed text, from a built-in trainer or from the user's own code. It is for people to read.
+    A built-in trainer or the user's own code wrote the text for people to read. The stored text never changes.
     """
 
     text: str

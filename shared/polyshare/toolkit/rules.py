@@ -1,4 +1,4 @@
-"""The rules by which a model reads its inputs, for the code that writes or shows a certificate."""
+"""Exports the rules by which a model reads its inputs, for the code that writes or shows a certificate."""
 
 from typing import TYPE_CHECKING
 

@@ -1,4 +1,9 @@
-"""The limits beyond which a value is far outside the bounds that a training recorded for a feature of numbers."""
+"""Computes the limits beyond which a new value is far outside the training data, or looks like an error code.
+
+A feature records the training's range under one of three keys: `bounds` for numbers, `clock` for numbers that keep
+growing, such as a Unix time, and `years` for dates. An *unset clock* is a device's clock that still shows a default
+date, such as 1970-01-01.
+"""
 
 from __future__ import annotations
 
@@ -10,8 +15,8 @@ from typing import Any, NamedTuple
 import numpy as np
 
 _MARGIN = 3  # the distance of the limits from the bounds, as a multiple of their width
-_CLOCK_MARGIN = 100  # likewise for a clock, which runs on. Another unit is a thousand times as far
-_LEAST_YEARS = 10  # of the distance for dates: new rows are always later than the training's
+_CLOCK_MARGIN = 100  # likewise above a `clock`, which keeps growing; a wrong unit is a thousand times as far
+_LEAST_YEARS = 10  # the least distance of the limits for dates: new rows are always later than the training's
 _YEAR = 365.2425  # days
 _DAY = 86_400  # seconds
 # Codes such as -99 are far below a range that is hardly negative, even if that range is wide.
@@ -53,13 +58,17 @@ def usual_limits(feature: Mapping[str, Any]) -> tuple[float, float]:
 
 
 def are_far_below(feature: Mapping[str, Any], values: np.ndarray, written: np.ndarray) -> np.ndarray:
-    """Like the lower limit, for numbers that were `written` in another unit: -999 W is far below 0.2 kW."""
+    """For each number, whether it is far below the bounds although a unit's conversion has made it small.
+
+    `written` are the numbers before the conversion, and `values` those after it. For example, -999 W is far below 0.2
+    kW.
+    """
     low = feature["bounds"][0] if feature.get("bounds") else -math.inf
     return (written < _NEGATIVE_LIMIT) & (values < min(_NEGATIVE_FACTOR * low, 0))
 
 
 def unset_clocks(feature: Mapping[str, Any]) -> list[UnsetClock]:
-    """The unset clocks that the `years` of a feature of dates rule out. In some zones, they start a day earlier."""
+    """The default dates of clocks that lie far outside a feature's `years`. In some zones, they start a day earlier."""
     if not feature.get("years"):
         return []
     first, last = feature["years"]
@@ -91,7 +100,7 @@ def usual_days(feature: Mapping[str, Any]) -> tuple[float, float]:
 
 
 def limits_of_days(feature: Mapping[str, Any]) -> tuple[float, float]:
-    """Like `limits`, for the `years` of a feature of dates. The limits are days since 1970."""
+    """Like `usual_limits`, for the `years` of a feature of dates. The limits are days since 1970."""
     if not feature.get("years"):
         return -math.inf, math.inf
     first, last = feature["years"]

@@ -1,4 +1,7 @@
-"""Character sets have Python's names, as in pandas. Browsers know fewer, and read latin-1 as cp1252."""
+"""Looks up a character set by Python's name for it, as pandas does.
+
+The names of browsers are not used: browsers know fewer character sets, and read latin-1 as cp1252.
+"""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ from polyshare.toolkit.data.report import ReadingReport
 from polyshare.toolkit.data.table import Table
 from polyshare.toolkit.data.training import inference
 
-_ROWS = 10_000  # that decide the types
+_ROWS = 10_000  # the first rows of the table, which decide the types
 
 
 def describe_columns(path: Path, parameters: Mapping[str, str]) -> dict[str, str]:

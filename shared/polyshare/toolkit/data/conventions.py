@@ -1,4 +1,4 @@
-"""The decimal mark and the order of day and month in each column, for a table that is read in parts."""
+"""Remembers each column's decimal mark and order of day and month, while a table is read in parts."""
 
 from __future__ import annotations
 
@@ -17,10 +17,11 @@ class Conventions:
 
     marks: dict[str, set[str]] = field(default_factory=dict)  # the decimal marks that some cells need
     orders: dict[str, list[str]] = field(default_factory=dict)  # the orders that fit all dates
-    _used: dict[str, tuple[str, str]] = field(default_factory=dict)  # the reading of ambiguous cells, and the first
+    # The reading that was used for ambiguous cells, and the location of the first such cell.
+    _used: dict[str, tuple[str, str]] = field(default_factory=dict)
 
     def use(self, column: str, reading: str, place: str) -> str:
-        """Record the reading of an ambiguous cell. Returns the place of the column's first such cell."""
+        """Record the reading of an ambiguous cell at `place`. Returns the location of the column's first such cell."""
         return self._used.setdefault(column, (reading, place))[1]
 
     def check(self, column: str, possible: Collection[str | None], place: str, advice: str) -> None:

@@ -31,21 +31,24 @@ Input = Mapping[
 _EXACT_FLOATS = 2**53  # a float64 holds every whole number below this
 _UNKNOWN_TARGET = "target"  # stands for a last column of labels
 _ROWS_FOR_MANY_INPUTS = 1024
-_PLANS = 16  # that are kept
+_PLANS = 16  # the size of the cache of plans
 _SPARE_COLUMNS = 1000  # the plan for a header with more unused columns isn't kept
 
 
 @dataclass(slots=True)
 class Values:
-    """Arrays by input, not yet cast or shaped. `table` is their origin, and `columns` that of each input's values."""
+    """The arrays for a model, by input, not yet cast or shaped.
+
+    `table` has the rows from which they were made. `columns` has, by input, the column of each value.
+    """
 
     arrays: dict[str, np.ndarray]
     table: Rows | None = None
     columns: Mapping[str, Sequence[str]] = field(default_factory=dict)
-    frame: Frame | None = None  # if they are the pixels of one image file
+    frame: Frame | None = None  # where the image lies in the input, if the arrays are the pixels of one image file
 
     def gap(self, row: int, file: str) -> str | None:
-        """The place of a row's first value that is missing or infinite."""
+        """The location of a row's first value that is missing or infinite; None if the row has no such value."""
         for name, array in self.arrays.items():
             if array.dtype.kind == "f":
                 for at in np.flatnonzero(~np.isfinite(np.atleast_1d(array)[row : row + 1])):
@@ -56,7 +59,7 @@ class Values:
 
 
 class _Header(NamedTuple):
-    """All that decides which columns of a table a model takes."""
+    """The properties of a table that decide which of its columns a model takes. It is the key of a cached plan."""
 
     file: str
     names: tuple[str, ...]
@@ -79,7 +82,7 @@ class _Header(NamedTuple):
 class _Plan:
     """How rows with a certain header become the inputs."""
 
-    names: Sequence[str] | None  # that replace those of the header, if positions decide
+    names: Sequence[str] | None  # the column names that replace the header's, if columns are matched by position
     columns: dict[str, list[str]]  # by input, the column of each of its values
     encoders: dict[str, Encoder]  # of the inputs that take numbers
     notices: dict[Line, None]
@@ -102,7 +105,7 @@ class _Plan:
 
 @dataclass(frozen=True)
 class Conversion:
-    """The conversion for one model, which several threads can share. All methods raise Unreadable."""
+    """Converts rows into the inputs of one model. Several threads can share it. All methods raise Unreadable."""
 
     inputs: Sequence[Input]
     encoding: encoding.Encoding
@@ -112,7 +115,8 @@ class Conversion:
     texts: Mapping[str, Sequence[text_inputs.Rule]]  # for each column of an input
     options: Options
     labelled: bool  # whether a further last column is the target
-    window: WindowRule | None = None  # if it is set, the results are the readings from which the inputs are cut
+    # If it is set, the results are single rows, from which the caller cuts the input windows.
+    window: WindowRule | None = None
 
     def whole(self, rows: Rows, report: ReadingReport) -> Values:
         (values,) = self.batches(rows, report, None)
@@ -158,7 +162,7 @@ class Conversion:
         return [name for names in self.plan(table).columns.values() for name in names]
 
     def completed(self, x: np.ndarray, file: str, report: ReadingReport) -> np.ndarray:
-        """A copy of an X that the caller has made, with the rules for gaps and bounds applied to its numbers."""
+        """A copy of the caller's own feature matrix, with its missing values filled and its bounds checked."""
         x = x.astype(np.float64)
         rows = Table(file, {}, np.arange(1, len(x) + 1))
         reading = ConvertedRows(rows, [feature["column"] for feature in self.encoding], report)
@@ -167,7 +171,7 @@ class Conversion:
         return x
 
     def takes_as_x(self, width: int) -> bool:
-        """Whether so many numbers without names are a row of X. Raises Unreadable if they can be raw cells too."""
+        """Whether `width` unnamed numbers are a row of encoded features. Raises Unreadable if they can be raw cells."""
         if not self.encoding or width != len(self.encoding) * (self.window.rows if self.window else 1):
             return False
         others = [feature for feature in self.encoding if encoding.kind_of(feature) != "numbers"]
@@ -182,7 +186,10 @@ class Conversion:
         return True
 
     def named(self, table: Table, report: ReadingReport) -> Table:
-        """The table with the encoding's column names. If it or the training had no header, positions decide."""
+        """The table with the encoding's column names.
+
+        They match by position if the table or the training had no header.
+        """
         dropped = self._dropped(table)
         if not dropped:
             return encoding.by_position(table, self._orders(), report)
@@ -218,7 +225,7 @@ class Conversion:
         return functools.lru_cache(_PLANS)(self._new_plan)
 
     def _check_rows(self, reading: ConvertedRows, columns: int) -> None:
-        """Refuse a row without any value. In a window, such a row is only a gap."""
+        """Refuse a row without any value. A model of windows treats such a row like any missing value instead."""
         if reading.gaps and not self.options.empty_rows and self.window is None:
             reading.check_rows(columns)
 
@@ -231,7 +238,10 @@ class Conversion:
             )
 
     def _check_no_target(self, header: _Header, names: Sequence[str]) -> None:
-        """Refuse a named column that only its position makes the target. It can be an input, after a further column."""
+        """Refuse a named column that would be ignored as the target only because of its position.
+
+        The column can really be an input that an extra column has shifted.
+        """
         if self.labelled or self.target in encoding.columns_of(self.encoding) or _are_positions(header.names):
             return
         if target := dict(zip(names, header.names, strict=True)).get(self.target or ""):
@@ -247,7 +257,7 @@ class Conversion:
         return {own for name in self.options.drop if not name.isdecimal() and (own := table.find(name))}
 
     def _orders(self) -> list[list[str]]:
-        """The columns that a table without a header can have."""
+        """The possible lists of column names for a table without a header."""
         inputs = encoding.columns_of(self.encoding)
         whole = self.trained_columns()
         labels = {self.target or _UNKNOWN_TARGET, *self.targets}.difference(inputs)
@@ -261,10 +271,11 @@ class Conversion:
         names = encoding.columns_of(self.encoding)
         if not names or not all(map(str.isdecimal, [*names, self.target or "0"])):
             return False
-        return self.target is not None or max(map(int, names)) <= len(names)  # unlike years
+        # Larger numbers, such as years, are real names.
+        return self.target is not None or max(map(int, names)) <= len(names)
 
     def _as_x(self, rows: Rows, report: ReadingReport) -> Values | None:
-        """Rows without names as X itself, if they have a number for each feature, and not a cell for each column."""
+        """Take rows without names as encoded features, if they have a number for each feature; else return None."""
         names = _Header.of(rows).names
         if not len(encoding.columns_of(self.encoding)) < len(self.encoding) == len(names):
             return None
@@ -363,7 +374,8 @@ class Conversion:
     def _note_unused(self, table: Table, known: Sequence[str], report: ReadingReport) -> None:
         found = set(map(table.find, [*known, self.target or "", *self.targets]))
         others = [repr(name) for name in table.columns if name not in found]
-        if len(others) > sum(name.startswith(UNUSED) for name in known):  # the training had so many too
+        # The training's table also had unused columns, whose names are hidden.
+        if len(others) > sum(name.startswith(UNUSED) for name in known):
             report.add(Topic.LEFT_OUT, f"column {listed(others)} of {table.file}, which the model doesn't use")
 
     def _one_sample(self, rows: Rows, plan: _Plan, report: ReadingReport) -> Values:
@@ -404,7 +416,11 @@ def only(inputs: Sequence[Input], file: str) -> Input:
 
 
 def _features(wanted: Input, columns: Sequence[str]) -> encoding.Encoding:
-    """The names are those of the new table, so a unit in them says nothing about the training."""
+    """The features for the columns of an input that has no encoding.
+
+    Their `unit` is empty: the column names are those of the new table, so a unit in a name says nothing about the
+    training.
+    """
     return [{"column": name, "unit": "", "bounds": wanted.get("bounds")} for name in columns]
 
 

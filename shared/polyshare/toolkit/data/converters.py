@@ -1,7 +1,8 @@
-"""The conversion of each kind of column into its features, which polyshare.toolkit.data.encoding describes.
+"""Converts each kind of column into its features, which polyshare.toolkit.data.encoding describes.
 
-A converter is prepared once for a model. `read` then takes any number of rows, from a file or from Python's objects.
-`write` puts some of these rows into X. What `read` returns is far smaller than the features.
+A converter is prepared once for a model. Its `read` parses any number of rows, from a file or from Python's objects,
+into a form that is far smaller than the features. Its `write` then puts some of these rows into the feature matrix X. A
+*gap* is a missing value.
 
 Most requests have one row, where each call of numpy costs more than its work. So masks are searched as bytes.
 """
@@ -39,7 +40,10 @@ _MISSING = -2  # instead of the position of a category
 
 @dataclass(slots=True)
 class ConvertedRows:
-    """Rows on their way into X. `names` has the rows' own name of the column of each feature."""
+    """The rows that are being converted, and the findings about them.
+
+    `names` has, for each feature, the name that its column has in these rows.
+    """
 
     rows: Rows
     names: Sequence[str]
@@ -50,7 +54,7 @@ class ConvertedRows:
     unknown_units: list[str] = field(default_factory=list)  # the problem of each column that `same_units` would accept
 
     def table(self, name: str) -> Table:
-        """A table with this column, for the reader of texts."""
+        """A table that contains this column, for the parsers of text cells."""
         return self.rows if isinstance(self.rows, Table) else self.rows.table(name)
 
     def table_of_numbers(self, name: str) -> Table:
@@ -65,6 +69,7 @@ class ConvertedRows:
             self.report.count(marked.count(True), noun, detail, self.rows.where(first, name), (self.rows.file, name))
 
     def count_gaps(self, marked: bytes, name: str, feature: Mapping[str, Any]) -> None:
+        """Record the rows of a column that have a missing value. Report them, unless the model itself imputes them."""
         if True not in marked:
             return
         self.gaps[name] = marked
@@ -84,7 +89,7 @@ class ConvertedRows:
             )
 
     def check_units(self) -> None:
-        """Raises Unreadable for all unknown units at once, because their way out applies to every column."""
+        """Raises one Unreadable for all unknown units, because the remedy `same_units` applies to every column."""
         if self.unknown_units:
             raise number_columns.unknown_units(self.unknown_units)
 
@@ -130,7 +135,10 @@ class NumberConverter:
         ]
 
     def read(self, reading: ConvertedRows, room: np.ndarray | None = None) -> np.ndarray:
-        """The numbers may be written to `room`, which saves a copy."""
+        """The numbers of these columns, with gaps filled.
+
+        They may be written to the array `room`, which saves a copy.
+        """
         names = reading.names[self.span]
         if isinstance(reading.rows, ObjectRows):
             block = self._of_objects(reading, reading.rows, names)
@@ -176,6 +184,7 @@ class NumberConverter:
                 self._refuse_codes(reading.written[name], is_far, reading, at)
 
     def _refuse_codes(self, values: np.ndarray, is_far: np.ndarray, reading: ConvertedRows, at: int) -> None:
+        """Raises Unreadable if a far value of column `at` looks like an error code, and is not declared as `valid`."""
         feature, far = self._features[at], values[is_far]
         huge = filter(math.isfinite, far[np.abs(far) >= bounds.HUGE].tolist())
         codes = _CODES.intersection(far.tolist()).union(huge)
@@ -201,7 +210,7 @@ class NumberConverter:
             )
 
     def _refuse_infinities(self, block: np.ndarray, reading: ConvertedRows) -> None:
-        """Most models have no answer for an infinity, so `valid` is not offered."""
+        """Refuse infinite values. The message doesn't suggest `valid`, because most models can't answer them."""
         for infinity in itertools.filterfalse(self._options.is_valid, (math.inf, -math.inf)):
             for at, _ in _marked_columns(block == infinity):
                 where = self._where(block[:, at] == infinity, reading, at)
@@ -213,7 +222,7 @@ class NumberConverter:
 
     def _of_objects(self, reading: ConvertedRows, rows: ObjectRows, names: Sequence[str]) -> np.ndarray:
         cells_of = itemgetter(*names) if len(names) > 1 else lambda row: (row[names[0]],)
-        with_texts = set(self._durations)  # positions of the columns that need the reader of tables
+        with_texts = set(self._durations)  # positions of the columns that need the parser of text cells
         packed = bytearray()
         for row in rows.cells:
             try:
@@ -234,7 +243,7 @@ class NumberConverter:
         return block
 
     def _packed_with_gaps(self, cells: Sequence[Any], with_texts: set[int]) -> bytes:
-        """The bytes of a row, with NaN for each cell that is no number. Those that need reading join `with_texts`."""
+        """The bytes of a row, with NaN for each cell that is no number. The positions of texts join `with_texts`."""
         nan = math.nan
         try:
             return self._pack(*[nan if cell is None else cell for cell in cells])
@@ -263,7 +272,10 @@ class NumberConverter:
 
 
 class CategoryConverter:
-    """A column of categories, as the category of each different text, and the text of each row."""
+    """Converts a column of categories to one-hot features.
+
+    `read` returns the category of each different text, and for each row the position of its text.
+    """
 
     def __init__(self, features: Features, positions: Sequence[int], options: Options) -> None:
         texts = [feature["equals"] for feature in features]
@@ -306,7 +318,7 @@ class CategoryConverter:
 
 
 class Words:
-    """A column of free text, as the weights of its words."""
+    """Converts a column of free text to the TF-IDF weights of its words."""
 
     def __init__(self, features: Features, positions: Sequence[int], _options: Options) -> None:
         self._first, self._index, self._positions = positions[0], _index(positions), np.array(positions)
@@ -331,7 +343,7 @@ class Words:
 
 
 class DateConverter:
-    """A column of dates or times, as days since 1970."""
+    """Converts a column of dates or times to its features. `read` returns days since 1970."""
 
     def __init__(self, features: Features, positions: Sequence[int], options: Options) -> None:
         self._first, self._positions = positions[0], _index(positions)
@@ -375,7 +387,7 @@ class DateConverter:
         return found
 
     def _of_objects(self, reading: ConvertedRows, rows: ObjectRows, name: str) -> np.ndarray | None:
-        """The days of dates and of their form in JSON; None if the column needs the reader of tables."""
+        """The days since 1970 of date objects and ISO texts; None if the column needs the general parser of dates."""
         if self._features[0].get("time") == "hour":  # times without dates
             return None
         days, without_zone = [], bytearray()
@@ -404,7 +416,7 @@ class DateConverter:
 
     def _days(self, moment: datetime.datetime) -> float:
         day = float(moment.toordinal() - _EPOCH)
-        if "part" in self._features[0]:  # formats 2 and 3 have only whole days
+        if "part" in self._features[0]:  # certificates of formats 2 and 3 have only whole days
             return day
         seconds = (moment.second * 10**6 + moment.microsecond) / 10**6
         hours = moment.hour + moment.minute / 60 + seconds / 3600

@@ -1,4 +1,4 @@
-"""What a training decided about the cells of its table. It holds for all later rows."""
+"""The decimal marks and units that a training found in its table. All later rows are parsed with them."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ TIME_UNITS = {"s": "seconds", "ms": "milliseconds", "us": "microseconds", "ns": 
 
 @dataclass(frozen=True)
 class Decisions:
-    """The fields are those of a certificate's `reading`, but their columns are keys (polyshare.toolkit.data.names)."""
+    """The fields of a certificate's `reading`, with the column names normalised by `names.key`."""
 
     decimal: str | None = None
     separator: str | None = None
     marks: Mapping[str, str] = field(default_factory=dict)
     durations: Mapping[str, str] = field(default_factory=dict)
     unix_times: Mapping[str, str] = field(default_factory=dict)
-    below_header: Sequence[Mapping[str, str]] = ()  # these keep their names
+    below_header: Sequence[Mapping[str, str]] = ()  # the rows of units; their column names are not normalised
     target_unit: str = ""
 
     @classmethod
@@ -37,7 +37,11 @@ class Decisions:
 
     @property
     def are_binding(self) -> bool:
-        """Whether other rows may not change the meaning of a cell. Models of format 5 and earlier allow that."""
+        """Whether an ambiguous cell must mean what it meant in the training.
+
+        With a certificate of format 5 or earlier, which has no `separator`, the other rows of a new file decide
+        instead.
+        """
         return self.separator is not None
 
     def duration_unit(self, column: str) -> str | None:
@@ -47,7 +51,10 @@ class Decisions:
         return self.unix_times.get(key(column)) if self.unix_times else None
 
     def mark(self, column: str, separator: str) -> str | None:
-        """The column's decimal mark, if a file has the training's separator. Others are often another tool's work."""
+        """The column's decimal mark in the training; None for a file with another separator.
+
+        Such a file was often written by another tool, with other conventions.
+        """
         return self.marks.get(key(column), self.decimal) if separator == self.separator else None
 
 

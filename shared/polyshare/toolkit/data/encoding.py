@@ -16,7 +16,7 @@ An encoding describes the columns of X, in order:
 | {"column": "day", "part": "days", "missing": 19754.0} | whole days, `month` (1 to 12) or `weekday` (from 0) |
 
 A wave is `sin` or `cos` of the `hour`, `weekday` or `month`, each counted from 0. Only formats 2 and 3 wrote `part`.
-A new kind of feature gets a new key, so that stored models keep their features, and older readers refuse its cells.
+A new kind of feature gets a new key, so that stored models keep their features, and older releases refuse its cells.
 
 The `order` of a date's feature, such as "dmy", is that of the training data. It decides where a file's cells don't.
 Its `zone` or `offsets` are the local time of the training (polyshare.toolkit.data.cells.zones). A feature of numbers
@@ -69,7 +69,7 @@ class Encoder:
             yield x
 
     def whole(self, reading: ConvertedRows, room: np.ndarray | None = None) -> np.ndarray:
-        """X of all rows, with only one column in memory besides. `room` is an array to use as X."""
+        """X of all rows. Only one further column is in memory at a time. `room` is an array to use as X."""
         if len(self._converters) == 1 and isinstance(only := self._converters[0], converters.NumberConverter):
             x = only.read(reading, room)
             reading.check_units()
@@ -84,7 +84,7 @@ class Encoder:
         return x
 
     def complete(self, x: np.ndarray, reading: ConvertedRows) -> None:
-        """Treat the numbers in an X that the caller has made like those in a table."""
+        """Fill the missing numbers and check the bounds in an X that the caller has made, as for a table."""
         for converter in self._converters:
             if isinstance(converter, converters.NumberConverter):
                 converter.complete(x[:, converter.span], reading)
@@ -98,7 +98,7 @@ def apply(
     known: Mapping[str, numbers.Numbers] = {},
     room: np.ndarray | None = None,
 ) -> np.ndarray:
-    """X of a training's table, which may have any number and any empty row. Raises Unreadable.
+    """X of a training's table. Extreme numbers and empty rows are accepted. Raises Unreadable.
 
     `known` has the columns that were read as numbers already; `room` is an array to use as X.
     """

@@ -1,4 +1,7 @@
-"""Examples are raw inputs with their final answers. The answers have reserved names, which no model takes as inputs."""
+"""Finds the columns of answers in example data, which pair raw inputs with the answers that a model should give.
+
+These columns have reserved names, which no model takes as inputs.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Says where an image's frame lies in a network's input, so that boxes and masks can return to the frame's pixels."""
+"""Computes where an original image (the *frame*) lies in a network's input after resizing, cropping and padding.
+
+With that, predicted boxes and masks can be mapped back to the pixels of the original image.
+"""
 
 from __future__ import annotations
 
@@ -21,14 +24,14 @@ class Frame:
     size: Size
     scale: Sequence[float] = (1, 1)
     offset: Sequence[float] = (0, 0)
-    seen_from: Sequence[float] = (0, 0)  # in the frame: a crop has cut off the rest
+    seen_from: Sequence[float] = (0, 0)  # the corners of the part of the frame that crops have left
     seen_to: Sequence[float] = (math.inf, math.inf)
-    source: Source | None = None  # an array has none
+    source: Source | None = None  # the image's file; None for an array
     is_upright: bool = False  # as in the plan
 
     @classmethod
     def after(cls, plan: ImagePlan, size: Size, source: Source | None = None) -> Frame:
-        """Follows the steps as polyshare.toolkit.data.image_steps applies them."""
+        """The frame of an image of this size, after polyshare.toolkit.data.image_steps has applied the plan's steps."""
         scale, offset = np.ones(2), np.zeros(2)
         seen_from, seen_to = np.zeros(2), np.array(size, float)
         now = np.array(size)
@@ -54,7 +57,7 @@ class Frame:
 
 
 def resized_size(size: Size | np.ndarray, sides: Sequence[int]) -> np.ndarray:
-    """`sides` are the new height and width, or only the shorter side."""
+    """The size after resizing. `sides` are the new height and width, or only the new length of the shorter side."""
     return np.array(sides if len(sides) == 2 else [int(sides[0] * side / min(size)) for side in size])
 
 

@@ -1,7 +1,7 @@
-"""Decides by which steps an image becomes a network's input. The predictor and the standalone file both follow them.
+"""Decides by which steps an image becomes a network's input. The predictor and standalone.onnx both follow them.
 
-polyshare.runner.translation.certificate.ImageStep explains the steps. The functions import this module, so it needs no
-numpy.
+polyshare.runner.translation.certificate.ImageStep explains the steps. The registry's services import this module, so it
+must not need numpy.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 Step = Mapping[str, Any]
-BYTE, DEEP = 255, 65_535  # the brightest pixel
+BYTE, DEEP = 255, 65_535  # the brightest pixel with 8 bits, and with 16
 _CHANNELS = (1, 3)  # grey and RGB
 _RANGES_OF_TYPES = {"uint8": (0, BYTE), "uint16": (0, DEEP)}
 
@@ -25,7 +25,10 @@ class ImagePlan:
 
     @classmethod
     def of(cls, wanted: Mapping[str, Any], steps: Sequence[Step]) -> ImagePlan | None:
-        """For an input as in signature.json. Without steps, its range decides; if that is unknown, there is no plan."""
+        """The plan for the input `wanted`, which is described as in signature.json.
+
+        Without `steps`, the input's range of values decides. If that range is unknown too, the result is None.
+        """
         shape = [size if isinstance(size, int) else None for size in wanted["shape"][1:]]
         order = [{"order": "bgr"}] if wanted.get("order") == "bgr" and not any("order" in one for one in steps) else []
         if steps:

@@ -16,7 +16,8 @@ from polyshare.toolkit.data.image_plan import ImagePlan, Step
 from polyshare.toolkit.data.report import Unreadable
 
 MAX_PIXELS = 50_000_000  # after a step; a thin image grows when its short side is resized
-LUMA = np.array([0.2989, 0.587, 0.114], np.float32)  # of floats; Pillow has its own for bytes
+# The weights of red, green and blue for floats; Pillow has its own for bytes.
+LUMA = np.array([0.2989, 0.587, 0.114], np.float32)
 PER_BYTE = np.float32(image_plan.DEEP / image_plan.BYTE)
 LETTERBOX_GREY = 114
 
@@ -25,13 +26,13 @@ Pixels = Image.Image | np.ndarray  # an array is (height, width, channels), in u
 
 
 def read(source: Source, plan: ImagePlan) -> tuple[np.ndarray, Frame]:
-    """An image as one row of the input, and its place in that row. Raises Unreadable."""
+    """An image as one row of the input, and the frame that says where it lies in that row. Raises Unreadable."""
     image = images.read(source, as_stored=not plan.is_upright)
     return prepared(image, source.name, plan), Frame.after(plan, _size(image), source)
 
 
 def prepared(image: Image.Image, name: str, plan: ImagePlan) -> np.ndarray:
-    """For an image of `images.read`."""
+    """Apply the plan's steps to an image that `images.read` has decoded. Raises Unreadable."""
     with naming(name):
         pixels = _first_pixels(image, plan)
         for step in plan.steps:

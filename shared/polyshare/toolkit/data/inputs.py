@@ -35,7 +35,7 @@ _OTHER_IMAGES = (".bmp", ".gif", ".heic", ".pgm", ".ppm", ".tif", ".tiff", ".web
 
 @dataclass(frozen=True)
 class Reader:
-    """Reads for one model. All methods raise Unreadable."""
+    """Loads files as the inputs of one model. All methods raise Unreadable."""
 
     inputs: Sequence[Input]
     encoding: encoding.Encoding
@@ -51,13 +51,17 @@ class Reader:
     image: Sequence[Step] = ()
     window: WindowRule | None = None
     sound: SoundRules | None = None
-    refuses_sounds: bool = False  # whether its training has turned them into other values
+    refuses_sounds: bool = False  # whether the training has turned sounds into other values, such as spectrograms
 
     @classmethod
     def of(
         cls, signature: RulesWithInputs, report: ReadingReport, parameters: Mapping[str, str] = {}, *, own: bool = False
     ) -> Reader:
-        """From a signature's inputs, encoding, texts, target and reading. `own` data are the training data."""
+        """The loader for a model's rules, with the user's `parameters`.
+
+        `own` says that the files are the model's training data. Only then do the training's parameters for the layout,
+        the character set and the decimal mark apply.
+        """
         check_missing(parameters)
         reading = signature.get("reading") or {}
         stored = reading.get("parameters", {})

@@ -29,7 +29,7 @@ def intervals(answers: LabelledAnswers, values: Mapping[str, float]) -> dict[str
 
 
 def of_finds(finds: Finds) -> dict[str, Interval]:
-    """The intervals of one class's recall and precision. Without an answer of that class, any precision is possible."""
+    """The intervals of one class's recall and precision. If the class is never predicted, any precision is possible."""
     values = finds.metrics()
     found = {"recall": _wilson(values["recall"], finds.rows), "precision": (0.0, 1.0)}
     if finds.answers:
@@ -52,7 +52,10 @@ def _of_classes(answers: LabelledAnswers, values: Mapping[str, float]) -> dict[s
 
 
 def _of_rankings(rankings: Sequence[ScoreCounts]) -> dict[str, Interval]:
-    """Both metrics are treated as shares. The average precision is a mean over the rows of its class."""
+    """The intervals of ROC AUC and average precision, averaged over the classes.
+
+    Both metrics are treated as proportions. The average precision is a mean over the rows of its class.
+    """
     values = [one.metrics() for one in rankings]
     areas, precisions = (np.array([one[name] for one in values]) for name in ("roc_auc", "average_precision"))
     effective_rows = np.array([_effective_rows(one, area) for one, area in zip(rankings, areas, strict=True)])
@@ -68,7 +71,7 @@ def _of_rankings(rankings: Sequence[ScoreCounts]) -> dict[str, Interval]:
 def _effective_rows(ranking: ScoreCounts, area: float) -> float:
     """The number of rows on which a share varies as much as this ROC AUC.
 
-    DeLong's variance needs no assumption, but it is too small if few rows are ranked wrongly. Then Newcombe's holds.
+    DeLong's variance needs no assumption, but it is too small if few rows are ranked wrongly. Then Newcombe's is used.
     """
     members, others = float(ranking.members.sum()), float(ranking.others.sum())
     spread = (1 - area) / (2 - area) + area / (1 + area)
@@ -87,11 +90,14 @@ def _of_balanced_accuracy(tally: ClassCounts, value: float) -> Interval:
     recalls = tally.hits[occurs] / rows
     by_class = _of_mean(recalls, *_wilson(recalls, rows))
     effective_rows = len(rows) ** 2 / np.sum(1 / rows)
-    return _covering(by_class, _wilson(value, effective_rows))  # the first is too narrow for many tiny classes
+    return _covering(by_class, _wilson(value, effective_rows))  # `by_class` is too narrow for many tiny classes
 
 
 def _of_f1(tally: ClassCounts, value: float) -> Interval:
-    """The F1 of a class is 2J / (1 + J), where J is the share of hits among the rows with that label or answer."""
+    """The interval of the mean F1 of all classes.
+
+    The F1 of a class is 2J / (1 + J), where J is the share of hits among the rows with that label or answer.
+    """
     involved = tally.rows + tally.answers - tally.hits
     shares = tally.hits / involved
     scores, lows, highs = (2 * one / (1 + one) for one in (shares, *_wilson(shares, involved)))
@@ -127,7 +133,7 @@ def _of_mean(shares: np.ndarray, lows: np.ndarray, highs: np.ndarray, widening: 
 
 
 def _of_quantities(answers: LabelledAnswers, values: Mapping[str, float]) -> dict[str, Interval]:
-    """The delta method, on the logarithms of MAE, MSE and 1 - R²."""
+    """The intervals of a regression's metrics, by the delta method on the logarithms of MAE, MSE and 1 - R²."""
     errors = np.abs(np.asarray(answers.predicted, np.float64) - answers.true)
     if not errors.any():
         return {name: (values[name], values[name]) for name in ("r2", "mae", "rmse")}

@@ -1,4 +1,8 @@
-"""Decides from the names of a dataset's files which of them have data, and to which split each belongs."""
+"""Decides from the names of a dataset's files which of them have data, and to which split each belongs.
+
+A *channel* is one input of a training, such as `--input test=NEW`. The files of the channel test lie in the folder
+test/.
+"""
 
 from __future__ import annotations
 
@@ -12,11 +16,11 @@ from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Topic, Unreadable, listed
 
-REVISION = 3  # of these rules, which a training records
+REVISION = 3  # the version of these rules; a training records it, so that its files can be chosen alike later
 _WHOLE_NAMES_SINCE = 3  # the first revision with the rules of `split_names.of_files`, and without unfinished files
 IMAGES = (".jpg", ".jpeg", ".png")
 ARRAYS = (".npz", ".npy")
-# The later a group, the more often its files are not data.
+# The suffixes of tables, in groups. The later a group, the more often its files are not data.
 TABLES = (
     (".csv",),
     (
@@ -38,7 +42,7 @@ Splits = dict[str, list[Source]]
 
 
 def rank_table(source: Source) -> int:
-    """The group of a file in TABLES; after those, all other files."""
+    """The position of the file's group in TABLES; `len(TABLES)` for any other file."""
     return next((at for at, group in enumerate(TABLES) if source.suffix in group), len(TABLES))
 
 
@@ -48,7 +52,10 @@ def is_about_data(source: Source) -> bool:
 
 
 def chosen(sources: Sequence[Source], options: Options) -> list[Source]:
-    """The `named` files that are finished. Raises Unreadable if one belongs to a table with its own log."""
+    """The files that the parameter `files` selects, without unfinished ones.
+
+    Raises Unreadable if a file belongs to a table with a transaction log, such as one of Delta Lake.
+    """
     found = [one for one in named(sources, options) if not leftovers.is_unfinished(one.name)]
     if sources and not found:
         raise Unreadable(f"a job has left only unfinished files: {listed(one.name for one in sources)}. Run it again")
@@ -57,10 +64,10 @@ def chosen(sources: Sequence[Source], options: Options) -> list[Source]:
 
 
 def named(sources: Sequence[Source], options: Options) -> list[Source]:
-    """The files that the parameter `files` names, by path or by name; all without it."""
+    """The files that the parameter `files` selects by path or by name, and all in test/. Without it, all files."""
     found: set[Source] = set()
     for pattern in options.files:
-        short = pattern.removeprefix("train/").rstrip("/")  # a channel has no folder of its own name
+        short = pattern.removeprefix("train/").rstrip("/")  # the names of the channel train's files lack this prefix
         forms = (short, f"*/{short}", f"{short}/*")
         matches = {one for one in sources if any(one.name == f or fnmatch.fnmatchcase(one.name, f) for f in forms)}
         if not matches:
@@ -72,7 +79,10 @@ def named(sources: Sequence[Source], options: Options) -> list[Source]:
 def find_tables(
     sources: Sequence[Source], report: ReadingReport, *, stated: bool = False, revision: int = REVISION
 ) -> Splits:
-    """The files that can have tables or arrays, by split. `stated` files are used whatever their names."""
+    """The files that can have tables or arrays, by split.
+
+    `stated` says that the user has selected the files, so they are used whatever their names.
+    """
     found = [one for one in sources if stated or rank_table(one) < len(TABLES) or one.suffix == ".npz"]
     found = [one for one in found if one.name != "dataset.json"] or found
     if revision >= _WHOLE_NAMES_SINCE:
@@ -139,14 +149,17 @@ def _without_copies(sources: list[Source], splits: Mapping[Source, str | None], 
 
 
 def _without_extras(sources: list[Source], splits: Mapping[Source, str | None]) -> list[Source]:
-    """Beside files named train and test, leave out those of no split: they are other tables, or all rows together."""
+    """If some files are named train and others test, leave out the files without a split.
+
+    Those files are other tables, or contain all rows together.
+    """
     if {"train", "test"} <= {splits[one] for one in sources}:
         return [one for one in sources if splits[one]]
     return sources
 
 
 def _grouped(files: list[tuple[str | None, Source]]) -> Splits:
-    """The files by split. Those of the channel test replace other test files, as `--input test=NEW` means."""
+    """The files by split. The files of the channel test replace other test files, as `--input test=NEW` intends."""
     found: Splits = {}
     has_test_channel = any(_in_test_channel(one) for _, one in files)
     has_training = any(split in (None, "train") for split, _ in files)

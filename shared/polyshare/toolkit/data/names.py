@@ -1,4 +1,4 @@
-"""The names of columns. The functions import this module, so it needs no other package."""
+"""Normalises the names of columns. The registry's services import this module, so it needs no other package."""
 
 from __future__ import annotations
 
@@ -12,7 +12,8 @@ _PLACEHOLDER = re.compile(r"|Unnamed: \d+(\.\d+)?|__index_level_\d+__|\.\.\.1")
 
 def key(name: str) -> str:
     """A column's name in a normal form, which is the same for all its spellings."""
-    name = name or "Unnamed: 0"  # format 2 stored a saved index, # and ' as parts of names
+    # Certificates of format 2 have an empty name for a saved index, and keep # and ' in names.
+    name = name or "Unnamed: 0"
     folded = unicodedata.normalize("NFKC", name).casefold()
     return folded if folded.isalnum() else _IGNORED.sub("", _BETWEEN_DIGITS.sub(".", folded))
 

@@ -59,6 +59,7 @@ def checked(
 
 
 def units_of(features: Sequence[Mapping[str, Any]], options: Options) -> list[numbers.TrainedUnit]:
+    """The unit that each feature had in the training."""
     by_column = unit_rows.of_model(features, options.trained.below_header)
     found = []
     for feature in features:
@@ -78,7 +79,10 @@ def in_unit(
     options: Options,
     known: numbers.Numbers | None = None,
 ) -> numbers.Numbers:
-    """A column's numbers in the training's unit, as far as they convert to it. A training has them `known` already."""
+    """A column's numbers, converted to the training's unit where possible.
+
+    `known` are the numbers, if already parsed.
+    """
     # With the parameter `numbers`, a training of plain numbers has read a rare cell such as 12abc as missing.
     skips_texts = not feature.get("unit") and name in map(table.find, options.numbers)
     found = known or numbers.read(table, name, options, trained=None if skips_texts else unit)
@@ -86,7 +90,10 @@ def in_unit(
 
 
 def unit_problem(table: Table, name: str, found: numbers.Numbers, unit: numbers.TrainedUnit) -> str:
-    """Describes a column's units that may be spellings of the training's. Raises Unreadable for those that aren't."""
+    """The message about a column's units that may be other spellings of the training's unit; empty if there are none.
+
+    Raises Unreadable for a unit that is certainly different.
+    """
     others = dict(found.other_units)
     if found.unit not in ("", unit.text):
         others[found.unit] = int(np.argmax(~np.isnan(found.values)))
@@ -120,7 +127,7 @@ def _check_shares(table: Table, name: str, feature: Mapping[str, Any], found: nu
 
 
 def _is_flag(feature: Mapping[str, Any], values: np.ndarray, *, is_stated: bool) -> bool:
-    """Whether a column has only 0 and 1, as the bounds of its training show, or else its other cells."""
+    """Whether a column has only 0 and 1, judged by the training's bounds, or else by the column's numbers."""
     if feature.get("bounds"):
         return words.are_flags(np.array(feature["bounds"]))
     return words.are_flags(values) and (is_stated or not np.isnan(values).all())

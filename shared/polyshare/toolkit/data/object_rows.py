@@ -1,7 +1,7 @@
-"""Rows whose cells are Python's values, as in JSON.
+"""Holds rows whose cells are Python's values, such as the rows of a JSON request for a prediction.
 
 A number, a date or a missing value among these has only one meaning, so it is used as it is. Only texts that stand for
-something else, such as "3,5", go to the reader of tables.
+something else, such as "3,5", go to the parsers of text cells.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ _MAX_BITS = 1023  # of a whole number, so that a float can hold it
 
 @dataclass(slots=True)
 class ObjectRows:
-    """A row can lack some of the `names`. Such a cell is missing, like None and NaN."""
+    """Rows as dicts. A row can lack some of the `names`. Such a cell is missing, like None and NaN."""
 
     file: str
     names: tuple[str, ...]
@@ -42,7 +42,10 @@ class ObjectRows:
 
     @classmethod
     def of(cls, file: str, cells: Sequence[dict[str, Any]]) -> ObjectRows:
-        """The names are in the order of the longest row. Those that it lacks come first, as in a JSON file."""
+        """Wrap these rows.
+
+        The columns have the order of the longest row; names that it lacks come first, as for JSON.
+        """
         if len(cells) == 1:
             return cls(file, tuple(cells[0]), cells)
         longest = max(cells, key=len)

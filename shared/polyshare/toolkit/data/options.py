@@ -1,4 +1,4 @@
-"""The parameters that decide what the reader would otherwise detect."""
+"""Parses the `--param` values that tell the data loader what it would otherwise detect, such as the separator."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ from polyshare.toolkit.data.report import Unreadable
 LAYOUT = ("files", "separator", "skip", "header")  # these hold only for the files of the training's dataset
 TRAINING = ("task", "time", "group", "split", "texts")  # these don't change how further rows are read
 ALL, NONE = "all", "none"  # as the value of `valid`; as that of `time` or `group`, for a model of windows
-# For rows that a program itself has answered: they are what the program got.
+# These parameters turn off the checks for doubtful input. They are for rows that the user's own program has already
+# answered, and that must be taken as that program took them.
 AS_GIVEN = {"valid": ALL} | dict.fromkeys(("same_units", "span_gaps", "by_position", "midnight", "empty_rows"), "true")
 _ZONE = re.compile(r"[A-Z][\w+/-]*|[-+](0\d|1[0-4]):[0-5]\d")
 _NUMBER = r"[-+]?[\d.]+"
@@ -49,7 +50,8 @@ class Options:
     split: str | None = None
     image_size: int = 64
     prepared: bool = False  # whether values that look raw are prepared ones
-    same_units: bool = False  # whether a unit that doesn't convert to the training's is another spelling of it
+    # Whether the user confirms that an unknown unit is another spelling of the training's unit.
+    same_units: bool = False
     span_gaps: bool = False  # whether a window may have any steps in time
     by_position: bool = False  # whether a header's columns are in the order of a model that knows no names
     zone: str | None = None  # of the training's times, unless they show theirs
@@ -88,7 +90,10 @@ class Options:
 
 
 def check_missing(parameters: Mapping[str, str]) -> None:
-    """Raises Unreadable if an item of `missing` is meant as several. Stored parameters can have such an item."""
+    """Raises Unreadable if one item of `missing` seems to be several values, such as 77;88.
+
+    `Options.of` doesn't check this, because the stored parameters of a model can have such an item.
+    """
     text = parameters.get("missing", "")
     for item in () if text.startswith("[") else text.split(","):
         if _SEVERAL_VALUES.search(item.strip()):

@@ -17,7 +17,7 @@ _ENDING = re.compile(r"(?:ure|ive|ous|ed|ie|y)?s?$")  # the forms of a word mean
 
 
 def positive_class(rows: Mapping[str, int]) -> str:
-    """The positive one of two labels, with their numbers of rows: by their meaning, else the rarer, else the first."""
+    """The positive one of two labels: by their meaning, else the rarer, else the first. `rows` counts their rows."""
     return by_meaning(*rows) or min(sorted(rows), key=rows.__getitem__)
 
 
@@ -41,6 +41,7 @@ def names_inliers(label: str) -> bool:
 
 
 def _oddness(label: str) -> int:
+    """1 for a word for outliers, -1 for a word for inliers, and 0 for any other label."""
     names_outliers = _stem(label) in map(_stem, _OUTLIERS)
     return names_outliers - names_inliers(label)
 

@@ -1,4 +1,8 @@
-"""What every interface says about a model's preprocessing. The functions import this module, so it needs no numpy."""
+"""Words the warnings and refusals about a model's preprocessing, so that all interfaces give the same ones.
+
+A model takes *prepared* values if its training program changed the raw data, for example by scaling, and the
+translation lacks those steps. The registry's services import this module, so it must not need numpy.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +14,7 @@ from polyshare.toolkit.data import image_plan
 from polyshare.toolkit.data.report import Refused
 from polyshare.toolkit.data.rules import PreprocessingRules, Rules
 
-COMPUTED = "computed column"  # in a reason, for those that it doesn't name
+COMPUTED = "computed column"  # the words that a `reason` uses for columns whose names it doesn't give
 TRANSLATE_AGAIN = (
     "Run polyshare translate on its model, which adds the step or says how. To keep the model's own outputs, add "
     "--own-outputs"
@@ -39,7 +43,7 @@ def notices(rules: Rules) -> list[str]:
 
 
 def refusal(rules: Rules) -> str:
-    """Of rows that a model needs declared."""
+    """The start of the message that refuses rows which were not declared as prepared. The caller adds how to do so."""
     checked = rules.get("preprocessing")
     assert checked is not None
     if not is_prepared(rules):
@@ -75,7 +79,10 @@ def _recipe(checked: PreprocessingRules) -> str:
 
 
 def tie(names: Iterable[str]) -> str:
-    """The message about the columns in `tied`. The predictor finds it in stored certificates, so keep its words."""
+    """The warning that inputs may be mixed up, because their columns (`tied`) never changed in the training.
+
+    The predictor searches stored certificates for this message, so don't change its words.
+    """
     listed = ", ".join(repr(name[:60]) for name in sorted(names)[:8])
     return (
         f"some columns never changed in the training, so the inputs {listed} may be mixed up, and the answers wrong "

@@ -64,6 +64,7 @@ def _as_json(cell: float | str) -> float | str | None:
 
 
 def _pandas(source: sources.Source, table: Table) -> str:
+    """The call of pandas that reads this file, as text for the page; empty if there is no simple one."""
     if table.separator in ("", " "):
         calls = {".parquet": "read_parquet(URL)", ".xlsx": "read_excel(URL)", ".jsonl": "read_json(URL, lines=True)"}
         return calls.get(source.suffix, "")

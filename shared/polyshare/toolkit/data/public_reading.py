@@ -1,4 +1,4 @@
-"""Removes from a model's rules what they say about columns that it doesn't use. Such a name can be a person's."""
+"""Hides the names of the columns that a model doesn't use in its rules, because such a name can be a person's."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 
 from polyshare.toolkit.data.names import is_placeholder, key
 
-UNUSED = "unused column "  # and its number; a table without a header is still read by the positions
+UNUSED = "unused column "  # with a number, it replaces a name; the column stays listed for tables without a header
 
 
 def public_reading(rules: Mapping[str, Any], named: Iterable[str]) -> dict[str, Any]:

@@ -1,4 +1,8 @@
-"""The raw columns that a model's standalone.onnx takes, and a table's cells in that form."""
+"""Describes the raw columns that a model's standalone.onnx takes, and converts a table's cells to that form.
+
+standalone.onnx is a translation that contains its own preprocessing. A *reading* is one row of a time series, for a
+model that takes windows of such rows.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ _DAY = 86_400  # seconds
 
 @dataclass(frozen=True)
 class RawColumn:
-    """A column with its features of the model's encoding. A model without one has an `input` for the column."""
+    """One raw column with its features of the model's encoding. If the model has no encoding, `input` is set."""
 
     name: str
     kind: Kind
@@ -64,7 +68,10 @@ def of_model(conversion: Conversion, table: Table | None) -> list[RawColumn]:
 
 
 def cells_of(table: Table, columns: Sequence[RawColumn], conversion: Conversion) -> Cells:
-    """A table's cells as the standalone file takes them: of readings, those of one machine. Raises Unreadable."""
+    """A table's cells as standalone.onnx takes them. Raises Unreadable.
+
+    For a model of windows, only the rows of the table's first series are returned.
+    """
     if conversion.encoding:
         table = conversion.named(table, ReadingReport())
         if conversion.window:
@@ -116,7 +123,7 @@ def _of_input(wanted: Input, conversion: Conversion) -> Iterator[RawColumn]:
 
 
 def _times(conversion: Conversion, table: Table | None) -> list[RawColumn]:
-    """The columns with the time of a reading. They only show where a window may not span."""
+    """The columns with the time of a reading. They are no features, and only show gaps that a window may not span."""
     names = conversion.window.time if conversion.window else ()
     kinds: Sequence[Kind] = ["date", "time"] if len(names) == 2 else ["datetime"]
     if table is not None and len(names) == 1:

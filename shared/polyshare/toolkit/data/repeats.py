@@ -1,4 +1,4 @@
-"""Counts the rows of a score that the model has learnt."""
+"""Counts the validation or test rows that are also training rows, and so can make a score too high."""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
-"""Errors and notices of the reader.
+"""The errors and notices that arise while data are loaded, and the report that collects them.
 
-They can quote the data, so only the readers of the data get those of a job, in its work file MESSAGES. The model's
-readers get the lines of `ReadingReport.public`, which have only numbers, and the columns and classes of the model.
+Messages can quote the data. So a job writes them to its work file MESSAGES, which only the readers of the data get. The
+model's readers get the lines of `ReadingReport.public`, which have only numbers, and the columns and classes of the
+model.
 """
 
 from __future__ import annotations
@@ -85,10 +86,10 @@ class FarValues:
 
     column: str  # its name in the model
     bounds: Sequence[float]
-    first: str  # the place of the first
+    first: str  # the location of the first such value
     unit: str  # "row" or "line"
     count: int = 0
-    lines: list[int] = field(default_factory=list)  # of the first few
+    lines: list[int] = field(default_factory=list)  # the numbers of the first few rows with such a value
 
     def add(self, count: int, lines: Iterable[int]) -> None:
         self.count += count
@@ -131,12 +132,12 @@ class ReadingReport:
         self.public_warnings.add(_line(Topic.WARNING, text))
 
     def doubt(self, split: str, text: str) -> None:
-        """Warn that the score of a split may be too high. It is then not stored under its plain name."""
+        """Warn that the score of a split may be too high. Its metrics then get the prefix `optimistic_`."""
         self.warn(text)
         self.optimistic.add(split)
 
     def omit(self, text: str) -> None:
-        """Warn of a file that is not scored. Such an evaluation meets no requirement."""
+        """Warn of a file that is not scored. An evaluation with such a file can't meet an alias's requirement."""
         self.warn(text)
         self.unscored += 1
 
@@ -230,7 +231,10 @@ def as_list(items: Sequence[str]) -> str:
 
 
 def respelled(message: str, spell: Callable[[str, str], str]) -> str:
-    """A message whose advice, such as `--param dates=dmy or dates=mdy`, has each pair as `spell(name, value)`."""
+    """Rewrite the advice in a message for another interface.
+
+    Each pair in advice such as `--param dates=dmy or dates=mdy` becomes `spell(name, value)`.
+    """
 
     def respell(found: re.Match[str]) -> str:
         if found["name"] is None:

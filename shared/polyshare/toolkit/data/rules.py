@@ -1,6 +1,6 @@
 """The rules of a model: how data become its inputs, and what its answers stand for.
 
-`Certificate.rules()` returns them as plain JSON values, because jobs have no reader of certificates. The structs in
+`Certificate.rules()` returns them as plain JSON values, because jobs can't parse certificates. The structs in
 polyshare.runner.translation.certificate explain the fields of the nested rules.
 """
 
@@ -129,7 +129,7 @@ class Rules(TypedDict, total=False):
     has_alarm: bool  # whether it answers with the `error` and the `alarm` of an autoencoder
     boxes: dict[str, Any] | None  # of a detector, whose ONNX file gives `boxes`, `labels` and `scores` for one image
     mask: MaskRules | None
-    positive_class: str | None  # that of the training's scores
+    positive_class: str | None  # the class that the training's scores treat as positive
     processing: ProcessingRules | None
     preprocessing: PreprocessingRules | None
     image: list[dict[str, Any]]  # the steps of polyshare.toolkit.data.image_steps

@@ -1,4 +1,8 @@
-"""The metrics of a model's answers, and those of its baseline."""
+"""Computes the metrics of a model's answers, and compares them with those of a trivial baseline.
+
+The baseline always answers the most frequent class, or the mean. For rows in time, repeating the previous row's label
+is a second comparison.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,7 @@ MAX_CLASS_SCORES = 50_000_000  # rows times classes; more would take too much me
 _MOST_CLASSES = 30  # of a confusion matrix
 _LEAST_GAIN = 0.02  # the share of the baseline's error that a useful model removes
 _STANDARD_ERRORS = 2.5  # a smaller gain can be luck
-_CLEAR_GAIN = 0.3  # this share counts even on few rows
+_CLEAR_GAIN = 0.3  # a model that removes this share of the error is useful even on few rows
 _ROUNDING = 0.01  # of a sum of probabilities in float16
 _LARGEST_LOGIT = 1e300  # the difference of two is finite
 
@@ -30,7 +34,10 @@ class ClassScores:
 
     @classmethod
     def of(cls, classes: np.ndarray, outputs: np.ndarray) -> ClassScores:
-        """From probabilities or logits. A single one in each row is that of the second class."""
+        """Make scores from a model's probabilities or logits.
+
+        A single output in each row belongs to the second class.
+        """
         values = outputs.reshape(len(outputs), -1)
         if values.shape[1] == 1:
             second = values[:, 0].astype(np.float64)
@@ -57,7 +64,7 @@ class Previous:
 
     @classmethod
     def of(cls, labels: np.ndarray, rows: np.ndarray) -> Previous:
-        """`rows` are positions in `labels`, from polyshare.toolkit.data.previous."""
+        """Look up the previous labels. `rows` has the position of the row before each row (see previous.py)."""
         return cls(labels[rows], rows != NONE)
 
 
@@ -84,7 +91,10 @@ class LabelledAnswers:
         )
 
     def metrics(self) -> dict[str, float]:
-        """Each metric; that of the baseline as NAME_baseline, and that of the previous value as NAME_previous."""
+        """The model's metrics by name.
+
+        The baseline's are named NAME_baseline, and the previous value's NAME_previous.
+        """
         found = self._of_answers(self.predicted)
         trivial = self._of_answers(self.baseline)
         if rankings := list(self.rankings()):
@@ -96,7 +106,10 @@ class LabelledAnswers:
         return found
 
     def rankings(self) -> Iterator[ScoreCounts]:
-        """That of the positive class, or else that of each class that occurs. There are none without another class."""
+        """The score counts of the positive class, or else of each class that occurs.
+
+        A class is skipped unless some rows have it and some don't.
+        """
         if self.scores is None:
             return
         for label in np.unique(self.true) if self.positive is None else [self.positive]:
@@ -162,12 +175,12 @@ class Finds:
 
     @classmethod
     def of(cls, predicted: np.ndarray, true: np.ndarray, label: Any) -> Finds:
-        """The class must be among the `true` ones."""
+        """Count the rows for the class `label`, which must occur in `true`."""
         is_label, is_answer = true == label, predicted == label
         return cls(int(is_label.sum()), int(is_answer.sum()), int(np.sum(is_label & is_answer)))
 
     def metrics(self) -> dict[str, float]:
-        """As in scikit-learn, the precision of a class that is never the answer is 0."""
+        """The class's recall and precision. As in scikit-learn, a class that is never predicted has precision 0."""
         return {"recall": self.hits / self.rows, "precision": self.hits / max(self.answers, 1)}
 
 
@@ -192,7 +205,7 @@ class ScoreCounts:
         }
 
     def trivial_metrics(self) -> dict[str, float]:
-        """Those of a model that gives all rows the same score."""
+        """The metrics of a model that gives all rows the same score."""
         return ScoreCounts(self.members.sum(keepdims=True), self.others.sum(keepdims=True)).metrics()
 
 
@@ -227,7 +240,7 @@ def pooled(parts: Sequence[LabelledAnswers]) -> LabelledAnswers:
 
 
 def share_above(counts: np.ndarray) -> np.ndarray:
-    """For each score of a Ranking, the share of the counted rows that have a higher one. Ties count half."""
+    """For each score of a ScoreCounts, the share of the counted rows that have a higher one. Ties count half."""
     return np.asarray((np.cumsum(counts) - counts / 2) / counts.sum())
 
 
@@ -249,7 +262,10 @@ def metrics(predicted: np.ndarray, true: np.ndarray, *, classifies: bool) -> dic
 
 
 def _of_classes(predicted: np.ndarray, true: np.ndarray) -> dict[str, Any]:
-    """As in scikit-learn, a class that is only predicted counts in F1, and not in the balanced accuracy."""
+    """The metrics of a classifier.
+
+    As in scikit-learn, a class that is only predicted counts in F1, and not in the balanced accuracy.
+    """
     tally = ClassCounts.of(predicted, true)
     occurs = tally.rows > 0
     return {
@@ -288,6 +304,7 @@ def _is_smaller(errors: np.ndarray, trivial: np.ndarray) -> bool:
 
 
 def _is_gain(gain: float, noise: float, trivial_error: float) -> bool:
+    """Whether a reduction of the baseline's error is large enough to count. `noise` is its standard error."""
     needed = np.clip(_STANDARD_ERRORS * noise, _LEAST_GAIN * trivial_error, _CLEAR_GAIN * trivial_error)
     return bool(gain > needed)
 

@@ -1,4 +1,4 @@
-"""Reads sound files, and makes one the input of a network by the `sound` of its description."""
+"""Reads a sound file, and turns it into a network's input by the field `sound` of the model's description."""
 
 from __future__ import annotations
 
@@ -21,7 +21,10 @@ _DESCRIBE = "translate the model with a --signature such as"
 
 @dataclass(frozen=True)
 class Recording:
-    """The samples are from -1 to 1, in one channel. They end after MAX_SECONDS, but `seconds` are those of the file."""
+    """A sound as samples from -1 to 1 in one channel.
+
+    They end after MAX_SECONDS, but `seconds` is the file's length.
+    """
 
     samples: np.ndarray
     rate: int
@@ -34,7 +37,7 @@ class Recording:
 
 
 def read(source: Source) -> Recording:
-    """Raises Unreadable."""
+    """Decode a sound file, and mix its channels. Raises Unreadable."""
     import soundfile  # late: as soxr
 
     try:
@@ -57,7 +60,7 @@ def can_take(inputs: Sequence[Input]) -> bool:
 
 
 def as_input(source: Source, wanted: Input, rules: SoundRules | None) -> np.ndarray:
-    """A batch of one row, for an input that `can_take` it. Raises Unreadable.
+    """Returns the sound as a batch of one row, for an input that passes `can_take`. Raises Unreadable.
 
     Without rules, the file must have exactly the samples of a row, as an array would.
     """
@@ -84,6 +87,7 @@ def fitted(samples: np.ndarray, length: int) -> np.ndarray:
 
 
 def _check_unchanged(source: Source, sound: Recording, wanted: Input, length: int) -> None:
+    """Raises Unreadable unless the samples fit the input as they are, without resampling or scaling."""
     is_scaled = np.abs(wanted.get("range") or 0).max() > _LOUDEST or "int" in wanted["dtype"]
     if len(sound.samples) != length or is_scaled:
         unknown = "the scale of its samples" if is_scaled else "its sampling rate"
@@ -94,7 +98,10 @@ def _check_unchanged(source: Source, sound: Recording, wanted: Input, length: in
 
 
 def _check_length(source: Source, count: int, length: int, rules: SoundRules) -> None:
-    """A resampled sound can have one sample more or less."""
+    """Raises Unreadable if a sound needs padding or cutting that the rules don't allow.
+
+    A difference of one sample is allowed, because resampling can cause it.
+    """
     step = "pad" if count < length else "cut"
     if abs(count - length) > 1 and not rules.get(step):
         rate = rules["rate"]

@@ -50,7 +50,11 @@ def of_files(sources: Iterable[Source]) -> dict[Source, str | None]:
 
 
 def of_paths(paths: Iterable[Names]) -> dict[Names, str | None]:
-    """The split of the first name that is a whole one, else of the last name that has a counterpart."""
+    """The split of each path, or None.
+
+    The first name in the path that is only a split's word decides. Otherwise the last name decides that differs from a
+    name of the training data only by such a word.
+    """
     different = set(paths)
     places = {path[:depth] for path in different for depth in range(1, len(path) + 1)}
     paired = _with_counterparts(places)
@@ -87,9 +91,10 @@ def mentioned(names: Sequence[str]) -> str | None:
 
 
 def of_earlier_revision(sources: Sequence[Source], revision: int) -> Mapping[Source, str | None]:
-    """The splits that a stored training has used. Up to revision 2, most mentions of a split counted.
+    """The split of each file by an earlier `revision` of these rules, which a stored training has used.
 
-    Revision 1 also stands for a user's own program. Without a training file, only today's names count for it.
+    Up to revision 2, most mentions of a split counted. Revision 1 also stands for a user's own program. In revision 1,
+    if no file mentions training, a mention counts only if the current rules find a split too.
     """
     current = of_files(sources)
     splits = {one: mentioned(one.name.split("/")) for one in sources}

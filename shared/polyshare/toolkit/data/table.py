@@ -28,7 +28,7 @@ Row: TypeAlias = tuple[int, list[str]]  # a line's number and its cells
 
 @dataclass(frozen=True)
 class Table:
-    """Columns without a name have their position as name: 0, 1, …"""
+    """The cells of one file, by column. A column without a name has its position as name: 0, 1, …"""
 
     file: str
     columns: dict[str, Cells]
@@ -36,7 +36,7 @@ class Table:
     separator: str = ""  # empty if the format has numbers of its own
     has_header: bool = True
     unnamed: frozenset[str] = frozenset()  # columns that the header has no name for
-    margin: int = 0  # empty columns that followed these in a file without a header
+    margin: int = 0  # the number of empty columns that followed the last column, in a file without a header
     nominal: frozenset[str] = frozenset()  # columns that the file declares as categories, even if they have numbers
     # If the format has nulls: by column, the lines whose empty cell is an empty text, and not a null.
     empty_texts: Mapping[str, Sequence[int]] | None = field(default=None, compare=False)
@@ -44,7 +44,8 @@ class Table:
     durations: Mapping[str, str] = field(default_factory=dict)  # likewise the unit, such as ns, that the cells count
     below_header: Sequence[dict[str, str]] = ()  # the skipped rows of units and the like, by column
     decimal_marks: list[str] = field(default_factory=list, compare=False)  # the cache of cells.numbers
-    conventions: Conventions | None = field(default=None, compare=False)  # of rows that a model answers
+    # Only for rows that a model answers: what the earlier parts of the file have shown.
+    conventions: Conventions | None = field(default=None, compare=False)
     # Columns as the file has them, where `columns` has other names or types: arrays of Arrow, or of JSON's values.
     originals: Mapping[str, Any] = field(default_factory=dict, compare=False)
 

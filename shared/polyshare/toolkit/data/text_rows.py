@@ -1,4 +1,7 @@
-"""The cells of tables and arrays as the trainers read them, for the search for values of rows."""
+"""Counts the rows of a dataset that contain certain values, with the cells parsed as the trainers parse them.
+
+After a training, the runner uses these counts to check whether a model's files reveal values of the data's rows.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +43,7 @@ _BETWEEN_WORDS = r"[^\pL\pN]+"
 
 
 class WantedValues(NamedTuple):
-    """Whole cells and words in the form that `fold` gives to a text, and numbers in float32."""
+    """The values to search for: whole cells and single words, both normalised by `fold`, and numbers in float32."""
 
     texts: list[str]
     numbers: list[float]
@@ -59,7 +62,7 @@ class RowCounts(NamedTuple):
 def read_text_rows(source: Source, parameters: Mapping[str, str]) -> Iterator[TablePart | Arrays]:
     """A file's rows in parts. Of a workbook, it reads all sheets, unless a parameter chooses one.
 
-    The `parameters` can be a program's, so those that the reader would refuse are ignored. Raises Unreadable.
+    The `parameters` can be a program's, so those that the loader would refuse are ignored. Raises Unreadable.
     """
     if source.suffix in layout.ARRAYS:
         yield from map(Arrays, formats.arrays(source).values())
@@ -79,7 +82,7 @@ def beginnings(source: Source, charset: str | None) -> list[TablePart]:
 
 
 def rows_of_documents(documents: Collection[bytes], parameters: Mapping[str, str]) -> TablePart:
-    """Texts that are one row each. Raises Unreadable."""
+    """Make a table with one row for each text document. Raises Unreadable."""
     options = _options(parameters)
     cells = [decode_text("a document", document, options.charset) for document in documents]
     table = Table("documents", {"0": pa.chunked_array([cells], pa.string())}, np.arange(len(cells)), has_header=False)
@@ -102,16 +105,16 @@ class TablePart:
 
     @property
     def names(self) -> list[str]:
-        """Those of the columns that have one."""
+        """The names of the columns that have a name."""
         return [name for name in self._table.columns if self._table.has_header and not is_placeholder(name)]
 
     @property
     def is_whole(self) -> bool:
-        """The reader leaves out columns of lists."""
+        """Whether this part has all columns of its file. The loader leaves out columns of lists."""
         return len(self._table.originals) <= self.width
 
     def first_rows(self, count: int) -> list[list[str | float]]:
-        """By column, the cells that are not empty. A cell is a number if the reader takes it for one."""
+        """By column, the cells of the first rows that are not empty. A cell is a float if it parses as a number."""
         head = self._table.head(count)
         columns = []
         for name, cells in head.columns.items():
@@ -132,7 +135,7 @@ class TablePart:
         return RowCounts(cells.rows(), values.rows(), words.rows())
 
     def _readings(self, table: Table, name: str) -> list[np.ndarray]:
-        """A column's numbers. If nothing decides its decimal mark, a program can have used either."""
+        """A column's numbers: one array, or two if its decimal mark is ambiguous, as a program can have used either."""
         found = numbers.read(table, name, self._options)
         if found.ambiguous is None:
             return [found.values]
@@ -206,7 +209,7 @@ class _Tally:
 
 
 def _folded(cells: Cells, fold: Callable[[str], str]) -> Any:
-    """Arrow folds only ASCII as Python does."""
+    """The cells normalised by `fold`. Arrow does that for ASCII; it folds other texts differently from Python."""
     joined = cells.combine_chunks()
     if pc.all(pc.string_is_ascii(joined)).as_py():
         return pc.ascii_lower(pc.ascii_trim_whitespace(joined))
@@ -215,7 +218,10 @@ def _folded(cells: Cells, fold: Callable[[str], str]) -> Any:
 
 
 def _add_words(tally: _Tally, folded: Any, wanted: Collection[str]) -> None:
-    """Splitting is slow, so cells without letters are split only if a wanted word has none either."""
+    """Count the words of these cells.
+
+    Splitting is slow, so cells without letters are split only if a wanted word has no letters either.
+    """
     if not wanted:
         return
     rows = np.arange(len(folded))

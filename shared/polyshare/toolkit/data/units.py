@@ -105,7 +105,7 @@ def in_name(name: str) -> str:
 
 
 def advice(wanted: str, *, may_be_same: bool) -> str:
-    """The ways out of a refusal of another unit."""
+    """The remedies for the message that refuses another unit than the `wanted` one."""
     convert = f"Convert the values to {wanted}"
     if not may_be_same:
         return convert
@@ -139,7 +139,10 @@ def _symbol(word: str) -> str:
 
 
 def _size(symbol: str) -> tuple[str, float] | None:
-    """As in `_SIZES`, in any letter case that leaves no doubt: KW is kW, but mw can be mW or MW."""
+    """A symbol's base unit and its size in that unit; None if the symbol is unknown or ambiguous.
+
+    Any letter case that leaves no doubt is accepted: KW is kW, but mw can be mW or MW.
+    """
     if symbol in _SIZES:
         return _SIZES[symbol]
     spelling = _spelling(symbol)
@@ -170,7 +173,7 @@ def _meanings(unit: str) -> tuple[frozenset[str], ...]:
 
 
 def _spelling(unit: str) -> str:
-    """What the spellings of a unit have in common."""
+    """A normal form that is the same for all spellings of a unit."""
     bare = _standard(unit)
     return _SYNONYMS.get(bare.lower()) or _LETTERS.sub(lambda word: _folded(word[0]), bare)
 

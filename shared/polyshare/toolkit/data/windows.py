@@ -1,4 +1,8 @@
-"""Cuts a table of readings into windows of consecutive rows. Each machine has a series of its own."""
+"""Cuts a table into windows of consecutive rows, for a model that takes several rows of a time series at once.
+
+A *reading* is one row. The rows of each machine, or other group, form a *series* of their own. A *step* is the time
+between two consecutive rows of a series.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +40,7 @@ class TooFewRows(Unreadable):
 
 @dataclass(frozen=True)
 class WindowRule:
-    """The fields `window` and `series` of a certificate, which explains them."""
+    """How a model cuts windows. The certificate's `window` and `series` explain the fields."""
 
     rows: int
     by_column: bool = False
@@ -50,7 +54,7 @@ class WindowRule:
 
     @classmethod
     def of(cls, rules: Rules, options: Options) -> WindowRule | None:
-        """The parameters `time` and `group` replace the model's columns."""
+        """The rule of a model; None if it takes no windows. The parameters `time` and `group` replace its columns."""
         window = rules.get("window")
         if not window:
             return None
@@ -63,17 +67,17 @@ class WindowRule:
 
     @property
     def keys(self) -> list[str]:
-        """The columns that say whose reading a row is, and from when."""
+        """The columns that identify a row's series and its time."""
         return [*self.group, *self.time]
 
     def with_interval(self, series: np.ndarray, times: np.ndarray) -> WindowRule:
-        """If the model states no interval, that of these readings counts."""
+        """The rule with an interval. If the model states none, the median step of these readings is used."""
         if self.interval or not len(steps := Ordered(series).steps(times)[1]):
             return self
         return replace(self, interval=float(np.median(steps)))
 
     def unbroken(self, series: np.ndarray, times: np.ndarray) -> Ordered:
-        """The rows in series that also end at each step in time that is unlike those of the training."""
+        """Order the rows by series, and start a new series at each step in time that is unlike the training's steps."""
         ordered = Ordered(series)
         followers, steps = ordered.steps(times)
         shortest, longest = self.steps or [self.interval or 0] * 2
@@ -122,7 +126,10 @@ class Ordered:
 
 
 class Cutter:
-    """Cuts the parts of one file, and keeps the last rows of each series between them. All methods raise Unreadable."""
+    """Cuts windows from the successive parts of one file. All methods raise Unreadable.
+
+    It keeps the last rows of each series, so that a window can span two parts.
+    """
 
     def __init__(
         self, window: WindowRule, known_columns: Sequence[str], options: Options, report: ReadingReport
@@ -173,7 +180,7 @@ class Cutter:
             )
 
     def _check_keys(self, table: Table) -> None:
-        """A table may lack the machine or the time, unless they may be there under another name."""
+        """Report a missing column of the group or the time. Refuse the table if it may have it under another name."""
         for stated in {self._options.time, self._options.group} - {None, "", NONE}:
             table.need(str(stated), ". Choose one of them for the parameter")
         is_one_window = len(table) == self._window.rows and self._time_columns(table) and not self._kept
@@ -195,7 +202,7 @@ class Cutter:
         return [name for name in varying if not np.any(numbers.read(table, name, self._options).values % 1 > 0)]
 
     def _time_columns(self, table: Table) -> list[str]:
-        """Empty unless the table has all of them."""
+        """The table's names for the model's columns of the time; empty unless the table has all of them."""
         names = list(filter(None, map(table.find, self._window.time)))
         return names if len(names) == len(self._window.time) else []
 
@@ -209,7 +216,7 @@ class Cutter:
         return times
 
     def _in_time(self, table: Table, series: np.ndarray, times: np.ndarray) -> Ordered:
-        """The kept rows and those of the table, in series without gaps."""
+        """Order the rows kept from earlier parts and the table's rows. Each gap in time starts a new series."""
         first = len(times) - len(table)
         rows, steps = Ordered(series).steps(times)
         rows, steps = rows[rows >= first], steps[rows >= first]
@@ -228,7 +235,10 @@ class Cutter:
         return f"after a gap, or another step than the usual interval of {self._window.interval:g}"
 
     def _check_order(self, table: Table, rows: np.ndarray, times: np.ndarray, steps: np.ndarray) -> None:
-        """`steps` has the time from the previous reading to each of these rows."""
+        """Raises Unreadable unless each of these rows is later than the reading before it.
+
+        `steps` has the differences.
+        """
         names = self._time_columns(table)
         name = names[-1]
         for at in np.flatnonzero(steps <= 0)[:1]:
@@ -243,7 +253,10 @@ class Cutter:
 
 
 def series_of(table: Table, group: Sequence[str], known: dict[tuple[str, ...], int]) -> np.ndarray:
-    """The number of each row's series. `known` gets the new ones. Raises Unreadable for a row without its machine."""
+    """The number of each row's series. Raises Unreadable for a row with an empty cell in a column of `group`.
+
+    `known` maps the values of these columns to the numbers of their series. New series are added to it.
+    """
     columns = {name: words.read(table.columns[name]) for name in filter(None, map(table.find, group))}
     if not columns:
         return np.full(len(table), known.setdefault((), len(known)))

@@ -1,4 +1,4 @@
-"""Reads the beginning of a file, and the directory of a zip archive, in bounded memory.
+"""Reads a file's beginning, also after decompression, and the members of a zip archive, in bounded memory.
 
 The launcher runs this package in users' images, so it uses only the standard library, even to recognise a format.
 """
@@ -16,8 +16,8 @@ from typing import IO, Any, cast
 
 HEAD = 256 * 1024
 ZIP = b"PK\x03\x04"
-_MAX_DICTIONARY = 128 * 1024 * 1024  # of xz
-_TAIL = 1024 * 1024
+_MAX_DICTIONARY = 128 * 1024 * 1024  # bytes of memory for decompressing xz
+_TAIL = 1024 * 1024  # bytes at the end of a zip archive in which its end record is searched
 # The errors for a corrupt file, or for a missing member of an archive.
 BROKEN = (OSError, ValueError, KeyError, RuntimeError, EOFError, zipfile.BadZipFile, zlib.error, lzma.LZMAError)
 
@@ -61,7 +61,7 @@ def members(path: Path) -> frozenset[str]:
 
 
 def _is_archive(path: Path) -> bool:
-    """Whether it is a zip archive with a small directory, since Python reads all of that."""
+    """Whether the file is a zip archive with a small directory. Python loads the whole directory into memory."""
     if not head(path).startswith(ZIP):
         return False
     with path.open("rb") as file:
@@ -98,7 +98,7 @@ def unpacked(file: IO[bytes]) -> IO[bytes]:
 
 
 class _Decompressed(io.RawIOBase):
-    """The standard library has no file object for zlib, and none for xz with a limit of memory."""
+    """A decompressing file object. The standard library has none for zlib, and none for xz with a memory limit."""
 
     def __init__(self, file: IO[bytes], decompressor: Any) -> None:
         self._file = file

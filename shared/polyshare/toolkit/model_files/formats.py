@@ -1,4 +1,4 @@
-"""The formats in which models are saved. A file's name plays no part here."""
+"""Recognises the format in which a model is saved, from the file's content and never from its name."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class Format(enum.StrEnum):
     TORCH_EXPORT = "torch.export"
     TORCH_SAVE = "torch.save"
     SAFETENSORS = "safetensors"
-    PICKLE = "pickle"  # also of joblib, and compressed
+    PICKLE = "pickle"  # including joblib's files and compressed pickles
     SKOPS = "skops"
     HDF5 = "HDF5"
     NPY = "npy"
@@ -64,8 +64,8 @@ _BY_MEMBER = {  # of a zip archive; the first match decides
 _PICKLE = re.compile(rb"\x80[\x02-\x05]")  # the opcode PROTO, and its version
 _START_BYTES = 1024
 _IR_VERSION = b"\x08"  # the tag of the first field of onnx.ModelProto
-_GRAPH = 7  # another field
-_BEFORE_GRAPH = {2, 3, 4, 6, 8, 14}  # its strings and messages; 5 is a number
+_GRAPH = 7  # the number of ModelProto's field `graph`
+_BEFORE_GRAPH = {2, 3, 4, 6, 8, 14}  # the fields of strings and messages that can come first; field 5 is a number
 
 
 def format_of(path: Path) -> Format | None:

@@ -1,6 +1,6 @@
 """The operators that a translation may have, and a check of an ONNX file that needs only the standard library.
 
-The gate applies these rules to each conversion. A registry that imports a delivery has no ONNX library, and applies
+Translation jobs apply these rules to each conversion. A registry that imports a model has no ONNX library, and applies
 them with `check_translation`, which reads protobuf's wire format and skips the weights.
 """
 
@@ -66,7 +66,7 @@ class Message(NamedTuple):
 
 
 def check_translation(read: Read, size: int) -> None:
-    """Raises OperatorRefused if a translation has an operator or an external file that the gate doesn't accept."""
+    """Raises OperatorRefused if an ONNX file has an operator or an external file that no translation may have."""
     has_graph = False
     for kind, texts in messages(read, size):
         has_graph |= kind == "graph"
@@ -81,7 +81,7 @@ def check_translation(read: Read, size: int) -> None:
 
 
 def check_operator(domain: str, operator: str) -> None:
-    """Raises OperatorRefused."""
+    """Raises OperatorRefused for a custom operator, or for one that draws random numbers."""
     if domain not in _DOMAINS and (domain, operator) not in RUNTIME_ONLY:
         raise OperatorRefused(
             f"operator {operator[:100]!r} is of the domain {domain[:100]!r}: only ai.onnx and ai.onnx.ml run "
@@ -92,7 +92,7 @@ def check_operator(domain: str, operator: str) -> None:
 
 
 def external_files(model: Path) -> set[str]:
-    """The paths of the files in which an ONNX model keeps its tensors. Of a damaged model, those before the damage."""
+    """The paths of the files in which an ONNX model keeps its tensors. The search ends at a damaged part."""
     found = set()
     with model.open("rb") as file, suppress(OperatorRefused):
 
@@ -164,6 +164,7 @@ class _Wire:
         return self._window[offset : offset + length].decode(errors="replace")
 
     def _show(self, at: int, length: int) -> None:
+        """Make sure that the window contains `length` bytes from position `at` on."""
         if at + length > self._start + len(self._window):
             self._start = at
             self._window = self._read(at, _WINDOW)

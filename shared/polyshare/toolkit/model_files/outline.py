@@ -1,6 +1,6 @@
-"""The structure of a saved file: its containers, the shapes of its arrays, and the classes of its objects.
+"""Reads the structure of a saved model file: its containers, the shapes of its arrays, and its objects' classes.
 
-No code of the file runs. But a pickle can take much memory, so use a sandbox.
+No code of the file runs, so the file can be untrusted. But a pickle can take much memory, so use a sandbox.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _MAX_PICKLE = 1024**3  # bytes of memory; the arrays of joblib and PyTorch are s
 _LARGEST_FRAME = 128 * 1024  # of a pickle; a longer piece is the content of one array or text
 _MEMORY_FACTOR = 32  # bytes of memory for each byte of small objects
 _OLD_TORCH = 0x1950A86A20F9469CFC6C  # the first of four pickles in a file of PyTorch before 1.6
-_FIRST_BYTES = 64 * 1024  # that are kept of an array
+_FIRST_BYTES = 64 * 1024  # only so many bytes of an array are kept
 _NUMBERS = {"f8": "d", "f4": "f", "i8": "q", "i4": "i", "u8": "Q", "u4": "I"}  # the codes of numpy, and of struct
 
 Unpickle = Callable[[IO[bytes]], Any]
@@ -37,11 +37,12 @@ class Array:
     shape: tuple[int, ...]
     has_texts: bool = False
     dtype: str = field(default="", compare=False)  # such as f8
-    data: Any = field(default=None, compare=False)  # its first bytes, or all its objects; None for a tensor
-    storage: tuple[str, int] | None = field(default=None, compare=False)  # of a tensor: its key, and its length
+    data: Any = field(default=None, compare=False)  # the array's first bytes, or all its objects; None for a tensor
+    # For a tensor: the key and the length of its storage.
+    storage: tuple[str, int] | None = field(default=None, compare=False)
 
     def values(self) -> list[Any]:
-        """Its objects, or its first numbers or texts. Empty if they were not read."""
+        """The array's objects, or its first numbers or texts. The list is empty if they were not read."""
         if not isinstance(self.data, bytes | bytearray):
             return self.data if isinstance(self.data, list) else []
         is_text = self.dtype.startswith("U")
@@ -54,7 +55,7 @@ class Array:
 
 
 class Instance:
-    """An object of a pickle. `name` is that of its class, or of the function that makes it."""
+    """A stub for an object of a pickle. `name` is that of the object's class, or of the function that makes it."""
 
     name = ""
     arguments: tuple[Any, ...]
@@ -82,13 +83,16 @@ class Instance:
 
 @dataclass(frozen=True)
 class Unread:
-    """A file of an unknown format, or one that is too large. `names` are those of the objects in its first part."""
+    """A file that is damaged, too large or of an unknown format. `names` are the classes found before the failure."""
 
     names: tuple[str, ...] = ()
 
 
 def outline(path: Path, max_memory: int = _MAX_PICKLE) -> Any:
-    """A file's content, of plain values, Array and Instance. A text that is not JSON is one string."""
+    """Returns a file's content as plain values, Array and Instance, or else Unread.
+
+    A text that is not JSON is one string.
+    """
     names: list[str] = []
     try:
         with path.open("rb") as file:
@@ -150,7 +154,7 @@ def _of_text(data: bytes) -> Any:
 
 
 def _of_skops(node: dict[str, Any], archive: zipfile.ZipFile, unpickle: Unpickle) -> Any:
-    """A node of the schema."""
+    """The outline of one node of a skops archive's schema.json."""
     inner = partial(_of_skops, archive=archive, unpickle=unpickle)
     match node:
         case {"is_json": True, "content": text}:
@@ -181,18 +185,27 @@ def _of_npy(file: IO[bytes], unpickle: Unpickle) -> Any:
 
 
 def _code_of(dtype: Instance) -> str:
-    """The kind and the size of a pickled dtype, such as f8. That of a record has a class in its place."""
+    """The kind and the size of a pickled dtype, such as f8.
+
+    The first argument of a pickled dtype is usually this code. For a record array, it is the class `numpy.record`
+    instead. The code is then V with the item size, which is `state[5]`.
+    """
     code = dtype.arguments[0]
     return code if isinstance(code, str) else f"V{dtype.state[5]}"
 
 
 def _array(shape: Iterable[int], dtype: str, data: Any) -> Array:
+    """Make an Array that keeps only the first bytes of `data`.
+
+    A structured array (dtype V) has several fields in each item, like the columns of a table. So it gets a further
+    axis. The fields are not counted: the length 2 stands for "several".
+    """
     match data:
         case Instance(name="_codecs.encode", arguments=(str(text), _)):  # bytes in protocol 2
             data = text[:_FIRST_BYTES].encode("latin-1")
         case bytes() | bytearray() | memoryview():
             data = bytes(data[:_FIRST_BYTES])
-    has_fields = dtype.startswith("V")  # they count as a further axis
+    has_fields = dtype.startswith("V")
     return Array((*shape, 2) if has_fields else tuple(shape), dtype[0] in "USO", dtype, data)
 
 
@@ -215,7 +228,10 @@ def _unpickled(file: IO[bytes], names: list[str], max_memory: int) -> Any:
 
 
 def _read_array(file: IO[bytes], wrapper: dict[str, Any], unpickle: Unpickle) -> Any:
-    """joblib writes an array's content into the middle of the pickle. Returns its objects, or its first bytes."""
+    """Read an array's content, which joblib writes into the middle of the pickle.
+
+    Returns its objects, or its first bytes.
+    """
     dtype = _code_of(wrapper["dtype"])
     if dtype.startswith("O"):
         return unpickle(file).state[-1]
@@ -231,7 +247,10 @@ def _read_array(file: IO[bytes], wrapper: dict[str, Any], unpickle: Unpickle) ->
 
 
 class _Limited(io.RawIOBase):
-    """It has no `peek`, so an unpickler doesn't read ahead."""
+    """A file that ends early once the unpickled objects would take more than about `max_memory` bytes.
+
+    The class has no `peek`, so an unpickler doesn't read ahead.
+    """
 
     def __init__(self, file: IO[bytes], max_memory: int) -> None:
         self._file = file

@@ -12,7 +12,9 @@ from pathlib import Path
 
 from polyshare.toolkit.model_files import content
 
-SET_ASIDE = "threshold-set-aside.txt"  # in the observer's folder of a model, if a work file has another threshold
+# This file in a model's folder `polyshare-observed` shows that the training saved a threshold other than USUAL, but not
+# among the model's files.
+SET_ASIDE = "threshold-set-aside.txt"
 USUAL = 0.5
 THRESHOLD = re.compile(r"thresh|cut_?off|(?<![a-z])thr(?![a-z])")
 _NUMBER = r"-?\d*\.?\d+(?:e[-+]?\d+)?"
@@ -23,7 +25,10 @@ _MAX_BYTES = 4096
 
 
 def thresholds_in(path: Path) -> list[float]:
-    """Those of a small file that is named as a threshold, or has some among its settings. NaN is an unread one."""
+    """The thresholds in a small file whose name says "threshold", or whose settings contain some.
+
+    NaN stands for a threshold whose value can't be read.
+    """
     if not content.is_file(path) or path.stat().st_size > _MAX_BYTES or path.suffix == ".py":
         return []
     data = content.head(path)

@@ -1,1 +1,1 @@
-"""Reads saved estimators without running them. Translators have a copy, so it needs no other packages."""
+"""Reads saved models, mostly without running them. Translators have a copy, so it needs no other part."""

@@ -29,11 +29,17 @@ Term = Any
 Terms = dict[str, Term]
 Node = list[Any]
 
-BATCH_SECOND = reversed  # a mark that `is` can find: == would use the other arguments, and so publish them
+# In the template of a call, this marks an input whose second axis is the batch. `is` can find the mark: == would use
+# the call's other arguments, and so publish them.
+BATCH_SECOND = reversed
 
 
 def argument(leaf: object, inputs: Iterator[torch.Tensor]) -> object:
-    """Fill a place in the template of a call: ... takes the next input, and BATCH_SECOND also swaps its first axes."""
+    """Returns the argument for one leaf of a call's template.
+
+    `...` takes the next input, and BATCH_SECOND takes it with its first two axes swapped. Other leaves stay as they
+    are.
+    """
     if leaf is ...:
         return next(inputs)
     return next(inputs).transpose(0, 1).contiguous() if leaf is BATCH_SECOND else leaf
@@ -54,12 +60,12 @@ class Withheld(AttributeError):
 
 
 class StandIn:
-    """Takes the place of a withheld value. It repeats that value's answers to a prediction, such as `.shape`."""
+    """Replaces a value that the blueprint leaves out. It repeats the recorded results of uses such as `.shape`."""
 
     __slots__ = ("_answer",)
 
     def __init__(self, answer: Callable[[str, Callable[[Any], Any]], Any]) -> None:
-        """`answer` gets a question as text, and as a function of the withheld value."""
+        """`answer` gets each use twice: as a text such as `.shape`, and as a function to apply to the real value."""
         self._answer = answer
 
     def __getattr__(self, name: str) -> Any:
@@ -182,12 +188,15 @@ class BlueprintBuilder:
         vars(made).update(self._each(parts["attributes"]))
 
     def _unused(self, _: int, name: str) -> Any:
+        """A replacement for a function that the blueprint leaves out. A call of it raises Withheld."""
+
         def refuse(*_: object, **__: object) -> None:
             raise Withheld(name)
 
         return refuse
 
     def _withheld(self, at: int, answers: Terms) -> Any:
+        """A StandIn with the recorded result of each use of a value."""
         built: dict[str, Any] = {}
         self._built[at] = StandIn(functools.partial(_repeat, built))
         built.update(self._each(answers))

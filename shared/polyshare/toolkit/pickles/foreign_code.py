@@ -1,7 +1,7 @@
 """Replaces the bytecode of another version of Python, by compiling the same function from its source.
 
 Only the version that wrote some bytecode can load it safely. So this module reads just enough of it to find the source.
-Stored blueprints name a function's file and line only there.
+A stored model description (see blueprint.py) has a function's file and line only in its bytecode.
 """
 
 from __future__ import annotations
@@ -31,7 +31,10 @@ class Definition:
 
 
 def origin_of(marshalled: bytes) -> Definition:
-    """Of a code object of Python 3.11 or later, in version 2 of marshal's format. Raises ValueError."""
+    """Returns where a marshalled function is defined. Raises ValueError.
+
+    The code object must be from Python 3.11 or later, in version 2 of marshal's format.
+    """
     found = _read(io.BytesIO(marshalled))
     if not isinstance(found, Definition):
         raise ValueError("a function has no code")
@@ -39,7 +42,7 @@ def origin_of(marshalled: bytes) -> Definition:
 
 
 def recompiled(origin: Definition, source: Path) -> CodeType:
-    """`source` is the folder of the training's source. Raises ValueError."""
+    """Compile the function at `origin` again. `source` is the folder of the training's code. Raises ValueError."""
     file = next(filter(Path.is_file, _places(origin.file, source)), None)
     if file is None:
         raise ValueError(f"it was trained with another Python, and its source lacks {origin.file}")

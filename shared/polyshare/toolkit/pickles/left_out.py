@@ -1,4 +1,8 @@
-"""Names the items that lie beside a model in its file, apart from known bookkeeping. No translation applies them."""
+"""Lists the values that a program saved beside a model in one file, and that may affect its answers.
+
+An example is a threshold in a checkpoint. A translation of the model doesn't apply such an *item*. Known bookkeeping,
+such as epochs and scores, is ignored. A `Key` has the dict keys and list indexes that lead to a value.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,7 @@ _PROGRESS = _words(
     r"|\w*loss|acc|accuracy|score|metric|hist\w*|auc|f1|r2|r?mse|mae|mape|prec|recall|err|error|cv|report|importance"
     r"|result|version|time\w*|date|second|elapsed|duration|at|val|valid\w*|test|train"
 )
-# The settings that the model was built with. Only the signs of a step count in them.
+# The settings that the model was built with. Among them, only names that match _STEP are items.
 _SETTINGS = _words(
     r"arg|kwarg|cfg|config\w*|\w*param\w*|setting|option|meta\w*|info|lr|rate|decay|momentum|dropout|size|dim|shape"
     r"|layer|hidden|width|depth|channel|n|num|feature|col|column|input"
@@ -34,7 +38,10 @@ _STEP = re.compile(rf"{THRESHOLD.pattern}|{_COMPUTATION.pattern}")
 
 
 def items(file: str, content: Any, accounted: Collection[Key], known: Sequence[Sequence[Any]]) -> dict[str, Any]:
-    """`accounted` are the places of models and transformers. `known` are lists that the translation has anyway."""
+    """The items in a file's content, each by its location, such as `model.pt[threshold]`.
+
+    `accounted` are the keys of the models and transformers. `known` are lists that the translation has anyway.
+    """
     return {place(file, key): value for key, value in _leaves(content, (), accounted) if is_item(key, value, known)}
 
 
@@ -82,7 +89,7 @@ def _parsed_arguments(content: Any) -> dict[str, Any]:
 
 
 def _is_state_of_training(content: Any) -> bool:
-    """Of PyTorch's optimisers, schedulers and gradient scalers, under any name."""
+    """Whether this is the state of a PyTorch optimiser, scheduler or gradient scaler, under any name."""
     return isinstance(content, Mapping) and not content.keys().isdisjoint(("param_groups", "_last_lr", "growth_factor"))
 
 
@@ -99,7 +106,7 @@ def _may_affect_answers(key: Key, value: Any) -> bool:
 
 
 def _as_texts(value: Any) -> list[str] | None:
-    """A list of names, or a mapping between names and their positions."""
+    """The names in a list, or in a mapping between names and their positions; None for other values."""
     if isinstance(value, Mapping):
         positions = list(range(len(value)))
         if list(value) == positions:

@@ -1,4 +1,4 @@
-"""The objects inside the dicts and lists that programs save."""
+"""Walks through the nested dicts and lists in which programs save their models."""
 
 from __future__ import annotations
 

@@ -53,7 +53,8 @@ def is_module(part: Any) -> bool:
 
 def _tensors(values: dict[Any, Any]) -> State:
     tensors = {name: one for name, one in values.items() if isinstance(name, str) and isinstance(one, torch.Tensor)}
-    return values if len(tensors) == len(values) else tensors  # a state dict's attribute has its layers' versions
+    # A state dict is not copied, because an attribute of it has its layers' versions.
+    return values if len(tensors) == len(values) else tensors
 
 
 def _of_module(module: _Placeholder) -> dict[str, Any]:
@@ -67,7 +68,7 @@ def _of_module(module: _Placeholder) -> dict[str, Any]:
 
 
 class _Placeholder(dict[Any, Any]):
-    """Accepts all that a pickle does to an object."""
+    """Replaces an object of any class. It accepts every operation of a pickle, and runs none of the class's code."""
 
     attributes: dict[str, Any] = {}
     __hash__: ClassVar[Any] = object.__hash__

@@ -1,4 +1,4 @@
-"""The packages that saved a pickle, joblib or skops file, and the requirements to load it as they did."""
+"""Finds the package versions that saved a pickle, joblib or skops file, and the requirements for loading it."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _OPTIONAL = ("imbalanced-learn",)  # packages that the translators lack, and tha
 _CHUNK, _OVERLAP = 1024 * 1024, 1024
 _OLDER_LIGHTGBM = "4.6 or older"
 _VERSION = rb"(\d{1,3}\.\d{1,3}(?:\.\d{1,3})?(?:(?:rc|\.post|\.dev)\d)?)"
-_MARKS = (  # a package or a trait, and a pattern whose groups are its version; a literal start makes it fast
+_MARKS = (  # Each pair has a package or a trait, and a pattern whose groups are its version. A literal start is fast.
     ("scikit-learn", rb"_sklearn_version.{0,14}?(?:\x8c.|X.\0\0\0)" + _VERSION),
     ("scikit-learn", rb'_sklearn_version": \{[^}]{0,900}?"content": "\\"' + _VERSION),
     ("xgboost", rb"version\[#L\0{7}\x03[iU](.)[iU](.)[iU](.)"),
@@ -46,7 +46,7 @@ def saved_with(file: IO[bytes], limit: int = 8 * 1024**3) -> dict[str, str]:
     found: dict[str, str] = {}
     data = b""
     file.seek(0)
-    with suppress(*content.BROKEN):  # the loader reports it
+    with suppress(*content.BROKEN):  # the code that loads the model reports a damaged file
         for chunk in _chunks(file, start):
             data = data[-_OVERLAP:] + chunk
             for package, pattern in _MARKS:
@@ -82,7 +82,8 @@ def lacking(saved: Mapping[str, str], installed: Mapping[str, str]) -> list[str]
 def is_misread(saved: Mapping[str, str], other: Mapping[str, str]) -> bool:
     """Whether newer packages load a file without an error, but answer differently. `other` is from `differing`."""
     has_counts = "class trees" in saved and () < _numbers(other.get("scikit-learn", "")) < (1, 4)
-    return has_counts or ("lightgbm" in other and "calibration" in saved)  # 1.4 reads counts in leaves as shares
+    # From version 1.4 on, scikit-learn reads the counts in the leaves of older trees as shares.
+    return has_counts or ("lightgbm" in other and "calibration" in saved)
 
 
 def requirements(saved: Mapping[str, str]) -> list[str]:
@@ -90,7 +91,8 @@ def requirements(saved: Mapping[str, str]) -> list[str]:
     lines = []
     for name, version in saved.items():
         pin = f"=={version}" if version.count(".") > 1 else f"=={version.partition(' ')[0]}.*"
-        if name == "xgboost" and _numbers(version) >= (2, 1):  # without 500 MB of CUDA; it began with 2.1.1
+        # The package xgboost-cpu saves 500 MB of CUDA; its first version is 2.1.1.
+        if name == "xgboost" and _numbers(version) >= (2, 1):
             small = pin.replace("==2.1.0", "==2.1.1")
             lines += [f"xgboost-cpu{small}; platform_machine=='x86_64'", f"xgboost{pin}; platform_machine!='x86_64'"]
         elif version:

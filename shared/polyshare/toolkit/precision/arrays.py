@@ -1,4 +1,4 @@
-"""Rounds arrays as a half type does. numpy has no bfloat16."""
+"""Rounds arrays as float16 or bfloat16 (a half type) does. numpy has no bfloat16."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ def rounded(values: np.ndarray, half_type: str) -> np.ndarray:
 
 
 def moved(values: np.ndarray, half_type: str) -> np.ndarray:
-    """Each float goes up or down at random, as far as a rounding can move it. Zeros stay: they can be padding."""
+    """Move each float up or down at random, as far as a rounding can. Zeros stay, because they can be padding."""
     if values.dtype.kind != "f":
         return values
     directions = np.random.default_rng(0).choice([-1, 1], values.shape) * np.sign(values)

@@ -1,4 +1,8 @@
-"""Widens a model of Keras. Each layer asks its policy, such as mixed_float16, for the type in which it computes."""
+"""Makes a Keras model compute in float32 instead of float16 or bfloat16 (the half types).
+
+Each layer gets the type in which it computes from its policy, such as mixed_float16. So this module patches the
+policies.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from polyshare.toolkit.precision import HALF_TYPES
 
 @contextmanager
 def in_float32() -> Iterator[set[str]]:
-    """Yields the half types that layers would have used in the block."""
+    """Make all layers compute in float32 in this block. Yields a set that collects the replaced half types."""
     original = keras.DTypePolicy.compute_dtype.fget
     replaced = set()
 

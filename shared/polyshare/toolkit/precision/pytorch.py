@@ -1,4 +1,7 @@
-"""Widens a model of PyTorch, whether its weights, its own casts or `torch.autocast` choose the half type."""
+"""Makes a PyTorch model compute in float32 instead of float16 or bfloat16 (the half types).
+
+The half type can come from the model's weights, from its own casts, or from `torch.autocast`.
+"""
 
 from __future__ import annotations
 
@@ -66,7 +69,7 @@ class WidenedCalls(TorchFunctionMode):
 
 @contextmanager
 def without_autocast() -> Iterator[None]:
-    """An outer `autocast(enabled=False)` wouldn't do, because a model's own block overrides it."""
+    """Disable `torch.autocast` in this block. A model's own autocast would override an outer `enabled=False`."""
     with mock.patch.multiple(torch.autocast, __enter__=lambda block: block, __exit__=lambda *_: False):
         yield
 
@@ -78,7 +81,10 @@ def in_float32() -> Iterator[None]:
 
 
 def widen_script(module: torch.jit.ScriptModule) -> str:
-    """Change a TorchScript module that has not run yet, whose calls no mode sees. Returns its former half type."""
+    """Change a TorchScript module to float32, before its first run. Returns its former half type, or "".
+
+    The module's graph is rewritten, because a TorchFunctionMode doesn't see the calls in TorchScript.
+    """
     weights = half_type(tensor.dtype for tensor in (*module.parameters(), *module.buffers()))
     casts = {name for _, _, name in _half_arguments(module.inlined_graph)}
     if not (weights or casts):

@@ -1,1 +1,1 @@
-"""From the cells of a column to numbers, dates or categories."""
+"""Parses the cells of a column as numbers, dates or categories."""

@@ -66,7 +66,7 @@ def spellings_of_value(text: str) -> tuple[str, ...]:
 
 
 def _positions(known: Sequence[str], key: Callable[[str], Hashable]) -> dict[Hashable, int]:
-    """The position for each key; UNKNOWN if several categories share it."""
+    """Maps the `key` of each category to the category's position; to UNKNOWN if several categories share the key."""
     found: dict[Hashable, int] = {}
     for position, text in enumerate(known):
         if (own := key(text)) is not None:

@@ -1,4 +1,4 @@
-"""Cells that are dates, in any usual spelling. The module `times` reads the time of day.
+"""Parses cells that are dates, in any usual spelling. The module `times` parses the time of day.
 
 strptime needs one format for a column, but users state none, and stored models accept all these spellings.
 """
@@ -103,7 +103,7 @@ def orders(columns: Sequence[Dates]) -> list[str]:
     known = {order: found[~np.isnan(found)] for order, found in days.items()}
     best = [order for order in ORDERS if len(known[order]) == max(map(len, known.values()))]
     if "ymd" in best and len(known["ymd"]) and np.ptp(known["ymd"]) > np.ptp(known[best[0]]) + _MAX_EXTRA_SPAN:
-        best.remove("ymd")  # it takes the days of a month for years
+        best.remove("ymd")  # ymd has mistaken the days of a month for years
     return best
 
 
@@ -117,7 +117,10 @@ def part(days: np.ndarray, name: str) -> np.ndarray:
 
 
 def _readings(text: str) -> dict[str, int]:
-    """Days since 1970 by order. A spelling that has only one meaning has it in every order."""
+    """A text's days since 1970, for each order of day, month and year that fits it.
+
+    A spelling that has only one meaning gets that meaning for every order.
+    """
     with suppress(ValueError):
         return dict.fromkeys(ORDERS, (datetime.datetime.fromisoformat(text).date() - _EPOCH).days)
     text = _FILLER.sub("", text[:_MAX_LENGTH].lower())

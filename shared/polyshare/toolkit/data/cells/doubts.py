@@ -1,4 +1,4 @@
-"""The ways out of the refusal of a doubtful cell, such as an error code."""
+"""Words the advice in the message that refuses a doubtful cell, such as an error code."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ _MOST_OFFERED = 40  # values of `missing`; an unset clock can have run for a yea
 
 
 def advice(column: str, missing: Sequence[str], valid: Sequence[float], options: Options) -> str:
-    """The parameters that declare these values of a column. They repeat the values that are declared already."""
+    """The advice to declare a column's doubtful values as `missing`, or as `valid`.
+
+    The suggested parameters repeat the values that are declared already.
+    """
     gaps = [*(options.missing or ()), *(f"{column}:{text}" for text in missing[:_MOST_OFFERED])]
     as_missing = f"Read it as a missing value with --param missing={as_typed(as_list(gaps))}"
     if not valid:

@@ -26,7 +26,7 @@ def is_evident(text: str) -> bool:
 
 
 def seconds(cells: Cells) -> np.ndarray:
-    """NaN for the cells that are no durations."""
+    """The seconds of each cell; NaN for a cell that is no duration."""
     texts, codes = words.read(cells)
     return np.array(list(map(_seconds, texts)), np.float64).take(codes)
 

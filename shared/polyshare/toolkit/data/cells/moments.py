@@ -21,7 +21,7 @@ _WESTERN_EUROPE = {"zone": "Europe/London"}  # Ireland and Portugal have the sam
 def times_of(
     table: Table, name: str, features: Sequence[Mapping[str, Any]], options: Options, report: ReadingReport
 ) -> np.ndarray:
-    """A column of dates or times, in days."""
+    """A column of dates or times of day as days since 1970, in the training's local time. Raises Unreadable."""
     first = with_stated_zone(features[0], options)
     if first.get("time") == "hour":
         return _hours_of(table, name, options) / times.HOURS
@@ -40,7 +40,7 @@ def times_of(
 
 
 def with_stated_zone(feature: Mapping[str, Any], options: Options) -> Mapping[str, Any]:
-    """The first feature of a column with the parameter `zone`, unless it has a zone to convert to."""
+    """The `feature` with the zone of the parameter `zone`, unless the feature already has a zone to convert to."""
     if options.zone is None or "zone" in feature or zones.target_of(feature) is not None:
         return feature
     return {**feature, **zones.recorded(options.zone)}
@@ -64,7 +64,7 @@ def takes_days(features: Sequence[Mapping[str, Any]]) -> bool:
 def check_clocks(
     table: Table, name: str, days: np.ndarray, unset: Sequence[bounds.UnsetClock], options: Options
 ) -> None:
-    """Raises Unreadable if one of these days, which are those of a column, is that of an unset clock."""
+    """Raises Unreadable if one of a column's `days` is a default date of a clock that was never set."""
     within = {year: (days >= start) & (days < end) for year, start, end in unset if not options.is_valid(year)}
     years = [year for year, is_within in within.items() if is_within.any()]
     if not years:
@@ -87,7 +87,10 @@ def _check_times(table: Table, name: str, days: np.ndarray, clocks: times.Clocks
 
 
 def _check_zones(table: Table, name: str, days: np.ndarray, clocks: times.Clocks, *, takes_days: bool) -> None:
-    """Refuse the zones that a model can't convert. Programs write a day as its midnight in some zone."""
+    """Refuse times with a zone, for a model whose training had no zones.
+
+    Midnight is accepted if the model takes whole days, because programs write a day as its midnight in some zone.
+    """
     is_day = (clocks.minutes == 0) & (clocks.seconds == 0) & takes_days
     for zone, rows in clocks.by_zone():
         if len(timed := rows[~is_day[rows] & ~np.isnan(days[rows])]):
@@ -157,7 +160,7 @@ def _fitting_orders(table: Table, name: str, found: dates.Dates) -> list[str]:
 def _note_order(
     table: Table, name: str, found: dates.Dates, order: str, binding: str | None, report: ReadingReport
 ) -> None:
-    """Report dates that could have another meaning without the other rows. Refuse them if an order is `binding`."""
+    """Report dates that only the other rows make unambiguous. Refuse them if the training's order is `binding`."""
     differs = np.any([~np.isnan(other) & (other != found.days[order]) for other in found.days.values()], axis=0)
     if len(rows := np.flatnonzero(differs[found.codes])):
         if binding:
@@ -260,7 +263,7 @@ def _zone_problem(feature: Mapping[str, Any]) -> str:
 def without_zone(feature: Mapping[str, Any]) -> str:
     """The end of the notice about times without a zone; empty if the model has no local time to count them in.
 
-    A caller may not know of the loss: numpy, for one, keeps only UTC of a time with a zone.
+    The notice matters because a caller can lose the zone unawares: numpy keeps only the UTC of a time with a zone.
     """
     local = feature.get("zone") or ", ".join(feature.get("offsets", ()))
     return f" without a zone, counted as the local time of the training ({local})" if local else ""
@@ -277,7 +280,10 @@ def _note_local_times(
 
 
 def _note_zones(table: Table, name: str, clocks: times.Clocks, report: ReadingReport) -> None:
-    """Report the zones that a model of format 5 or earlier ignores. Its training may have had the same."""
+    """Report the zones that a model with a certificate of format 5 or earlier ignores.
+
+    They are not refused, because the training data may have had the same zones.
+    """
     for zone, rows in clocks.by_zone():
         text = "UTC" if zone.offset == 0 else zone.text
         detail = f" with the zone {text}, counted as written, because the model records no zone"

@@ -1,4 +1,7 @@
-"""Cells that are numbers, with either decimal mark, thousands, a currency or a unit."""
+"""Parses cells that are numbers, with either decimal mark, and with thousands, a currency or a unit.
+
+A *mark* is the decimal mark, "." or ",". A cell such as 1,5 *needs* one mark, whereas 1,234 is ambiguous.
+"""
 
 from __future__ import annotations
 
@@ -45,17 +48,18 @@ class Numbers:
 
     values: np.ndarray
     others: np.ndarray = field(default_factory=lambda: np.zeros(0, np.int64))  # rows with other texts
-    unit: str = ""  # that every number has, or was converted to; percentages are divided by 100
+    unit: str = ""  # the unit that every number has, or was converted to; percentages are divided by 100
     assumed: str = ""  # a notice, such as of a decimal mark that only the rest of the file shows
     ambiguous: Unreadable | None = None  # to raise if the column is used as numbers
     mark: str = ""  # the decimal mark, if cells such as 1,234 needed one
     currency: str = ""
-    other_units: Mapping[str, int] = field(default_factory=dict)  # those that don't convert, each with its first row
+    # The units that don't convert, each with its first row.
+    other_units: Mapping[str, int] = field(default_factory=dict)
     written: np.ndarray | None = None  # the numbers before their conversion, if there was one
 
     @property
     def as_written(self) -> np.ndarray:
-        """Error codes are judged on these numbers."""
+        """The numbers before any conversion of their unit. Error codes such as -999 are recognised among these."""
         return self.values if self.written is None else self.written
 
     @property
@@ -82,7 +86,10 @@ def looks_like(text: str) -> bool:
 def read(
     table: Table, name: str, options: Options, room: np.ndarray | None = None, trained: TrainedUnit | None = None
 ) -> Numbers:
-    """A column's numbers, in the `trained` unit or else in the most frequent. They may be written to `room`."""
+    """A column's numbers, in the `trained` unit or else in its most frequent unit.
+
+    They may be written to the array `room`, which saves a copy.
+    """
     options = options.for_column(name)
     if options.trained.duration_unit(name) or options.trained.unix_unit(name):
         trained = None
@@ -191,7 +198,7 @@ def mark_in(texts: Any) -> str:
 
 
 def _plain(cells: Cells, room: np.ndarray | None) -> Numbers | None:
-    """The fast way, for numbers as programs write them."""
+    """Parse numbers as programs write them, which is fast. Returns None if a cell has another spelling."""
     values, start = np.empty(len(cells)) if room is None else room, 0
     if len(cells) <= _FEW_ROWS:
         texts = cells.to_pylist()
@@ -214,7 +221,7 @@ def _plain(cells: Cells, room: np.ndarray | None) -> Numbers | None:
 
 
 def _plain_with_commas(table: Table, name: str, options: Options) -> Numbers | None:
-    """The fast way to the result of `_spelled`, for cells of only digits, a minus and a decimal comma."""
+    """A fast path for `_spelled`, for cells of only digits, a minus and a decimal comma. Returns None for others."""
     cells = table.columns[name]
     if options.missing or len(cells) <= _FEW_ROWS:
         return None
@@ -247,6 +254,7 @@ def _plain_with_commas(table: Table, name: str, options: Options) -> Numbers | N
 
 
 def _spelled(table: Table, name: str, options: Options, trained: TrainedUnit | None) -> Numbers:
+    """Parse a column of numbers in any spelling. This is the general and slow path."""
     written, codes = distinct(table.columns[name])
     written = _normal(written)
     values = pc.utf8_lower(written)
@@ -282,7 +290,10 @@ def _spelled(table: Table, name: str, options: Options, trained: TrainedUnit | N
 def _settle(
     table: Table, name: str, options: Options, needed: set[str], unclear_row: int | None, *, has_commas: bool
 ) -> tuple[str, str, Unreadable | None]:
-    """Record the marks that a column's cells need, and decide on cells such as 1,234, if there are any."""
+    """Record the marks that a column's cells need.
+
+    If `unclear_row` has a cell such as 1,234, return `_decide`'s result.
+    """
     needed = needed | _needed_earlier(table, name)
     if table.conventions and needed:
         table.conventions.marks[name] = needed
@@ -295,7 +306,10 @@ def _settle(
 def _decide(
     table: Table, name: str, row: int, needed: set[str], options: Options, *, has_commas: bool
 ) -> tuple[str, str, Unreadable | None]:
-    """The decimal mark for cells such as 1,234, the first in `row`; a notice; and an error if nothing decides."""
+    """Choose the decimal mark for cells such as 1,234, of which `row` has the first.
+
+    Returns the mark, a notice or "", and an error if nothing decides.
+    """
     where, sign = table.where(row, name), "comma" if has_commas else "point"
     if needed:  # if the column needs both marks, the rest of the file can't decide
         mark = _only(needed) or options.decimal or ""
@@ -317,7 +331,7 @@ def _decide(
 
 
 def _binding_mark(table: Table, name: str, options: Options, *, has_commas: bool) -> str:
-    """The decimal mark of cells such as 1,234 in new rows, whatever the rows beside them; empty if those decide."""
+    """The decimal mark that the training prescribes for cells such as 1,234; empty if the file's other cells decide."""
     if options.decimal or not (table.conventions and options.trained.are_binding):
         return ""
     return options.trained.mark(name, table.separator) or _usual(table, options, has_commas=has_commas)
@@ -416,7 +430,7 @@ def _split(written: Any) -> tuple[Any, Any, np.ndarray]:
 
 
 def _factor(given: str, wanted: str, options: Options) -> float:
-    """Between numbers as they are written. NaN if it isn't known."""
+    """The factor between two units, without the division of percentages by 100. NaN if it isn't known."""
     if factor := units.factor(given, wanted):
         return factor
     return 1.0 if options.same_units and not units.differ(given, wanted) else np.nan

@@ -1,4 +1,4 @@
-"""Cells of free text, as the TF-IDF weights of their words. The gate's standalone/words.py repeats these rules."""
+"""Turns free text into the TF-IDF weights of its words. programs/gate/standalone/words.py repeats these rules."""
 
 from __future__ import annotations
 

@@ -99,7 +99,10 @@ def converted(values: np.ndarray, given: str, wanted: str) -> np.ndarray:
 
 
 def no_unit_problem(table: Table, name: str, values: np.ndarray) -> Unreadable | None:
-    """pandas writes milliseconds to JSON, whatever the unit of a duration was."""
+    """The error for a plain number, other than 0, in a column of durations; None if there is no such number.
+
+    Its unit can't be assumed: pandas writes milliseconds to JSON, whatever the unit of a duration was.
+    """
     rows = np.flatnonzero(np.nan_to_num(values))
     if not len(rows):
         return None
@@ -110,7 +113,7 @@ def no_unit_problem(table: Table, name: str, values: np.ndarray) -> Unreadable |
 
 
 def unit_notice(table: Table, name: str) -> str:
-    """For durations that a model without a recorded unit takes."""
+    """The notice that says in which unit durations are counted, for a model that records no unit."""
     unit = TIME_UNITS[table.durations[name]]
     return f"the durations in column {name!r} of {table.file} count as {unit}: the model records no unit"
 

@@ -1,4 +1,4 @@
-"""The time of day in cells, and the features of dates and times."""
+"""Parses the time of day in cells, and computes the features of dates and times."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ class TimeFeatures:
 
 
 def source_of(feature: Mapping[str, Any]) -> tuple[str, str]:
-    """The quantity that a feature is, or whose wave it is."""
+    """The key and the name of the quantity from which a feature is computed, such as ("time", "weekday")."""
     return ("part", feature["part"]) if "part" in feature else ("time", feature["time"])
 
 

@@ -1,4 +1,4 @@
-"""Cells that are words: missing values, and categories in their different spellings."""
+"""Interprets cells that are words: missing values, truth values, and categories in their different spellings."""
 
 from __future__ import annotations
 
@@ -28,7 +28,12 @@ NO_VALUE = frozenset(word.lower() for word in (*_MISSING, *_NOT_A_VALUE))  # amo
 
 
 def missing_texts(options: Options) -> frozenset[str]:
-    """The words for a missing value among texts. Stated words replace the usual ones, and numbers add to them."""
+    """The words that mean a missing value in a column of texts.
+
+    If the parameter `missing` has a word, its items replace the usual words. If it has only numbers, they add to the
+    usual words. An item with a colon doesn't count here, because COLUMN:VALUE is meant for one column:
+    `Options.for_column` adds its VALUE for that column only.
+    """
     stated = options.missing or ()
     keeps_usual = all(_MISSING_NUMBER.fullmatch(word) for word in stated if ":" not in word)
     return frozenset((*_MISSING, *stated)) if keeps_usual else frozenset(("", *stated))
@@ -45,7 +50,7 @@ def missing_numbers(options: Options) -> list[float]:
 
 
 def are_codes(values: np.ndarray, codes: Sequence[float]) -> np.ndarray:
-    """For each number, whether it is a code. That holds after float32 too, even if JSON then rounded its digits."""
+    """For each number, whether it is one of the `codes`, even after rounding to float32 and then to JSON's digits."""
     found = np.isin(values, codes)
     for code in codes:
         if abs(code) < _LARGEST_FLOAT32 and (narrowed := float(np.float32(code))) != code:
@@ -54,7 +59,7 @@ def are_codes(values: np.ndarray, codes: Sequence[float]) -> np.ndarray:
 
 
 def spelled_code(code: float) -> str:
-    """As the user wrote it: float32 turns 99.9 into 99.9000015."""
+    """The text of a code as the user wrote it: 99.9, even if float32 has turned it into 99.9000015."""
     if code % 1 and float(narrowed := np.float32(code)) == code:
         return str(narrowed)
     return repr(code) if abs(code) >= 1e12 else f"{code:.12g}"
@@ -105,7 +110,10 @@ def positions(values: Sequence[str], known: Sequence[str]) -> np.ndarray:
 
 
 def truth_positions(known: Sequence[str]) -> dict[str, int]:
-    """The position in `known` for each word of TRUTHS, such as that of yes for true. Empty for N, S, E and W."""
+    """For each word of TRUTHS, the position in `known` of the category with that meaning, such as yes for true.
+
+    The result is empty if the categories are no truth values. Among N, S, E and W, the N doesn't mean no.
+    """
     lower = [text.lower() for text in known]
     has_pair = any(set(pair) <= set(lower) for pair in _TRUTH_WORDS)
     if not (has_pair or TRUTHS.keys() >= set(lower)):
@@ -126,6 +134,6 @@ def are_flags(values: np.ndarray) -> bool:
 
 
 def fold(text: str) -> str:
-    """What the spellings of a text have in common."""
+    """A normal form that is the same for all spellings of a text."""
     folded = " ".join(unicodedata.normalize("NFKC", text).casefold().split())
     return folded[:-2] if folded.endswith(".0") and re.fullmatch(r"-?\d+\.0", folded) else folded

@@ -78,7 +78,7 @@ class Stated:
 
 
 def local_time(moment: datetime.datetime, feature: Mapping[str, Any]) -> datetime.datetime | None:
-    """The wall clock that a model counts for a moment. None if that takes a notice or a refusal.
+    """A moment as the local time of the model's training; None if the moment needs a notice or a refusal.
 
     `feature` is the first one of the moment's column.
     """
@@ -147,7 +147,10 @@ def target_of(feature: Mapping[str, Any]) -> datetime.tzinfo | None:
 
 
 def changes(zone: datetime.tzinfo, start: int, end: int) -> list[tuple[int, float]]:
-    """Each offset of a zone, after the minute at which it begins. All times are minutes since 1970 in UTC."""
+    """Each offset that a zone has from `start` to `end`, as (its first minute, the offset in minutes).
+
+    All times are minutes since 1970 in UTC.
+    """
 
     def offset_at(minute: int) -> float:
         return _offset_at_instant(zone, _EPOCH + minute * _MINUTE)
@@ -221,7 +224,10 @@ def _label(offset: float) -> str:
 
 
 def _by_day(minutes: np.ndarray, rule: Callable[[datetime.datetime], float]) -> np.ndarray:
-    """A rule's value at each of these minutes since 1970. It is asked for single minutes only on days of a change."""
+    """The value of `rule` at each of these minutes since 1970.
+
+    For speed, `rule` is called for each day's first and last minute, and for other minutes only if these two differ.
+    """
 
     def at(minute: float) -> float:
         try:

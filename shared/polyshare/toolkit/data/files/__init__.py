@@ -1,1 +1,1 @@
-"""From the bytes of a file to a table of cells, or to pixels."""
+"""Parses the bytes of a file into a table of cells, or into pixels."""

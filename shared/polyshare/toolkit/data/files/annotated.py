@@ -1,4 +1,4 @@
-"""InfluxDB's CSV. It has a block for each schema, with a header and perhaps with rows of annotations above it."""
+"""Handles InfluxDB's annotated CSV, in which each schema has its own header, perhaps below rows of annotations."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""ARFF, the format of Weka and OpenML: a header that declares each column's name and type, and then the rows.
+"""Parses ARFF, the format of Weka and OpenML: a header that declares each column's name and type, then the rows.
 
-liac-arff refuses dates, ranges and weights, and cuts 1.7 to 1 in a column that is declared as integer.
+The package liac-arff refuses dates, ranges and weights, and cuts 1.7 to 1 in a column that is declared as integer.
 """
 
 from __future__ import annotations

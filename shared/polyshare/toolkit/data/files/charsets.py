@@ -100,7 +100,7 @@ def _checked(file: str, chunks: Callable[[], Iterable[bytes]], stated: str | Non
 
 
 def _check_is_text(file: str, data: bytes, stated: str | None) -> None:
-    """Binary data can be valid in a character set, and so is UTF-16 without its mark."""
+    """Raises Unreadable for binary data, and for UTF-16 without a byte order mark. Both can decode without an error."""
     start = webencodings.decode(data[:_START], encoding_of(stated), "replace")[0]
     if len(re.findall(r"[\x02-\x08\x0e-\x19]", start)) > _MOST_CONTROLS * len(start):
         raise Unreadable(f"{file} is not text: save it as CSV, xlsx or Parquet")
@@ -112,7 +112,7 @@ def _check_is_text(file: str, data: bytes, stated: str | None) -> None:
 
 
 def _undecodable(file: str, above: Iterable[bytes], error: UnicodeError, stated: str | None) -> OtherCharset:
-    """`above` are the chunks before the one that has the error."""
+    """The error that names the line which can't be decoded. `above` are the chunks before the faulty one."""
     before = error.object[: error.start] if isinstance(error, UnicodeDecodeError) else b""
     feeds = returns = 0
     for chunk in itertools.chain(above, [before]):

@@ -1,6 +1,6 @@
-"""Delimited text. Arrow parses its regular blocks, and Python's csv module takes the others.
+"""Parses delimited text, such as CSV. Arrow parses the regular blocks, and Python's csv module the others.
 
-Arrow's reader alone can only skip or refuse a row of another width, and doesn't tell the line of each row.
+Arrow's parser alone can only skip or refuse a row of another width, and doesn't tell the line of each row.
 """
 
 from __future__ import annotations
@@ -77,8 +77,8 @@ class _Body:
     separator: str
     is_spaced: bool
     report: ReadingReport
-    size: int  # of a block
-    threads: int = 1  # that parse the next blocks
+    size: int  # of a block, in bytes
+    threads: int = 1  # the number of threads that parse the next blocks
 
     def pieces(self, left_out: LeftOut) -> Iterator[Piece]:
         line = self.top.line
@@ -97,7 +97,7 @@ class _Body:
         return block, None if self.is_spaced else regular.parse(block, self.separator, self.top)
 
     def _irregular(self, rest: Iterator[bytes], first: int, left_out: LeftOut) -> Generator[Piece, None, int]:
-        """Read blocks until the last line of one is a whole row. Returns the number of the next line."""
+        """Parse blocks with the csv module until a block ends with a whole row. Returns the number of the next line."""
         next_line, last_row = first, 0
 
         def source() -> Iterator[str]:
@@ -205,7 +205,7 @@ def records(
 def _start(
     file: str, text: Any, options: Options, report: ReadingReport, expected: header.Expected
 ) -> tuple[header.Top, Iterator[Row], str, bool]:
-    """The start of the table, its rows, its separator, and whether spaces follow that."""
+    """The start of the table, its rows, its separator, and whether spaces follow the separator."""
     csv.field_size_limit(max(MAX_LINE, csv.field_size_limit()))
     head = _head(file, text, options.skip)
     if annotated.is_export(head):

@@ -10,8 +10,9 @@ from polyshare.toolkit.data.report import listed
 
 Document = dict[str, Any]
 IsColumn = Callable[[str], bool]
-_FREE_CELLS, _CELLS_PER_VALUE = 250_000, 100  # of a table whose rows have different fields
-_MAX_FIELDS = 20  # of one reading; an object with more keys has a cell for each row
+# The limit of `check_density`: a table may have so many cells, and so many more for each value of its document.
+_FREE_CELLS, _CELLS_PER_VALUE = 250_000, 100
+_MAX_FIELDS = 20  # of one row; the keys of a larger object are taken for the labels of rows
 _MAX_DEPTH = 8  # keys above the rows
 _SHOWN_FIELDS = 4
 
@@ -37,7 +38,10 @@ def no_column(_: str) -> bool:
 
 
 def of_any_form(document: Any, is_column: IsColumn = no_column) -> DocumentRows:
-    """The rows of a document that is not one row of a model. `is_column` tells the known names. Raises ValueError."""
+    """The rows of a document in any supported form. Raises ValueError.
+
+    `is_column` says whether the model knows a name. The caller must first rule out a single row with `is_message`.
+    """
     if not isinstance(document, dict):
         rows = document if isinstance(document, list) else [document]
         check_no_wrappers(rows, is_column)
@@ -125,7 +129,7 @@ def is_split(document: Document) -> bool:
 
 
 def of_split(document: Document) -> DocumentRows:
-    """Raises ValueError."""
+    """The rows of a document in pandas' form `split`. Raises ValueError."""
     names, data, index = list(map(str, document["columns"])), document["data"], document.get("index")
     if len(set(names)) < len(names):
         raise ValueError("two of its columns have the same name")
@@ -137,7 +141,7 @@ def of_split(document: Document) -> DocumentRows:
 
 
 def of_lists(columns: dict[str, list[Any]]) -> DocumentRows:
-    """Raises ValueError."""
+    """The rows of an object that has a list for each column. Raises ValueError."""
     sizes = set(map(len, columns.values()))
     if len(sizes) > 1:
         raise ValueError("its columns have different lengths")
@@ -197,7 +201,7 @@ def _needs_choice(problem: str, tables: list[_Inner]) -> ValueError:
 
 
 def _are_labelled_cells(columns: Document) -> bool:
-    """Whether each column is an object with a cell for each row, and not one reading with fields such as `quality`."""
+    """Whether each column is an object with a cell for each row, and not one value with fields such as `quality`."""
     if not is_list_of(list(columns.values()), dict):
         return False
     labels = _inner_keys(columns)
@@ -233,6 +237,7 @@ def _inner_keys(objects: dict[str, Document]) -> list[Any]:
 
 
 def _label_rows(keys: Collection[Any]) -> bool:
+    """Whether these keys are the labels of rows, and not the names of fields."""
     return len(keys) > _MAX_FIELDS or _are_values(keys)
 
 

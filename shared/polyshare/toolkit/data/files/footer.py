@@ -36,10 +36,11 @@ class FooterRow:
 def find(
     end: Table, filled: np.ndarray, above: int, head: Table, everything: Iterable[Table], top: Top
 ) -> list[FooterRow]:
-    """The footer among the `filled` rows of the last part of a table, from the bottom up.
+    """The rows of the footer, from the bottom up.
 
-    Earlier parts have `above` filled rows, and `head` has the first of them. `everything` yields all parts, and is
-    read only if a row looks like a footer.
+    `end` is the last part of the table, and `filled` has the positions of its rows that have values. The earlier parts
+    have `above` such rows, and `head` has the first of those. `everything` yields all parts, and is read only if a row
+    looks like a footer.
     """
     found: list[FooterRow] = []
     if len(end.columns) == 1:
@@ -70,7 +71,7 @@ def is_note(text: str) -> bool:
 
 
 def _has_own_numbers(table: Table, row: FooterRow, sums: np.ndarray) -> bool:
-    """Whether a row that is called Total has numbers, but no sums. A model must answer it."""
+    """Whether a row that is called Total has numbers that are no sums. Such a row is data, and needs an answer."""
     own = _numbers(table)[row.position]
     adds_up = totals.are_sums(own, sums) | totals.are_sums(sums, own)  # the rows above can include subtotals
     return bool(TOTAL.fullmatch(row.text.strip())) and not np.isnan(own).all() and not adds_up.any()
@@ -82,7 +83,7 @@ def _numbers(table: Table) -> np.ndarray:
 
 
 def _footer_row(table: Table, position: int, above: int, head: Table) -> FooterRow | None:
-    """None if the row is data. Both kinds of footer start with a text, and have no further text."""
+    """The row as a total or a footnote; None if it is data. Both kinds start with a text, and have no other text."""
     cells = ((name, column[position].as_py()) for name, column in table.columns.items())
     filled = ((name, text) for name, text in cells if text.strip())
     name, text = next(filled)

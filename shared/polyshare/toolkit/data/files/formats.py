@@ -109,7 +109,7 @@ def sample(source: Source, charset: str | None) -> np.ndarray | None:
 
 
 def with_partitions(table: Table, source: Source) -> Table:
-    """Spark and pandas keep some columns in the names of folders, such as year=2024."""
+    """The table with the columns that Spark and pandas keep in the names of folders, such as year=2024."""
     pairs = (map(unquote, folder.split("=", 1)) for folder in source.folders if "=" in folder[1:])
     added = {
         name: pa.chunked_array([pa.repeat(value.replace("__HIVE_DEFAULT_PARTITION__", ""), len(table))])

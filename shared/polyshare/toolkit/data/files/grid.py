@@ -203,7 +203,7 @@ def _joined(parts: Sequence[_Part]) -> _Part:
 
 
 def _without_empty_end(part: _Part, left_out: LeftOut) -> _Part:
-    """The part without the empty rows below its last filled one. That shifts no answer."""
+    """The part without the empty rows below its last filled row. Removing them doesn't shift any row's answer."""
     if not part.is_filled.any():
         return part
     end = int(np.flatnonzero(part.is_filled)[-1]) + 1
@@ -212,7 +212,7 @@ def _without_empty_end(part: _Part, left_out: LeftOut) -> _Part:
 
 
 def _without_footer(part: _Part, found: Sequence[footer.FooterRow], left_out: LeftOut) -> _Part:
-    """The empty rows around a footer belong to it."""
+    """The part without the rows of the footer, and without the empty rows around them."""
     if not found:
         return part
     lines = part.table.lines

@@ -50,16 +50,17 @@ class Expected:
     numbers: bool = False  # the data have no texts
     texts: bool = False  # in doubt, there is one column
     every_row: bool = False  # a model answers the file, so a row of only missing values is a row too
-    needs_values: bool = False  # the model refuses such a row, so those at the end are no rows, as Excel saves them
+    # The model refuses such a row, so empty rows at the end, which Excel saves, are left out.
+    needs_values: bool = False
 
 
 @dataclass(frozen=True)
 class Top:
-    """The start of a table."""
+    """Where a table starts in its file, and how its rows are to be read. `names` is None without a header."""
 
     names: list[str] | None
     width: int
-    line: int  # from which on the lines are rows of data
+    line: int  # the first line of the data
     every_row: bool  # as in Expected
     needs_values: bool = False
     below_header: Sequence[dict[str, str]] = ()
@@ -68,7 +69,10 @@ class Top:
 
     @property
     def has_blank_rows(self) -> bool:
-        """Whether a blank line above the last row is a row: spreadsheets write an empty cell of one column so."""
+        """Whether a blank line above the last row is a row.
+
+        Spreadsheets write a single column's empty cell that way.
+        """
         return self.every_row and self.width == 1
 
 
@@ -284,7 +288,10 @@ class _Sample:
         return row_names.are_present(names, rows, quoted=quoted)
 
     def units(self, names: list[str], at: int, expected: Expected) -> dict[str, str]:
-        """The texts of a row of units by column; empty for a row of data. The training's rows need no further sign."""
+        """The texts of a row of units, by column; empty for a row of data.
+
+        A row that resembles the training's rows of units needs no further evidence.
+        """
         if at >= len(self.rows) or not len(self.rows[at]) == len(names) == self.width:
             return {}
         row = self.rows[at]

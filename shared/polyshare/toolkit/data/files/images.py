@@ -1,4 +1,4 @@
-"""Decodes image files. A grey image of 16 bits keeps them all."""
+"""Decodes image files with Pillow. A grey image of 16 bits keeps all its bits."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def read(source: Source, *, as_stored: bool = False) -> Image.Image:
 
 
 def check(source: Source) -> None:
-    """Raises Unreadable as `read` does, but sooner: a JPEG file is decoded at its smallest scale."""
+    """Raises Unreadable as `read` does, but faster: a JPEG file is decoded at its smallest scale."""
     with naming(source.name):
         image = _opened(source)
         image.draft(None, (1, 1))

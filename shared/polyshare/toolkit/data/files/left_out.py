@@ -1,4 +1,4 @@
-"""The lines of a file that are not rows of its table."""
+"""Collects and reports the lines of a file that are not rows of its table, such as comments and titles."""
 
 from __future__ import annotations
 
@@ -14,7 +14,8 @@ _LISTED_LINES, _LISTED_FOR_ANSWERS = 5, 100
 class LeftOut:
     """Collects the lines from all parts of a file, so that the report doesn't depend on the size of the parts."""
 
-    empty: list[int] = field(default_factory=list)  # those at the end of the file need no notice
+    # The numbers of empty lines; those at the end of the file need no notice.
+    empty: list[int] = field(default_factory=list)
     by_kind: dict[str, list[int]] = field(default_factory=dict)
 
     def add(self, kind: str, lines: Iterable[int]) -> None:

@@ -57,7 +57,10 @@ def _tables_with_log(names: Sequence[str]) -> Iterator[tuple[str, str]]:
 
 
 def _folders_of_several_jobs(names: Sequence[str]) -> Iterator[str]:
-    """Databricks keeps the files of failed and of overwritten jobs. Those of one committed job are all current."""
+    """The folders to which several Databricks jobs, or an uncommitted one, have written.
+
+    Databricks keeps the files of failed and of overwritten jobs. The files of a single committed job are all current.
+    """
     marked = set()
     jobs: dict[str, set[str]] = {}
     for name in names:

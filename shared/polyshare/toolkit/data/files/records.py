@@ -1,4 +1,4 @@
-"""Tables whose values have types: Parquet, JSON, and columns in memory."""
+"""Loads tables whose values have types: Parquet, JSON, and columns in memory."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def _open_parquet(file: str, opened: Any, size: int, **options: Any) -> Any:
 
 
 def of_arrow(file: str, found: Any, report: ReadingReport, first: int = 1, *, originals: bool = False) -> Table:
-    """A table of Arrow. `first` is the number of its first row."""
+    """Convert a table of Arrow. `first` is the number of its first row. `originals` also keeps the typed columns."""
     index = (found.schema.pandas_metadata or {}).get("index_columns", [])
     while any(pa.types.is_struct(kind) for kind in found.schema.types):
         found = found.flatten()
@@ -120,7 +120,7 @@ def _parsed(file: str, lines: Iterable[tuple[int, str]]) -> Iterator[tuple[int, 
 
 
 def of_frame(file: str, frame: Any, report: ReadingReport) -> Table:
-    """A table of pandas."""
+    """Convert a DataFrame of pandas."""
     columns = []
     empty = {}
     for name, series in frame.items():
@@ -178,7 +178,10 @@ def of_rows(
     is_column: documents.IsColumn = documents.no_column,
     originals: bool = False,
 ) -> Table:
-    """Numbered rows of JSON. `fields` are the columns in their order, if they are known. Raises ValueError."""
+    """Make a table from pairs of a row's number and its JSON object. Raises ValueError.
+
+    `fields` are the columns in their order, if they are known.
+    """
     chunks: dict[str, list[Any]] = {name: [] for name in fields}
     kept: list[dict[str, Any]] = []
     nested: set[str] = set()
@@ -186,7 +189,7 @@ def of_rows(
     lines: list[int] = []
     first: list[str] = []  # the fields of the first row
     longest: list[str] = []  # the fields of the longest row
-    stated = 0  # values
+    stated = 0  # the number of values that the rows have
     while batch := list(itertools.islice(rows, _BATCH)):
         flat = [_flat(file, line, row, is_column) for line, row in batch]
         if not lines:
@@ -298,7 +301,10 @@ def _table(
     report: ReadingReport,
     empty: Mapping[str, Any],
 ) -> Table:
-    """`empty` has the lines with an empty text, by column."""
+    """Make a table of the columns that are not None, and warn of the others.
+
+    `empty` has the lines with an empty text, by column.
+    """
     for name, cells in columns:
         if cells is None:
             report.warn(f"{file}: column {name[:80]!r} is left out, because it has lists or bytes")

@@ -22,7 +22,7 @@ _QUOTE = ord('"')
 
 @dataclass(frozen=True)
 class Parsed:
-    """Lines are counted from the block's first, which is 0."""
+    """The cells of a block. Lines are counted from the block's first line, which is 0."""
 
     columns: list[Cells]
     rows: np.ndarray  # the line in which each row starts
@@ -31,7 +31,7 @@ class Parsed:
 
 
 def parse(block: bytes, separator: str, top: Top) -> Parsed | None:
-    """None if the block needs the csv module."""
+    """Parse a block with Arrow. Returns None if the block needs the csv module."""
     if len(block) < MIN_BYTES_PER_COLUMN * top.width or block.startswith(codecs.BOM_UTF8):
         return None
     columns = _columns(block, separator, top.width)
@@ -66,7 +66,7 @@ def _lines(block: bytes) -> tuple[np.ndarray, np.ndarray]:
 
 
 def _continued_lines(block: bytes, starts: np.ndarray, separator: str, width: int) -> np.ndarray:
-    """For each line, whether it continues a quoted cell. None does if there is any doubt about the quotation marks."""
+    """For each line, whether it continues a quoted cell. All are false if the quotation marks leave any doubt."""
     data = np.frombuffer(b"\n" + block + b"\n", np.uint8)
     quotes = _positions(data, _QUOTE)
     neighbours = np.append(data[quotes[::2] - 1], data[quotes[1::2] + 1])  # before opening marks, after closing ones
@@ -93,7 +93,10 @@ def _is_closed(line: bytes, separator: str) -> bool:
 
 
 def _columns(block: bytes, separator: str, width: int) -> list[Cells] | None:
-    """The cells stay texts, so all rules about numbers are in one place. Arrow's own types would save only 5%."""
+    """The block's columns as texts; None if Arrow can't parse it.
+
+    The cells stay texts, so that all rules about numbers are in one place. Arrow's own types would save only 5%.
+    """
     names = [str(at) for at in range(width)]
     try:
         found = pyarrow.csv.read_csv(

@@ -1,4 +1,4 @@
-"""The table in an xlsx workbook."""
+"""Loads the table in an xlsx workbook."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def read(
 
 
 def titles(file: str, data: Bytes) -> list[str]:
-    """Of all sheets that have values, even hidden ones."""
+    """The titles of all sheets that have values, even of hidden ones."""
     packed = io.BytesIO(data)
     check_container(file, packed, len(data))
     with warnings.catch_warnings(action="ignore"):
@@ -138,6 +138,6 @@ def _rows(sheet: Any) -> Iterator[Row]:
 
 
 def _text(cell: Any) -> str:
-    """A sheet stores a date as its midnight. Only the cell's format shows whether it has a time."""
+    """A cell as text. A sheet stores a date as its midnight, so only the cell's format shows whether it has a time."""
     is_date = isinstance(cell.value, datetime.datetime) and "h" not in cell.number_format.lower()
     return as_text(cell.value).removesuffix(" 00:00:00") if is_date else as_text(cell.value)

@@ -1,4 +1,4 @@
-"""The files of a folder and their bytes, also inside gzip and zip."""
+"""Lists the files of a folder and reads their bytes, also inside gzip and zip, with limits on the unpacked size."""
 
 from __future__ import annotations
 
@@ -19,11 +19,13 @@ from polyshare.toolkit.data.files import zips
 from polyshare.toolkit.data.report import Refused, Unreadable
 
 MAX_UNPACKED = 16 * 1024**3
-MAX_RATIO, ANY_RATIO = 500, 128 * 1024**2  # above this many bytes, a file unpacks to at most 500 times its size
+# A file may unpack to MAX_RATIO times its size, and always to ANY_RATIO bytes.
+MAX_RATIO, ANY_RATIO = 500, 128 * 1024**2
 BEGINNING = 1024 * 1024  # bytes
 _MAX_CONTAINER_DIRECTORY = 4 * 1024**2  # bytes; a workbook can itself come out of a much smaller archive
 _CLUTTER = (".", "~$", "__MACOSX", "_SUCCESS", "Thumbs.db", "desktop.ini", "polyshare.json", "polyshare.files.gz")
-_LOG_OF_HUDI = re.compile(r"(^|/)\.hoodie/\w[^/]*$")  # it is hidden, but shows that other files can be outdated
+# This log is hidden, but is listed: it shows that other files can be outdated.
+_LOG_OF_HUDI = re.compile(r"(^|/)\.hoodie/\w[^/]*$")
 
 Bytes: TypeAlias = bytes | bytearray | mmap.mmap
 
@@ -111,12 +113,12 @@ def find_sources(path: Path, name: str = "") -> list[Source]:
 
 
 def of_bytes(name: str, content: bytes) -> list[Source]:
-    """Like `find`, for a file in memory."""
+    """Like `find_sources`, for a file in memory."""
     return _members(Source.in_memory(name, content))
 
 
 def is_clutter(name: str) -> bool:
-    """Whether a program left this file for itself."""
+    """Whether this is a hidden file or a program's bookkeeping, such as Thumbs.db or _SUCCESS."""
     name = _LOG_OF_HUDI.sub("", name) if ".hoodie/" in name else name
     return any(part.startswith(_CLUTTER) and part not in (".", "..") for part in name.split("/"))
 
@@ -138,7 +140,7 @@ def check_container(name: str, file: IO[bytes], packed: int) -> None:
 
 @contextmanager
 def naming(name: str) -> Iterator[None]:
-    """Turn the errors of libraries about a damaged file into Unreadable."""
+    """Turn the errors of libraries about a damaged file into an Unreadable that has the file's name."""
     try:
         yield
     except Refused:

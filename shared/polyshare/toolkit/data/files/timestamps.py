@@ -1,4 +1,4 @@
-"""Columns of Arrow whose type states a time zone or a unit of time."""
+"""Reads the time zones and the units of time that the types of Arrow's columns state."""
 
 from __future__ import annotations
 

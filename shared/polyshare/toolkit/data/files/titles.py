@@ -27,7 +27,10 @@ def find(first: Cells, lone: np.ndarray, empty: np.ndarray, headers: np.ndarray,
 
 
 def undivided(pieces: Iterable[Piece]) -> Iterator[Piece]:
-    """The same rows. Those that may be a title move to the next piece, which shows whether they are."""
+    """The same rows, in pieces that don't end with a possible title.
+
+    Such rows move to the next piece, because only the rows below show whether they are a title.
+    """
     held: Piece | None = None
     for columns, lines in pieces:
         if held:

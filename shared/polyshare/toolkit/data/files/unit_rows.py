@@ -1,4 +1,7 @@
-"""The rows between a logger's header and its data. They state units, or how each value was aggregated."""
+"""Recognises the rows of units between a logger's header and its data, and compares them with the training's.
+
+Such a row can also state each column's format, or how each value was aggregated.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,7 @@ def has_expected_unit(row: UnitRow, expected: UnitRow) -> bool:
 
 
 def units_in(rows: Sequence[UnitRow]) -> Callable[[str], str]:
-    """Finds the unit that these rows state for a column; empty if they state none."""
+    """Returns a function that gives the unit which these rows state for a column, or "" if they state none."""
     found: dict[str, str] = {}
     for number, row in enumerate(rows):
         for name, cell in row.items():
@@ -106,7 +109,10 @@ def _mean_the_same(text: str, expected: str) -> bool:
 
 
 def _lookup(row: UnitRow) -> Callable[[str], str]:
-    """Finds a column's text. The exact name comes first: MM can be the month, and mm the minute."""
+    """Returns a function that gives a column's text in this row, or "".
+
+    The exact name comes before a similar one: MM can be the month, and mm the minute.
+    """
     if not row:
         return lambda _: ""
     similar = by_key(row)

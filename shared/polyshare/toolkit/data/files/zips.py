@@ -13,7 +13,7 @@ from typing import IO
 
 _MIB = 1024 * 1024
 _MAX_DIRECTORY = 256 * _MIB  # about two million files
-_SMALL_DIRECTORY = 16 * _MIB  # can be any share of its archive
+_SMALL_DIRECTORY = 16 * _MIB  # a directory up to this size may fill any share of its archive
 _MAX_DICTIONARY = 256 * _MIB
 _MAX_SURPLUS = 64 * 1024  # LZMA without a mark at its end can decode to a little more than its content
 _DIRECTORY_SIZE = 5  # its position in the end record
@@ -60,7 +60,7 @@ def _unpacked(archive: zipfile.ZipFile, member: zipfile.ZipInfo) -> IO[bytes]:
     """The content of a member, even beyond its stated size."""
     unlimited = copy.copy(member)
     unlimited.file_size = 2**64
-    del unlimited.CRC  # the actual reader checks it
+    del unlimited.CRC  # `zipfile` checks it when the member is really read
     if member.compress_type not in (zipfile.ZIP_BZIP2, zipfile.ZIP_LZMA):
         return archive.open(unlimited)
     unlimited.compress_type = zipfile.ZIP_STORED

@@ -1,1 +1,1 @@
-"""What only trainers do: choose the files, the target and the features of a dataset."""
+"""The steps that only a training needs: it chooses the files, the target, the features and the validation rows."""

@@ -30,7 +30,10 @@ def check(
     options: Options,
     report: ReadingReport,
 ) -> None:
-    """`columns` has the values of the training tables' columns of numbers. Those `with_units` may be converted."""
+    """Check the training tables for undeclared codes, and for mistakes in `missing`. Raises Unreadable.
+
+    `columns` has the values of the columns of numbers. The values of the columns `with_units` may have been converted.
+    """
     _check_named_columns(tables, options)
     written = {name: _as_written(tables, name, options) for name in with_units}
     check_unstated(columns, options, written)
@@ -99,7 +102,10 @@ def _check_ordinary_values(
 
 
 def among(values: np.ndarray, written: np.ndarray | None = None) -> list[float]:
-    """The smallest and the largest value as they are `written`, if they look like codes and are far from the others."""
+    """The likely codes in a column: its smallest and largest value, if they look like codes and are far from the rest.
+
+    `written` has the numbers before the conversion of their units. The codes are returned in that form.
+    """
     extremes = {one: one for one in (float(np.fmin.reduce(values)), float(np.fmax.reduce(values)))}
     if written is None:
         written = values
@@ -118,7 +124,10 @@ def _looks_like_code(number: float) -> bool:
 
 
 def _is_round_code(number: float, values: np.ndarray) -> bool:
-    """A number such as -200 is an ordinary refund or loss, unless it repeats and no other value has its size."""
+    """Whether a round negative number, such as -200, is a code.
+
+    It is an ordinary refund or loss, unless it repeats and no other value has its size.
+    """
     if not _ROUND.fullmatch(spelled_code(number)):
         return False
     of_its_size = values[values < _SIMILAR_SIZE * number]

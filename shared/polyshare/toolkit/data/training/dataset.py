@@ -1,4 +1,4 @@
-"""A dataset as the rows and labels of a training, with the report of how it was read."""
+"""Loads a dataset as the rows and labels of a built-in trainer, and reports how it was read."""
 
 from __future__ import annotations
 
@@ -238,7 +238,10 @@ class Dataset:
     def _series(
         self, tables: Tables | None, used: Encoding, rows: dict[str, Rows], split: Split
     ) -> series.TrainingSeries:
-        """Arrays beside the tables of a split have no times."""
+        """Order the rows in time.
+
+        A split that has arrays beside its tables is skipped, because arrays have no times.
+        """
         if tables is None or split.time is None:
             return series.of_positions(split)
         timed = {name: found for name, found in tables.tables.items() if sum(map(len, found)) == len(rows[name].y)}

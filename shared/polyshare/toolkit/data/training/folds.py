@@ -13,12 +13,12 @@ _FOLDS = 5
 _RANDOM_PARTS = 10  # a large table of unrelated rows holds out one of so many parts
 _LATEST = 0.2  # the share of the rows in time that is held out
 _SMALL = 2000  # rows; smaller tables get cross-validation
-_FEW_GROUPS, _FEW_GROUPS_ROWS = 200, 100_000  # so do tables with few groups, up to this size
+_FEW_GROUPS, _FEW_GROUPS_ROWS = 200, 100_000  # tables with fewer groups get cross-validation too, up to so many rows
 
 
 @dataclass(frozen=True)
 class Fold:
-    """The positions of rows."""
+    """The positions of the rows that a model learns from, and of those that measure it."""
 
     trained: np.ndarray
     held_out: np.ndarray
@@ -26,12 +26,12 @@ class Fold:
 
 @dataclass(frozen=True)
 class RowKey:
-    """A value for each row, from a column or else from the row's position or file."""
+    """The time or the group of each row, from a column or else from the row's position or file."""
 
     values: np.ndarray
     column: str | None = None
     unit: str = "block of neighbouring rows"  # what a group is called, if there is no column
-    example: str = ""  # of such a group, from a path; only for the readers of the data
+    example: str = ""  # the name of one such group, from a path; only the readers of the data may see it
 
     @property
     def name(self) -> str:
@@ -53,7 +53,10 @@ class Split:
         return self.time is None and self.groups is None
 
     def folds(self, y: np.ndarray, *, cross_validate: bool) -> list[Fold]:
-        """One fold; with `cross_validate`, several if one would be too small. The same data give the same folds."""
+        """Returns one fold, or none if no rows are held out. The same data give the same folds.
+
+        With `cross_validate`, a small table gets several folds.
+        """
         if not self.holds_out or len(y) < MIN_ROWS:
             return []
         everything = np.ones(len(y), bool)
@@ -113,7 +116,7 @@ def with_every_class(fold: Fold, y: np.ndarray) -> Fold:
 
 
 def _deal(groups: np.ndarray, y: np.ndarray, wanted: np.ndarray, count: int) -> np.ndarray:
-    """The part of each row's group, or -1 if the group has no `wanted` row.
+    """Distribute the groups over `count` parts. Returns each row's part, or -1 if its group has no `wanted` row.
 
     Groups are dealt like cards in the order of their labels, so that all parts get similar labels.
     """

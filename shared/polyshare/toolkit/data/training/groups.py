@@ -23,7 +23,7 @@ from polyshare.toolkit.data.training.identifiers import ID_NAME, PEOPLE
 from polyshare.toolkit.data.training.neighbours import ranks
 
 _THINGS = "person|user|customer|animal|machine|device|unit|engine|motor|pump|turbine|battery|sensor|meter|station"
-_CATEGORIES = "asset|site|batch|run|session"  # unless they are numbered
+_CATEGORIES = "asset|site|batch|run|session"  # names of categories, unless a word such as "id" follows
 _IDENTIFIED = re.compile(rf"({PEOPLE}|{_THINGS}|{_CATEGORIES})(id|no|nr|number|name|#)|{PEOPLE}|id|serial(no|number)")
 _PERHAPS_IDENTIFIED = re.compile(_THINGS)
 _CODE = re.compile(r"\d|^.$")  # M-07 or B, unlike a word for a state
@@ -46,6 +46,7 @@ class GroupCandidates:
 
 
 def find_named(tables: Sequence[Table], names: Sequence[str], options: Options) -> GroupCandidates:
+    """The columns whose names suggest groups, and whose values don't rule that out."""
     confirmed, doubtful = [], []
     for name in filter(is_suspicious, names):
         groups = keys.groups_of(tables, name, options)
@@ -124,7 +125,10 @@ def _are_dense(numbers: np.ndarray) -> bool:
 
 
 def _rows_jump_between(groups: np.ndarray, tables: Sequence[Table], name: str, options: Options) -> bool:
-    """Whether another column jumps where a new group starts. Beside a falling percentage, none does."""
+    """Whether another column jumps where a new group starts.
+
+    No column does if the supposed groups are only the values of a falling measurement, such as a battery's percentage.
+    """
     is_start = np.diff(groups) != 0
     others = [other for other in tables[0].columns if other != name]
     for other in dict.fromkeys(others[:_MAX_COLUMNS] + others[-_MAX_COLUMNS:]):

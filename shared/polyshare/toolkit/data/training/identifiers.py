@@ -16,7 +16,7 @@ ID_NAME = re.compile(rf"(?i:{_HAS_ID}|({PEOPLE}|row|serial)[\W_]?(names?|number|
 _NUMBER_NAME = re.compile(r"(?i).*id|index|idx|row|n[or]\.?|#")  # NO and acid can be measurements
 _UNIQUE_SHARE = 0.75  # the least share of different values under a name such as `id`; rows can be there twice
 _MIN_ROWS = 20  # fewer rows don't show that a column counts
-_MIN_EXPECTED_REPEATS = 10  # that random whole numbers of the same range would have, if a counter has none
+_MIN_EXPECTED_REPEATS = 10  # in a counter's range, so many repeats of random whole numbers must be expected
 _MIN_TREND = 0.5  # the correlation of ranks
 
 
@@ -44,7 +44,7 @@ def has_trend(columns: Sequence[np.ndarray], quantities: np.ndarray) -> bool:
 
 
 def counts(columns: Sequence[np.ndarray]) -> bool:
-    """Whether whole numbers never repeat in a table, although they lie so close that measurements would."""
+    """Whether a column is a counter: its whole numbers never repeat, although measurements so close together would."""
     if not all(_are_different_whole_numbers(values[:_MIN_ROWS]) for values in columns):  # most columns end here
         return False
     known = [values[~np.isnan(values)] for values in columns]

@@ -41,7 +41,8 @@ _MEDIAN_OF = 10_000  # evenly spaced rows of a column without gaps
 _DIGIT_DATES = [(1900_00_00 * unit, 2100_00_00 * unit) for unit in (1, 1e2, 1e4, 1e6)]  # with hours, minutes, seconds
 _MIN_DIGIT_DATES = 5  # different ones; fewer numbers can be dates by chance
 
-# Returns those of the features to leave out. It gets the values of each column of numbers in each table.
+# Returns the names of the columns to leave out. It gets the features, and the values of each column of numbers in each
+# table.
 Unwanted = Callable[[Encoding, dict[str, list[np.ndarray]]], Collection[str]]
 
 
@@ -235,7 +236,7 @@ def _number(name: str, columns: Sequence[Numbers], report: ReadingReport, *, fil
 
 
 def _date(tables: Sequence[Table], name: str, common_order: Callable[[], str | None], options: Options) -> Encoding:
-    """The day, and waves for each cycle that the dates go round."""
+    """The features of a column of dates: the day, and waves for each cycle (day, week, year) that the dates span."""
     fitting = _orders(tables, [name], options)
     order = fitting[0] if len(fitting) == 1 else None
     if len(fitting) == 2:
@@ -274,7 +275,7 @@ def _time_of_day(tables: Sequence[Table], name: str) -> Encoding:
 
 
 def _waves(name: str, cycle: str, days: np.ndarray) -> Encoding:
-    """As many waves as the different hours, weekdays or months of these days can tell apart."""
+    """The sine and cosine features of a cycle: as many as the different hours, weekdays or months can tell apart."""
     most = min(_CYCLES[cycle], len(np.unique(times.position(days, cycle))) // 2)
     return [
         {"column": name, "time": cycle, "wave": wave, "cycles": cycles}
@@ -325,7 +326,7 @@ def _merge_spellings(name: str, counts: Counter[str], report: ReadingReport) -> 
 
 
 def describe(found: Encoding) -> str:
-    """`8 from numbers (weight, price), dates (shipped)`"""
+    """The summary of an encoding for the report, such as `8 from numbers (weight, price), dates (shipped)`."""
     kinds: dict[str, dict[str, None]] = {"numbers": {}, "dates": {}, "categories": {}, "texts": {}}
     for one in found:
         kinds[encoding.kind_of(one)][one["column"]] = None

@@ -13,19 +13,19 @@ import numpy as np
 
 _SLICES, _SLICE_ROWS = 8, 500  # of a large table, these stretches of rows are examined
 _MIN_ROWS = 50  # fewer rows don't show that they are related
-_QUERIES = 500
+_QUERIES = 500  # the examined rows whose nearest neighbour is searched
 _MAX_FEATURES = 200
 _MIN_ADVANTAGE = 0.2  # as a share of the error of guessing
 _MIN_ADVANTAGE_IF_SORTED = 0.45  # in a table that is sorted by its labels, nearby rows always help a little
 _STANDARD_ERRORS = 4
-_NEARBY = 40  # rows are near each other if they are within this fraction of the table
+_NEARBY = 40  # rows are near each other if their distance is at most the examined rows divided by this
 _MIN_NEARBY = 5
 _MIN_RECOGNISED = 0.1  # the share of the rows whose neighbour is of their group, beyond chance
 _MIN_LOG_ROWS, _LOG_CORRELATION = 1000, 0.8
 
 
 class ComparableLabels:
-    """Labels, of which any two can be compared."""
+    """Labels, with a measure of the error between any two: 0 or 1 for classes, and a distance of ranks otherwise."""
 
     def __init__(self, y: np.ndarray, *, classifies: bool) -> None:
         self._classifies = classifies
@@ -46,9 +46,10 @@ class ComparableLabels:
 
 
 class Neighbours:
-    """`columns` has the features of `x` to use, with their columns. `order` has the positions of the rows in time.
+    """Searches the nearest neighbours in a sample of the training rows.
 
-    `rows` are the positions of the examined rows, in that order.
+    `columns` maps the positions of the features of `x` to use to the names of their columns. `order` has the positions
+    of the rows in the order of time. The attribute `rows` has the positions of the sampled rows, in that order.
     """
 
     def __init__(
@@ -64,7 +65,10 @@ class Neighbours:
         self._queries = np.arange(len(self.rows))[:: math.ceil(len(self.rows) / _QUERIES)]
 
     def leak_in_groups(self, groups: np.ndarray, column: str | None) -> float:
-        """The advantage of knowing rows of the same group, or 0 if there is no clear one. `groups` are of `rows`."""
+        """How much rows of the same group help to predict a label, as a share of the error of guessing; 0 if unclear.
+
+        `groups` has the group of each of `self.rows`. The features of the group's own `column` are not used.
+        """
         return self._advantage(self._share(groups), self._columns != column)
 
     def recognise(self, groups: np.ndarray, known: Collection[np.ndarray], columns: Collection[str]) -> bool:
@@ -112,6 +116,10 @@ class Neighbours:
         return bool(np.median(correlations) > _LOG_CORRELATION)
 
     def _advantage(self, related: np.ndarray, features: np.ndarray) -> float:
+        """How much the nearest neighbour's error grows without the `related` rows, as a share of the error of guessing.
+
+        The result is 0 unless the growth is clear. `features` is a mask of the features to use.
+        """
         x = self._x[:, features]
         if len(x) < _MIN_ROWS or not x.size or not self._labels.error_of_guessing:
             return 0.0
@@ -124,7 +132,10 @@ class Neighbours:
         return advantage if is_clear else 0.0
 
     def _distances(self, x: np.ndarray) -> np.ndarray:
-        """For each query, numbers that order the rows by their distance. Its copies are infinitely far away."""
+        """For each query, numbers that order the rows by their distance.
+
+        Copies of the query are infinitely far away.
+        """
         distances = np.sum(x**2, axis=1) - 2 * x[self._queries] @ x.T
         distances += np.random.default_rng(0).random(len(x), np.float32) * 1e-4  # ties must not favour early rows
         copies = np.unique(x, axis=0, return_inverse=True)[1]  # they show no time or group

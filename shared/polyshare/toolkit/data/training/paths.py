@@ -25,9 +25,10 @@ _STANDARD_ERRORS = 4
 
 
 class Files:
-    """The files of the training rows. `columns` has the features of `x` to use, with their columns.
+    """The files of the training rows.
 
-    `classes` are the labels, if they are classes.
+    `columns` maps the positions of the features of `x` to use to the names of their columns. `classes` are the labels,
+    if they are classes.
     """
 
     def __init__(
@@ -67,7 +68,10 @@ class Files:
         return constant[0] if neighbours.leak_in_groups(self._each.values[neighbours.rows], None) else None
 
     def _may_be_groups(self) -> bool:
-        """With one file for each class, no file can be held out."""
+        """Whether there are several files, and some share a class.
+
+        With one file for each class, none can be held out.
+        """
         return len(self._paths) > 1 and bool(self._shared_classes(self._each).any())
 
     def _shared_classes(self, groups: RowKey) -> np.ndarray:
@@ -128,7 +132,7 @@ def _some(cuts: np.ndarray) -> np.ndarray:
 
 
 def _labellings(paths: list[str]) -> Iterator[tuple[str, list[str]]]:
-    """What a set of files is called, and the label of each file's set."""
+    """Each way to group the files by their paths: the word for such a group, and the label of each file's group."""
     folders = [path.split("/")[:-1] for path in paths]
     for depth in range(max(map(len, folders)), 0, -1):
         yield "folder", ["/".join(names[:depth]) for names in folders]

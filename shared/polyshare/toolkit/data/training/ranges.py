@@ -58,7 +58,10 @@ def _years(days: np.ndarray) -> list[int] | None:
 
 
 def _without_rare_codes(values: np.ndarray) -> np.ndarray:
-    """A sensor that already failed during the training must still be noticed."""
+    """The values without error codes that are rare.
+
+    So a sensor that already failed in the training is noticed later.
+    """
     for code in codes.among(values):
         is_code = values == code
         if is_code.mean() <= _MAX_CODE_SHARE:

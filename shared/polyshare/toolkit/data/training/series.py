@@ -23,14 +23,18 @@ NOT_COMPARED = "the model is not compared with the previous value"
 
 @dataclass(frozen=True)
 class TrainingSeries:
-    """`previous` has the position of the row before each row, by split. `recorded` is the field of signature.json."""
+    """The order of a training's rows in time.
+
+    `previous` has the position of the row before each row, by split. `recorded` is the field `series` of
+    signature.json.
+    """
 
     previous: dict[str, np.ndarray] = field(default_factory=dict)
     recorded: dict[str, Any] = field(default_factory=dict)
 
 
 def of_positions(split: Split) -> TrainingSeries:
-    """For rows without a column of the time, which only the parameter `split` can put in order."""
+    """The series of rows that have no column of the time. It is empty unless the parameter `split` orders them."""
     return TrainingSeries({"train": previous_rows(split.time.values)}) if split.time else TrainingSeries()
 
 
@@ -43,7 +47,10 @@ def of_tables(
     options: Options,
     report: ReadingReport,
 ) -> TrainingSeries:
-    """`y` are the training labels, and `used` are the features. The series is empty unless the split has a time."""
+    """Find the row before each row of the tables. The result is empty unless the split has a time.
+
+    `y` are the training labels, and `used` are the features.
+    """
     if split.time is None or "train" not in tables:
         return of_positions(split)
     time = split.time.column

@@ -1,4 +1,6 @@
-"""Finds the columns that tell apart the series of a table, such as the sensor and the field of a long table.
+"""Finds the columns that tell apart the time series in a table, such as the sensor and the field of a long table.
+
+A *key* is a tuple of such columns.
 
 Two things show that a table has several series: rows that share their time, and a target that jumps from row to row
 but hardly changes within the rows of one key.
@@ -24,7 +26,7 @@ _SAMPLED_TIMES = 8  # the sample grows until it has this many, so that each of m
 _MAX_COLUMNS, _MAX_CANDIDATES, _MAX_PAIRED = 200, 20, 6  # that are examined as keys
 _MIN_LENGTH = 3  # the mean number of rows in a series
 _GAIN = 2  # how many times better the previous target must predict within a key's rows
-_FILE = ""  # among the keys; no column has this name
+_FILE = ""  # in a key, this stands for the row's file; no column has this name
 
 Key = tuple[str, ...]
 
@@ -35,7 +37,10 @@ class MixedSeries(Exception):
 
 @dataclass(frozen=True)
 class SeriesKeys:
-    """Each combination of values in the columns `group` is a series. `clock` orders the rows of one time."""
+    """The columns that identify the series: each combination of values in `group`, and with `by_file` each file.
+
+    `clock` is a column that orders the rows of one time, such as the hour beside a date.
+    """
 
     group: Sequence[str] = ()
     by_file: bool = False
@@ -118,7 +123,7 @@ class _Sample:
         return float(np.mean(np.abs(true - repeated) if self.y.dtype.kind == "f" else true != repeated))
 
     def is_regular(self, key: Key) -> bool:
-        """Whether most series have a row at most times. The values of a measurement come and go."""
+        """Whether most series have a row at most of the times. The values of a mere measurement would not."""
         series_count = int(self.series(key).max()) + 1
         return 2 * len(self.y) > series_count * len(np.unique(self.times))
 
@@ -128,7 +133,7 @@ class _Sample:
         return _GAIN * self.error(key) < shuffled.error(key)
 
     def have_own_courses(self, key: Key, finer: Key) -> bool:
-        """Whether the series of the `finer` key differ by more than their levels, which a mere feature shifts too."""
+        """Whether the series of the `finer` key differ by more than their means, which a mere feature shifts too."""
         if self.y.dtype.kind != "f":
             return False
         series = self.series(finer)
@@ -198,7 +203,10 @@ def _without_ties(sample: _Sample, key: Key) -> Key:
 
 
 def _part_of_time(sample: _Sample, tables: Sequence[Table], key: Key, known: Key, options: Options) -> str | None:
-    """A key that continues the time, as the hour beside a day does: the row of the hour before predicts better."""
+    """The column of the key that refines the time, such as the hour beside a day; None if there is none.
+
+    With such a column, the row of the hour before predicts better than the same hour's row of the day before.
+    """
     for name in key:
         if name not in (_FILE, *known) and not groups.is_suspicious(name):
             with suppress(Unreadable):  # it has texts
@@ -209,7 +217,7 @@ def _part_of_time(sample: _Sample, tables: Sequence[Table], key: Key, known: Key
 
 
 def _further_keys(sample: _Sample, key: Key) -> Key:
-    """The columns of series that take turns. Raises MixedSeries if such a column can also be a mere feature."""
+    """The further columns that separate interleaved series. Raises MixedSeries if they can also be mere features."""
     others = [name for name in sample.candidates if name not in key]
     error = sample.error(key)
     likeliest = others[:_MAX_PAIRED]
@@ -226,7 +234,7 @@ def _further_keys(sample: _Sample, key: Key) -> Key:
 
 
 def _best(sample: _Sample, key: Key, choices: Iterable[Key], limit: float) -> Key:
-    """The choice that adds to the key with the least error; none unless that is below the limit."""
+    """The choice of further columns that gives the key the least error; empty unless that error is below `limit`."""
     errors = {further: sample.error(key + further) for further in choices}
     return min((further for further in errors if errors[further] < limit), key=errors.__getitem__, default=())
 

@@ -34,9 +34,10 @@ def without_table(options: Options, rows: int) -> Split:
 
 
 class Chooser:
-    """Chooses from the `tables` by split, of which `names` are all columns but the target. Raises Unreadable.
+    """Chooses how the training rows are held out for validation. Raises Unreadable.
 
-    `group` is the column of groups, if a parameter or `groups.find_named` finds one, before the features are made.
+    `tables` has the tables by split, and `names` are all their columns but the target. The attribute `group` is the
+    column of groups, if a parameter or `groups.find_named` gives one. It is known before the features are made.
     """
 
     def __init__(
@@ -51,7 +52,7 @@ class Chooser:
             self.group = self._named.confirmed[0].column
 
     def choose(self, encoding: Encoding, x: np.ndarray, y: np.ndarray, *, classifies: bool) -> Split:
-        """`x` has the first features of `encoding`."""
+        """Choose the split, and warn if its score may be too high. `x` has the first features of `encoding`."""
         self._check_other_groups()
         if self._options.split:
             return without_table(self._options, len(y))
@@ -66,7 +67,7 @@ class Chooser:
         order = np.argsort(time.values, kind="stable") if time else np.arange(len(y))
         neighbours = Neighbours(x, y, columns, order, classifies=classifies)
         for split, tables in self._held_out.items():
-            with suppress(Unreadable):  # they need not have the columns
+            with suppress(Unreadable):  # validation and test files need not have the columns
                 self._check_groups_of(split, tables)
                 if time and time.column:
                     own = keys.instants_of(tables, time.column, self._options, orders.get(time.column))
@@ -81,6 +82,7 @@ class Chooser:
         return Split(_STATED, time, stated)
 
     def _unstated(self, time: RowKey | None, neighbours: Neighbours, files: paths.Files) -> Split:
+        """The split that the data suggest, if no parameter states one."""
         if not time:
             self._check_unreadable_times()
         resembling = None if self.group else self._resembling_groups(neighbours)

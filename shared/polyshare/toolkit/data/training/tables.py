@@ -1,4 +1,4 @@
-"""The tables of a dataset, with the same columns in every file and with their labels."""
+"""Loads the tables of a dataset for a training, with the same columns in every file and with their labels."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class _File:
 
 @dataclass(frozen=True)
 class Features:
-    """By split, `x` has the features of `encoding` up to the first word, and `words` has the others."""
+    """The encoded tables. By split, `x` has the features of `encoding` before the first word, and `words` the rest."""
 
     encoding: Encoding
     x: dict[str, np.ndarray]
@@ -101,7 +101,10 @@ class Tables:
         self._features = self._without_group([one for one in usable if one != name])
 
     def encode(self, *, fill: bool, like: Encoding | None, sparse: bool) -> Features:
-        """The features of `like`, or else those that the training tables suggest. `sparse` allows more words."""
+        """Encode all tables, with a base model's features `like`, or else with inferred ones.
+
+        `fill` replaces missing numbers by the median. `sparse` allows more words.
+        """
         x = {}
         if like:
             self._report_ignored(like)
@@ -190,7 +193,7 @@ class Tables:
         return True
 
     def _without_group(self, names: list[str]) -> list[str]:
-        """The group is no feature, because the model is validated for groups that it doesn't know."""
+        """The names without the column of groups, which is no feature: the model is validated on unknown groups."""
         group = self.chooser.group
         is_wanted = group in map(self.tables["train"][0].find, (*self.options.numbers, *self.options.categories))
         if group is None or group not in names or is_wanted or len(names) == 1:
@@ -302,7 +305,7 @@ class Tables:
                 )
 
     def _check_values(self, table: Table, x: np.ndarray, used: Encoding, *, fill: bool) -> None:
-        """Refuse infinities. Only a model that needs no `fill` of its gaps can take those that are stated as valid."""
+        """Refuse infinities. Those that the parameter `valid` lists are accepted, unless the model needs `fill`."""
         refused = [infinity for infinity in (np.inf, -np.inf) if fill or not self.options.is_valid(infinity)]
         with np.errstate(all="ignore"):
             sums = x.sum(axis=0)

@@ -1,4 +1,4 @@
-"""The column that a model learns to predict: classes or quantities."""
+"""Reads the labels in the target column, and decides whether they are classes or quantities."""
 
 from __future__ import annotations
 

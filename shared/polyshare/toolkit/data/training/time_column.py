@@ -28,6 +28,7 @@ _TIME_NAME = re.compile(
 )
 _MENTIONS_TIME = re.compile(r"time|date|stamp")
 _BIRTH = re.compile(r"birth|born|^dob$|geburt|naissance|nacimiento|expir")
+# The columns of a time that is stored in parts, and the factor that joins them as in 20240131.
 _PARTS, _PART_BASE = ("year", "month", "day", "hour", "minute"), 100
 _MIN_TIMES = 5  # different ones
 _MAX_MISSING_TIMES = 0.1
@@ -93,7 +94,11 @@ def _can_be_read(tables: Sequence[Table], name: str, options: Options) -> bool:
 
 
 def _are_times(values: np.ndarray, name: str, *, has_dates: bool) -> bool:
-    """Years in no order don't count: they are more likely those of a car or a house. Nor do birthdays."""
+    """Whether a column's values are the times at which its rows were recorded.
+
+    Years in no order don't count: they are more likely those of a car or a house. Nor do birthdays, unless they are
+    sorted dates.
+    """
     known = values[~np.isnan(values)]
     if len(known) < (1 - _MAX_MISSING_TIMES) * len(values) or len(np.unique(known)) < _MIN_TIMES:
         return False
