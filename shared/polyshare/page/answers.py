@@ -10,19 +10,21 @@ from urllib.parse import quote
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """An answer of a page: a template and its values."""
+    """A page to render: the name of its template, and the values for the template."""
 
     template: str
     values: Mapping[str, Any] = field(default_factory=dict)
     store: str = ""  # origin of the object store, if the page uploads files
-    runs_models: bool = False  # with WebAssembly
+    runs_models: bool = False  # whether the page runs models, and so needs permission to use WebAssembly
 
 
 @dataclass(frozen=True, slots=True)
 class Redirect:
-    """Go to a path of this function, or to another address. `session` is a new session's key; "" ends it.
+    """A redirect to a path of this function, or to another address.
 
-    `secret` is kept by the browser for ten minutes, until it returns from the issuer.
+    `session` is the key of a new session, which the browser keeps in a cookie. The empty string deletes that cookie.
+    `secret` belongs to an OpenID Connect sign-in: the browser keeps it for up to ten minutes, until the issuer sends
+    the browser back.
     """
 
     path: str
@@ -36,7 +38,7 @@ class ShownFile:
 
     data: bytes
     media_type: str
-    seconds: int = 0  # that it may be cached
+    seconds: int = 0  # how long a browser may cache the file
     policy: str = "sandbox; default-src 'none'; style-src 'unsafe-inline'"
     is_gzip: bool = False
 

@@ -16,7 +16,10 @@ def date(at: float | None) -> str:
 
 
 def headlines(names: Iterable[str]) -> list[str]:
-    """Names of metrics: the usual scores first, those of the training rows last, and no baselines or counts of rows."""
+    """Sort the names of metrics for display: the usual scores come first, and the scores of the training rows last.
+
+    Baselines, previous values and counts of rows are left out.
+    """
 
     def rank(name: str) -> tuple[bool, int, str]:
         bare = name.removeprefix("validation_").removeprefix("test_")
@@ -26,7 +29,10 @@ def headlines(names: Iterable[str]) -> list[str]:
 
 
 def label(asset: Any, family: Iterable[Any] = ()) -> str:
-    """A name for people. A translation has none of its own, so it gets that of its model in `family`."""
+    """Return an asset's name for display.
+
+    A translation has no name, so it is named after its model, which is looked up among the related assets in `family`.
+    """
     if asset.name:
         return str(Reference(organisation=asset.organisation, name=asset.name, version=asset.version))
     if asset.kind != "translation":

@@ -1,4 +1,4 @@
-"""A function for browsers."""
+"""The application of the function `page`, which serves the registry's web page to browsers."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class PageFunction(ApiFunction):
 
     async def authorization(self, request: Request, headers: Mapping[str, str]) -> str | None:
         ports = ports_of(request)
-        request.state.issuer = bool(ports.settings.oidc_client)  # a page then offers to sign in there
+        request.state.issuer = bool(ports.settings.oidc_client)  # if so, pages offer a sign-in at the OIDC issuer
         if "authorization" in headers:
             return headers["authorization"]
         session = cookie(headers, COOKIE)
@@ -37,7 +37,7 @@ class PageFunction(ApiFunction):
         return f"Bearer {token}"
 
     def query(self, request: Request, route: Route) -> Query:
-        """Browsers also send the empty fields of a form."""
+        """Parse the query string. Empty values are allowed, because browsers also send the empty fields of a form."""
         return read_query(route.query, request.query_params.multi_items(), allow_empty=True)
 
     def body_as_json(self, body: bytes, headers: Mapping[str, str]) -> bytes:

@@ -26,7 +26,10 @@ _SIGN_IN_SECONDS = 600
 
 
 def respond(request: Request, answer: Page | Redirect | ShownFile, status: int) -> Response:
-    """`request.state` has the caller, and whether people can sign in with the registry's issuer."""
+    """Build the HTTP response for a handler's answer.
+
+    `request.state` holds the caller, and whether people can sign in with the registry's issuer.
+    """
     if isinstance(answer, ShownFile):
         response = _file(answer, status)
     elif isinstance(answer, Redirect):
@@ -43,7 +46,8 @@ def respond(request: Request, answer: Page | Redirect | ShownFile, status: int) 
 
 def refuse(request: Request, error: PolyshareError) -> Response:
     """The page of an error."""
-    is_signed_in = bool(getattr(request.state, "caller", ANONYMOUS).subject)  # as after Back to a used sign-in link
+    # A signed-in user can get Unauthenticated too, by going back to a used sign-in link.
+    is_signed_in = bool(getattr(request.state, "caller", ANONYMOUS).subject)
     must_sign_in = isinstance(error, Unauthenticated) and not is_signed_in
     response = respond(request, Page("error.html", {"error": error, "sign_in": must_sign_in}), error.status)
     if must_sign_in:  # an expired session must not hide the public assets
@@ -71,7 +75,7 @@ def _redirect(request: Request, redirect: Redirect) -> Response:
 
 
 def _set_cookie(request: Request, response: Response, name: str, value: str, seconds: int | None) -> None:
-    """An empty value deletes the cookie. Without `seconds`, it lasts until the browser is closed."""
+    """Set a cookie, or delete it if `value` is empty. Without `seconds`, it lasts until the browser is closed."""
     is_https = "https" in (request.scope["scheme"], request.headers.get("x-forwarded-proto"))
     max_age = seconds if value else 0
     response.set_cookie(

@@ -25,7 +25,10 @@ _downloading = threading.Lock()
 
 
 def ensure() -> Path:
-    """The runtime's folder. Raises Unavailable with a message for visitors, which has no URL or path of the server."""
+    """Return the runtime's folder, and download the runtime first if it is missing.
+
+    Raises Unavailable with a message for visitors, which reveals no URL or path of the server.
+    """
     if found := PACKAGE.find():
         return found
     if not _downloading.acquire(blocking=False):  # a stalled download must not occupy all of the server's threads

@@ -67,7 +67,10 @@ def close() -> None:
 
 
 def build(settings: Settings, inbox_keys: InboxKeys | None = None) -> Ports:
-    """The embedded stack passes `inbox_keys`, because it runs the store itself. Raises Misconfigured."""
+    """Build the ports from the settings. Raises Misconfigured.
+
+    `inbox_keys` issues access keys for the inbox. The embedded stack passes it, because it runs the store itself.
+    """
     relay, telemetry = Relay(), Telemetry(os.environ)
     store = cache(lambda: _store(settings))
     catalogue = SqlCatalogue(settings.database, pool=settings.database_pool)
@@ -112,12 +115,12 @@ def _detach(work: Callable[[], None]) -> None:
 def _free_bytes(settings: Settings) -> int | None:
     if settings.s3_folder:
         cached = FolderCache.of_runner(Path(settings.runner_spool)).size() if settings.runner_spool else 0
-        return free_bytes(settings.s3_folder) + cached  # the runner evicts it as the disk fills
+        return free_bytes(settings.s3_folder) + cached  # the runner evicts its cache as the disk fills
     return remote_free_bytes(settings.s3_sync_url) if settings.s3_sync_url else None
 
 
 def _issuers(settings: Settings) -> list[AcceptedIssuer]:
-    """The registry's issuer, and the one of people if it is another."""
+    """Return the issuers whose tokens are accepted: the registry's own, and the OIDC issuer if one is configured."""
     own = AcceptedIssuer(settings.jwt_issuer, settings.jwks_file, is_embedded=bool(settings.data))
     people = replace(
         AcceptedIssuer(settings.oidc_issuer) if settings.oidc_issuer else own,
@@ -134,7 +137,8 @@ def _bus(settings: Settings) -> Bus:
 
     if settings.broker_url:
         return BrokerBus(settings.broker_url, token)
-    return HttpBus(settings.functions_url, token, timeout=60.0 if settings.background else 10.0)  # a user may wait
+    # Without background work, a user's request waits for the delivery.
+    return HttpBus(settings.functions_url, token, timeout=60.0 if settings.background else 10.0)
 
 
 def _store(settings: Settings) -> Store:
@@ -144,7 +148,7 @@ def _store(settings: Settings) -> Store:
 
 
 def open_store(settings: Settings) -> Service:
-    """The adapter of the service that has the buckets."""
+    """Return the adapter for the configured object store: S3, Azure or Google Cloud."""
     if settings.store_url:
         key = read_secret(settings.store_key_file, "store_key_file") if settings.store_key_file else None
         return open_cloud_store(settings, key)
@@ -162,7 +166,10 @@ def open_store(settings: Settings) -> Service:
 
 
 def open_cloud_store(settings: Settings, key: str | None) -> Service:
-    """Without a key, the cloud's SDK finds this process's identity. Raises Misconfigured."""
+    """Return the adapter for Azure or Google Cloud. Raises Misconfigured.
+
+    Without a `key`, the cloud's SDK finds this process's identity.
+    """
     url = StoreUrl.parse(settings.store_url)
     try:
         if url.cloud == "azure":
@@ -181,7 +188,10 @@ def bucket_names(settings: Settings) -> dict[Bucket, str]:
 
 
 def check_store(settings: Settings) -> str:
-    """Returns who checks uploads. Raises Misconfigured if the store lacks a required feature, or Unavailable."""
+    """Probe the store, and return a sentence that says whether the store or the registry checks uploads.
+
+    Raises Misconfigured if the store lacks a required feature, or Unavailable.
+    """
     from polyshare.registry.store.probe import probe_store
 
     return probe_store(open_store(replace(settings, s3_public_endpoint="")))

@@ -1,4 +1,4 @@
-"""The form that moves an alias. An admin's move also approves the model of a round."""
+"""The form that moves an alias. If a retraining rule trained the model, an admin's move also approves the model."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def move(call: Call[dict[str, str]]) -> Answer:
 
 
 def _start_comparison(call: Call[dict[str, str]], refusal: Conflict) -> bool:
-    """Start the evaluation that a refused move asks for. Returns False if the caller can't."""
+    """Start the evaluation that the alias needs before it can move. Returns False if the caller may not start it."""
     try:
         evaluate(call.ports, call.caller, api.decode(encode(refusal.fields["evaluate"]), api.Evaluate))
     except (Forbidden, NotFound):

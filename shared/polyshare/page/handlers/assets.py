@@ -49,7 +49,11 @@ _EVALUATION, _LOG_SHOWN = 2 * 1024 * 1024, 50_000  # bytes
 
 
 class AssetQuery(Query, frozen=True):
-    """The tab; the metric of the leaderboard; the preview's charset; the part, filter and first row of the files."""
+    """The query parameters of an asset's page.
+
+    `sort` is the metric of the leaderboard, and `charset` is the character set of the preview. The tab Files uses the
+    others: `part` chooses a group of files, `q` filters their paths, and `start` is the index of the first row.
+    """
 
     tab: str = ""
     sort: str = ""
@@ -118,7 +122,10 @@ def _tabs(status: api.Status, document: api.AssetDocument | None, *, governs: bo
 
 
 def _chosen_tab(wanted: str, tabs: list[str], document: api.AssetDocument | None) -> str:
-    """The wanted tab if the asset has it. An asset without files opens with its training. Raises Invalid."""
+    """Return the wanted tab if the asset has it, and otherwise a default tab. Raises Invalid for an unknown tab.
+
+    The default of an asset without files is its training.
+    """
     if wanted and wanted not in _TABS:
         raise Invalid(f"unknown tab {wanted[:50]!r}; supported: {', '.join(_TABS)}")
     if wanted in tabs:
@@ -173,7 +180,10 @@ def _awaits_translation(model: api.Status, document: api.AssetDocument, translat
 
 
 def _delivered(translation: api.Status | None, made_from_it: Sequence[api.Relative]) -> str | None:
-    """The id of the translation that a model's name means, or else of the last one that anybody could download."""
+    """Return the id of the translation that the page offers for download.
+
+    This is the translation that the model's name resolves to, or else the last successful one in `made_from_it`.
+    """
     if translation is not None:
         return translation.id
     return next((one.id for one in reversed(made_from_it) if one.state == "translated"), None)
@@ -191,10 +201,11 @@ def _card(call: Call[None, AssetQuery], status: api.Status, document: api.AssetD
 
 
 def _files(call: Call[None, AssetQuery], document: api.AssetDocument) -> dict[str, Any]:
-    """One page of the files whose paths have the text `q`."""
+    """Return one page of the files whose paths contain the query's text `q`."""
     parts = [part for part in ("main", "source", "report") if files_of(document, part)] or ["main"]
     query = call.query
-    if query.part == "work" or _has_readable_work(call, document):  # `each_file` explains a refusal
+    # If the caller can't read the work files, `each_file` raises an error that says why.
+    if query.part == "work" or _has_readable_work(call, document):
         parts.append("work")
     part = query.part if query.part in parts else parts[0]
     text, start = query.q, query.start
@@ -213,7 +224,10 @@ def _has_readable_work(call: Call, document: api.AssetDocument) -> bool:
 
 
 def _onnx(call: Call, document: api.AssetDocument, translation: api.Relative | None) -> dict[str, Any]:
-    """The agreement of a translation, or of a model's translation."""
+    """Return the values of the tab ONNX: how closely a translation agrees with its model, and its facts.
+
+    On a model's page, the values describe the model's translation.
+    """
     values = {"agreement": sections.agreement(call.ports, call.caller, document), "onnx_facts": facts(document)}
     if translation is not None and translation.id is not None:
         with suppress(Erased):
@@ -230,7 +244,7 @@ def _scores(call: Call, status: api.Status) -> dict[str, Any]:
 
 
 def _leaderboard(call: Call[None, AssetQuery], status: api.Status) -> dict[str, Any]:
-    """The rankings, and the evaluations without a place in them, such as those of a partner's models."""
+    """Return the leaderboard's rankings, and the unranked evaluations, such as those of a partner's models."""
     found = leaderboard(call.ports, call.caller, status.id, call.query.sort)
     ranked = {place.evaluation.id for ranking in found.rankings for place in ranking.places}
     listed = evaluations(call.ports, call.caller, status.id).evaluations
@@ -274,7 +288,10 @@ def _is_log_hidden(call: Call, status: api.Status) -> bool:
 
 
 def _reader_messages(call: Call, status: api.Status) -> str:
-    """Empty unless the visitor can read the data of a job that has ended."""
+    """Return the messages that a job's data loader wrote about the input data.
+
+    The text is empty unless the job has ended and the visitor can read its data.
+    """
     if status.kind in ("model", "translation"):
         with suppress(PolyshareError):
             data = read_file(call.ports, call.caller, status.id, MESSAGES, part="work", limit=_LOG_SHOWN)

@@ -80,7 +80,7 @@ def _next_page(found: api.Listing, start: int) -> dict[str, str | int]:
 
 
 def _total(call: Call, text: str, query: HomeQuery, found: api.Listing) -> str:
-    """The number of matches. Counting all assets of a large registry would take too long."""
+    """Return the number of matches as text. Counting stops at `_MOST_COUNTED`, since a full count can be too slow."""
     seen = query.start + len(found.assets)
     if not (found.cursor or found.truncated):
         return f"{seen:,}"
@@ -109,13 +109,13 @@ def _search(call: Call, text: str, query: HomeQuery, rows: int) -> api.Listing:
         digest = text.lower().removeprefix("sha256:")
         found = listing(call.ports, call.caller, sha256=digest, **common)
         return found if found.assets else listing(call.ports, call.caller, content_root=bytes.fromhex(digest), **common)
-    if re.search("[<>=]", text):  # no name has these
+    if re.search("[<>=]", text):  # no name contains these characters, so the text is a condition
         return listing(call.ports, call.caller, where=[text], **common)
     return listing(call.ports, call.caller, q=text, **common)
 
 
 def _columns(listed: Sequence[api.Listed], known: Mapping[str, Summary]) -> list[str]:
-    """The fields that the search names, and the most frequent headline metrics."""
+    """Choose the list's columns: the most frequent headline metrics, and the fields that the search refers to."""
     named = list(dict.fromkeys(name for one in listed for name in one.fields))
     counts = Counter(
         name.removeprefix("validation_") for one in known.values() for name in formats.headlines(one.metrics)[:2]

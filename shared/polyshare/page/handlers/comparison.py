@@ -20,7 +20,7 @@ from polyshare.registry.web.query import Query
 from polyshare.registry.web.route import Answer, Call
 from polyshare.verify.document import side_by_side, training_of
 
-_MOST_COMPARED = 8  # style.css has a line for each
+_MOST_COMPARED = 8  # style.css defines this many styles for the lines of a chart
 _MOST_CHARTS = 12
 
 
@@ -76,7 +76,7 @@ def _column(call: Call[None, CompareQuery], document: api.AssetDocument, run: cu
 
 
 def _job(document: api.AssetDocument) -> dict[str, Any]:
-    """What else can explain a difference between two trainings."""
+    """Return a training's environment, program and number of GPUs, which can explain why two trainings differ."""
     if document.kind != "model":
         return {}
     job = training_of(document)

@@ -45,7 +45,10 @@ def add_dataset(call: Call[api.RegisterDataset]) -> Answer:
 
 
 def _inherited(call: Call[api.RegisterDataset]) -> inheritance.Fields:
-    """The lasting fields of the name's newest version, except those of a README.md that is being replaced."""
+    """Return the metadata that the new version inherits from the newest version of its name.
+
+    If the upload has its own README.md, the fields that came from the earlier README.md are left out.
+    """
     name = f"{organisation_of(call.caller, call.body.organisation)}/{call.body.name}"
     try:
         earlier = document_of(call.ports, call.caller, name)

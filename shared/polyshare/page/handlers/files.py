@@ -80,6 +80,6 @@ def _archive_name(document: api.AssetDocument) -> str:
 
 
 def _private(answer: Answer) -> Answer:
-    """Proxies may cache answers to requests that have a cookie instead of an Authorization header."""
+    """Forbid caching of a download. Proxies may cache answers to requests that authenticate only with a cookie."""
     headers = {**answer.body.headers, "cache-control": "private, no-store"}
     return replace(answer, body=replace(answer.body, headers=headers))

@@ -65,7 +65,10 @@ def act(call: Call[dict[str, str]]) -> Answer:
 
 
 def _shared(call: Call[dict[str, str]]) -> str:
-    """The asset, or its alias if the form has one. Raises Forbidden unless an admin shares an alias."""
+    """Return the reference to share: the asset, or the alias in the form.
+
+    Raises Forbidden if the form has an alias and the caller is not an admin.
+    """
     if not (alias := call.body.get("alias")):
         return call.path["ref"]
     status = status_of(call.ports, call.caller, call.path["ref"])

@@ -24,7 +24,7 @@ from polyshare.registry.web.query import Query
 from polyshare.registry.web.route import Answer, Call
 from polyshare.verify.document import training_of
 
-_INPUT = "input-"  # begins the name of a channel's field
+_INPUT = "input-"  # the prefix of the form field for a channel, which is a named input of the training
 _FIELDS = ("name", "organisation", "dataset", "image", "visibility")
 
 
@@ -88,7 +88,7 @@ def _form(known: Mapping[str, str], like: api.AssetDocument | None, problem: str
 
 
 def _changed(earlier: Mapping[str, Any], form: Mapping[str, str]) -> dict[str, Any]:
-    """The fields of api.RegisterModel: those of an earlier training, unless the form has others."""
+    """Return the fields of api.RegisterModel: the request of an earlier training, overridden by the form's values."""
     request = {**earlier, **{name: form[name].strip() for name in _FIELDS if form.get(name)}}
     inputs = {channel: form.get(_field(channel), asset) for channel, asset in earlier.get("inputs", {}).items()}
     for channel, asset in inputs.items():
@@ -112,19 +112,22 @@ def _register(call: Call, body: api.RegisterModel, like: api.AssetDocument | Non
     if like is None:
         return register_model(call.ports, call.caller, body, key).id
     found = repeat_training(call.ports, call.caller, body, like.id, key)
-    if isinstance(found, api.Uploading) and found.missing:  # the page can't upload them
+    if isinstance(found, api.Uploading) and found.missing:  # the page can't upload the missing source files
         cancel(call.ports, call.caller, found.id)
         raise Conflict(f"the code of {reference_of(like)} is no longer in the store")
     return found.id
 
 
 def _parameters(text: str) -> dict[str, Scalar]:
-    """Spaces at the end of a line can't be seen, so only quotes keep them."""
+    """Parse lines of the form NAME=VALUE. Spaces around a value are invisible, so they are removed unless quoted."""
     return read_pairs(filter(None, map(str.strip, text.splitlines())), lambda value: read_parameter(value.strip()))
 
 
 def _lines(parameters: Mapping[str, Scalar]) -> dict[str, str]:
-    """A line for each parameter that can be read back from it, unlike one with = in its name."""
+    """Write each parameter as a line NAME=VALUE, and return the lines by name.
+
+    A parameter is left out if its line would be parsed differently, for example because its name contains `=`.
+    """
     lines: dict[str, str] = {}
     for name, value in parameters.items():
         line = f"{name}={write_parameter(value)}"

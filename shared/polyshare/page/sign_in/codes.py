@@ -1,7 +1,7 @@
 """One-time links, which sign a browser in with the token of a command-line user, or invite a colleague.
 
-The code in the link encrypts the token, and the database has only the code's hash. So neither the database nor a used
-link is worth anything.
+The code in the link is the key that encrypts the token, and the database stores only the code's hash. So neither the
+database nor a used link reveals the token.
 """
 
 from __future__ import annotations
@@ -39,7 +39,10 @@ def offer(ports: Ports, token: str, seconds: float) -> str:
 
 
 def invitation(ports: Ports) -> Invitation:
-    """What a client pins when it joins. The link has its digest, so it need not trust the connection yet."""
+    """Return the data that a client saves when it joins: the certificate authority, the trust root and the issuer.
+
+    The invitation link contains a digest of these data, so the client need not trust the connection yet.
+    """
     settings = ports.settings
     authority = Path(settings.authority_file).read_text() if settings.authority_file else ""
     scope = oidc.scope(settings.oidc_scope)
@@ -48,7 +51,10 @@ def invitation(ports: Ports) -> Invitation:
 
 
 def redeem(ports: Ports, code: str, *, keep: bool = False) -> str:
-    """The token of a link, which then works no longer. Raises Unauthenticated if it was used or has expired."""
+    """Return the token of a link, and invalidate the link unless `keep` is set.
+
+    Raises Unauthenticated if the link was used or has expired.
+    """
     from cryptography.fernet import Fernet
 
     if code.startswith(sessions.PREFIX):

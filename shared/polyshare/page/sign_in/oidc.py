@@ -18,7 +18,7 @@ from polyshare.registry.settings import Settings
 
 
 def begin(settings: Settings) -> tuple[str, str]:
-    """The issuer's page for this sign-in, and a secret that the browser keeps until it returns."""
+    """Start a sign-in. Returns the URL of the issuer's page, and a secret that the browser keeps until it returns."""
     state, (verifier, challenge) = secrets.token_urlsafe(24), oidc.pkce()
     query = {
         "response_type": "code",
@@ -33,7 +33,7 @@ def begin(settings: Settings) -> tuple[str, str]:
 
 
 def finish(settings: Settings, kept: str, state: str, code: str) -> Mapping[str, Any]:
-    """The tokens for the code that the issuer gave. `kept` is the browser's secret. Raises Unauthenticated."""
+    """Exchange the issuer's code for tokens. `kept` is the secret from `begin`. Raises Unauthenticated."""
     expected, _, verifier = kept.partition(".")
     if not expected or not hmac.compare_digest(expected.encode(), state.encode()):
         raise Unauthenticated("this sign-in was begun in another browser, or long ago: sign in again")

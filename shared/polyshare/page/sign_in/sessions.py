@@ -1,6 +1,7 @@
-"""Sessions of browsers. The cookie has only a key: a token with many groups is larger than a cookie can be.
+"""The sessions of signed-in browsers.
 
-As in `sign_in`, the key encrypts the tokens, and the database has only its hash.
+The cookie contains only a key, because a token with many groups is too large for a cookie. As in `codes`, the key
+encrypts the tokens, and the database stores only the key's hash.
 """
 
 from __future__ import annotations
@@ -21,9 +22,9 @@ from polyshare.errors import Unauthenticated, Unavailable
 from polyshare.registry.catalogue.tables import sign_ins
 from polyshare.registry.context import Ports
 
-PREFIX = "session_"  # part of the hash, so that a link's code is no session's key
+PREFIX = "session_"  # hashed with the key, so that a link's code can't serve as a session's key
 _SECONDS = 30 * 86_400.0
-_EARLY = 30.0  # seconds before its end, a token is renewed
+_EARLY = 30.0  # a token is renewed this many seconds before it expires
 _RENEWAL_SECONDS = 25.0  # until another request takes over a renewal
 _ENDED = "your session has ended: sign in again"
 
@@ -31,12 +32,12 @@ _ENDED = "your session has ended: sign in again"
 class _Tokens(msgspec.Struct, frozen=True):
     access: str
     refresh: str = ""
-    expires: float = 0.0  # the access token
-    claimed: float = 0.0  # when a request began to renew it
+    expires: float = 0.0  # when the access token expires
+    claimed: float = 0.0  # when a request began to renew the access token; 0 if no request is renewing it
 
 
 def begin(ports: Ports, grant: Mapping[str, Any]) -> str:
-    """The key of a new session. `grant` has an `access_token` and, from an issuer, the means to renew it."""
+    """Create a session, and return its key. `grant` has an `access_token`, and may have a `refresh_token`."""
     key, now = PREFIX + base64.urlsafe_b64encode(ports.random.bytes(32)).decode().rstrip("="), ports.clock.now()
     row = {"code": _hash(key), "token": _encrypted(key, _granted(grant, now)), "expires": now + _SECONDS}
     with ports.catalogue.transaction() as connection:
@@ -92,7 +93,10 @@ def _read(ports: Ports, key: str) -> tuple[bytes, _Tokens]:
 
 
 def _swap(ports: Ports, key: str, stored: bytes, tokens: _Tokens) -> bytes | None:
-    """Replace what was stored, and return the new bytes; None if another request changed it first."""
+    """Store `tokens` if the session still has the bytes `stored`.
+
+    Returns the new bytes, or None if another request changed the session first.
+    """
     new, unchanged = _encrypted(key, tokens), (sign_ins.c.code == _hash(key), sign_ins.c.token == stored)
     with ports.catalogue.transaction() as connection:
         return new if connection.execute(sign_ins.update().where(*unchanged).values(token=new)).rowcount else None

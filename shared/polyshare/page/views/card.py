@@ -44,7 +44,10 @@ def card_html(ports: Ports, caller: Caller, asset: str, paths: Container[str]) -
 
 
 def _target(link: str, paths: Container[str]) -> str:
-    """A relative link leads to the asset's file, or to those of a folder. The page replaces `here:` with its path."""
+    """Rewrite a relative link so that it leads to the asset's file, or to the list of a folder's files.
+
+    Other links are unchanged. The page later replaces the prefix `here:` with its own path.
+    """
     if link.startswith(("#", "//")) or re.match("[A-Za-z][A-Za-z0-9+.-]*:", link):
         return link
     path = posixpath.normpath(unquote(re.split("[?#]", link)[0])).lstrip("/")

@@ -18,7 +18,7 @@ class TrainingScores(msgspec.Struct, frozen=True):
     classes: list[str | int | float | bool] = []
     confusion: Annotated[list[_Counts], msgspec.Meta(max_length=100)] = []  # a row for each true class
     edges: list[float] = []
-    residuals: _Counts = []  # rows between two edges
+    residuals: _Counts = []  # a histogram: the number of rows between each two neighbouring `edges`
     problem: str = ""
 
     def __post_init__(self) -> None:
@@ -29,7 +29,7 @@ class TrainingScores(msgspec.Struct, frozen=True):
 
 
 def evaluation(data: bytes) -> TrainingScores:
-    """Any training can write this file, so a malformed one only has a `problem`."""
+    """Parse an evaluation.json. Any training can write this file, so a malformed one only sets the field `problem`."""
     try:
         return decoding.decode(data, TrainingScores)
     except (msgspec.MsgspecError, ValueError, RecursionError) as error:

@@ -1,7 +1,7 @@
-"""The curves of a training, and of those that it continues.
+"""Builds the curves of a training's metrics from its log, and from the logs of the trainings that it resumes.
 
-A log can have 128 MiB, and an open page asks again every two seconds. So a process remembers the points of a few
-trainings, and reads only what is new, for a limited time in each request.
+A log can have 128 MiB, and an open page reloads the curves every two seconds. So a process caches the points of a few
+trainings. Each request reads only the new lines, and only for a limited time.
 """
 
 from __future__ import annotations
@@ -26,11 +26,11 @@ _WIDTH, _HEIGHT = 600, 160
 _MOST_POINTS = 1000
 _MOST_CURVES = 200
 _REMEMBERED = 16  # trainings
-SECONDS = 3.0  # for which a request reads logs
+SECONDS = 3.0  # the longest time that one request spends reading logs
 
 
 def of_training(read: Read, status: Status, seconds: float = SECONDS) -> Curves:
-    """The curves of a job. There are none if the user of `read` can't read its log."""
+    """Return the curves of a job. `read` fetches its log for a caller; without access, there are no curves."""
     end = read(status.id, LOG_END)
     if end.size or end.resumed:
         found = _remembered(tuple(resumed_trainings(read, status.id)))
@@ -42,14 +42,14 @@ def of_training(read: Read, status: Status, seconds: float = SECONDS) -> Curves:
 
 
 def readable_piece(ports: Ports, caller: Caller, training: str, start: int) -> LogPiece:
-    """A log that is missing, or that the caller can't read, is empty."""
+    """Read a piece of a training's log. The piece is empty if the log is missing, or if the caller can't read it."""
     with suppress(Conflict, Erased, Forbidden, NotFound):
         return log_piece(ports, caller, training, start)
     return LogPiece(b"", 0)
 
 
 def overlaid(runs: Sequence[Curves]) -> list[Overlay]:
-    """A chart for each metric that any of these runs has a curve of."""
+    """Return one chart for each metric, with the curves of all runs that have this metric."""
     by_name: dict[str, dict[int, Curve]] = {}
     for position, run in enumerate(runs):
         for curve in run.drawn():
@@ -87,11 +87,11 @@ class Curve:
 
     @property
     def points(self) -> str:
-        """Of an SVG line."""
+        """The coordinates of the curve as an SVG line, on the curve's own axes."""
         return self.points_within(self.steps, self.lowest, self.highest)
 
     def points_within(self, steps: int, lowest: float, highest: float) -> str:
-        """Of an SVG line in a chart with these axes."""
+        """Return the coordinates of the curve as an SVG line, in a chart with these axes."""
         across = self._stride * _WIDTH / (steps - 1)
         up = _HEIGHT / ((highest - lowest) or 1.0)
         finite = ((index, value) for index, value in enumerate(self._values) if math.isfinite(value))
@@ -117,12 +117,12 @@ class Overlay:
 
 
 class Curves:
-    """Of the logs of these trainings, one after the other."""
+    """The curves of all metrics in the logs of `trainings`, which are read one after the other."""
 
     def __init__(self, trainings: tuple[str, ...] = ()) -> None:
         self.trainings = trainings
         self._unread = list(trainings)
-        self._position = 0  # in the first of them
+        self._position = 0  # the next byte to read in the log of the first unread training
         self._reader = MetricsReader()
         self._by_name: dict[str, Curve] = {}
         self._lock = threading.Lock()
@@ -138,7 +138,7 @@ class Curves:
             return {name: curve.last for name, curve in self._by_name.items()}
 
     def catch_up(self, read: Read, seconds: float) -> None:
-        """Read on. Afterwards, `is_loading` says whether the time was too short to reach the end."""
+        """Read the new lines of the logs. Afterwards, `is_loading` says whether the time ran out before their end."""
         deadline = time.monotonic() + seconds
         with self._lock:
             self.is_loading = not self._read_until(read, deadline)
@@ -152,7 +152,7 @@ class Curves:
                     curve.add(value)
 
     def _read_until(self, read: Read, deadline: float) -> bool:
-        """Returns whether it has reached the end."""
+        """Read the logs until the deadline. Returns whether the end of the last log was reached."""
         while time.monotonic() < deadline:
             if not self._add_piece(read(self._unread[0], self._position)):
                 continue
@@ -162,7 +162,7 @@ class Curves:
         return False
 
     def _add_piece(self, piece: LogPiece) -> bool:
-        """Returns whether it is the last piece of its log."""
+        """Add the lines of a piece to the curves. Returns whether the piece is the last one of its log."""
         is_last = self._position + len(piece.data) >= piece.size
         length = len(piece.data) if is_last else piece.data.rfind(b"\n") + 1 or len(piece.data)
         lines = piece.data[:length].decode(errors="replace")
@@ -174,5 +174,5 @@ class Curves:
 
 @lru_cache(_REMEMBERED)
 def _remembered(trainings: tuple[str, ...]) -> Curves:
-    """The caller must have checked that its user can read all these trainings."""
+    """Return the cached curves of these trainings. First check that the user can read all these trainings."""
     return Curves(trainings)

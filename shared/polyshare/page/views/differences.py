@@ -16,7 +16,8 @@ from polyshare.registry.operations.reading import content
 from polyshare.registry.operations.reading.fetch_asset import note_read
 
 MOST_FILES, MOST_TEXTS = 20_000, 10
-_LARGEST, _MOST_LINES = 128 * 1024, 2000  # of a text: comparing takes more than quadratic time
+# The most bytes and lines of a compared text, because comparing takes more than quadratic time.
+_LARGEST, _MOST_LINES = 128 * 1024, 2000
 _Files = Mapping[str, tuple[ListedFile, str]]
 
 
@@ -29,7 +30,7 @@ class FileDifferences:
 
 
 def difference(ports: Ports, caller: Caller, old: str, new: str, part: str) -> FileDifferences:
-    """Of one part of two assets. Only a source has `texts`."""
+    """Compare one group of files (`part`) of two assets. Only the part "source" gets diffs of its texts."""
     sides = _files(ports, caller, old, part), _files(ports, caller, new, part)
     if max(map(len, sides)) > MOST_FILES:
         return FileDifferences(None, {})
@@ -52,7 +53,7 @@ def _files(ports: Ports, caller: Caller, asset: str, part: str) -> _Files:
 
 
 def _lines(ports: Ports, files: _Files, path: str) -> list[str] | None:
-    """None if the file is no short text."""
+    """Return the lines of a file; an empty list if the file is missing, and None if it is binary or too long."""
     if path not in files:
         return []
     file, key = files[path]

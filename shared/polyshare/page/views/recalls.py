@@ -1,4 +1,4 @@
-"""The marks beside the assets that a page mentions: `erased`, `revoked`, `source revoked`, or "" for a usable one."""
+"""Finds the label beside an asset on a page: `erased`, `revoked`, `source revoked`, or "" for a usable asset."""
 
 from __future__ import annotations
 
@@ -13,7 +13,10 @@ from polyshare.registry.operations.usable import has_revoked_source, with_revoke
 
 
 def recall_of(ports: Ports, caller: Caller, reference: str) -> str:
-    """The macro `mark` of parts.html asks this while it renders. An asset that the caller can't read has no mark."""
+    """Return the label of one asset, or "" if the caller can't read the asset.
+
+    The macro `mark` in parts.html calls this function while a page is rendered.
+    """
     with ports.catalogue.reading() as connection:
         try:
             asset = find(connection, caller, reference, ports.clock.now())
@@ -23,7 +26,7 @@ def recall_of(ports: Ports, caller: Caller, reference: str) -> str:
 
 
 def recalls_among(ports: Ports, versions: Collection[str]) -> dict[str, str]:
-    """By id, for a long list of versions that the caller can read."""
+    """Return the labels of many versions, by id. The versions must be ones that the caller can read."""
     with ports.catalogue.reading() as connection:
         recalled = with_revoked_source(connection, versions)
         return {one.id: _mark(one, is_source_revoked=one.id in recalled) for one in get_assets(connection, versions)}

@@ -26,8 +26,8 @@ from polyshare.verify.document import facts, files_of, signed_by
 IMAGES = {"png": "image/png", "jpg": "image/jpeg", "jpeg": "image/jpeg", "gif": "image/gif", "webp": "image/webp"}
 SOUNDS = {"wav": "audio/wav", "mp3": "audio/mpeg", "ogg": "audio/ogg", "flac": "audio/flac"}
 LARGEST_SHOWN = 5 * 1024 * 1024  # bytes of an image or a sound
-_LIST = 1024 * 1024  # bytes that are read
-_MEDIA = 8
+_LIST = 1024 * 1024  # the largest file list that a page reads, in bytes
+_MEDIA = 8  # the most images, and the most sounds, in a preview
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +61,7 @@ def sizes(ports: Ports, caller: Caller, document: AssetDocument) -> dict[str, in
 
 
 def described(document: AssetDocument) -> dict[str, Any]:
-    """`facts`, and the metadata that the registrant of a trained model set."""
+    """Return an asset's `facts`. For a trained model, add the metadata that its registrant set."""
     found = facts(document)
     stated = Metadata.from_json(document.metadata).values() if document.kind == "model" else {}
     own = {name.replace("_", " "): value for name, value in sorted(stated.items()) if name not in (*DERIVED, FIELD)}
@@ -89,7 +89,7 @@ def generations(family: Sequence[Relative], address: str) -> list[list[Relative]
 
 
 def origin(document: AssetDocument) -> list[tuple[str, str]]:
-    """What the origin of a delivered asset proves."""
+    """For an asset from a delivery, return what the proofs of the sending registry show, as names and texts."""
     if not document.delivered:
         return []
     from polyshare.verify.checks import origin_facts  # late: few assets need the whole verifier

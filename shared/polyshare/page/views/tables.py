@@ -1,4 +1,4 @@
-"""The first rows of an asset's table. A child process reads them, so that no file can harm the function."""
+"""Previews the first rows of an asset's table. A child process parses them, so that no file can harm the function."""
 
 from __future__ import annotations
 
@@ -26,15 +26,19 @@ from polyshare.registry.operations.reading.fetch_asset import read_file
 from polyshare.toolkit.reports import ReadingReport
 from polyshare.toolkit.tables import BEGINNING, Source, find_tables, is_clutter, rank_table
 
-LARGEST_WHOLE = 16 * 1024 * 1024  # bytes, of formats that can't be read from their beginning alone
+# The size limit in bytes for the formats in `_WHOLE`, which can't be parsed from their beginning alone.
+LARGEST_WHOLE = 16 * 1024 * 1024
 _WHOLE = (".parquet", ".pq", ".xlsx", ".xlsm", ".json", ".zip")
-_SECONDS, _KEPT = 20, 256
+_SECONDS, _KEPT = 20, 256  # the time limit of a preview; the number of cached previews
 _ENVIRON = {"OMP_NUM_THREADS": "1", "OPENBLAS_NUM_THREADS": "1", "ARROW_DEFAULT_MEMORY_POOL": "system"}
 Columns = dict[str, list[float | str | None]]
 
 
 class Excerpt(msgspec.Struct, frozen=True):
-    """The `cells` of a table's header and first rows, or those rows as the `columns` that a standalone file takes."""
+    """The beginning of a table: its header and first rows as `cells`, or those rows as `columns`.
+
+    `columns` are inputs for standalone.onnx, the ONNX file that includes the model's preprocessing.
+    """
 
     file: str
     cells: list[list[str]] = []
@@ -45,7 +49,8 @@ class Excerpt(msgspec.Struct, frozen=True):
 
 
 _reading = threading.Lock()  # a function has memory for one child
-_known: dict[tuple[str, bytes], Excerpt] = {}  # the files at an address never change
+# A cache by the asset's address and the request's hash; an address's files never change.
+_known: dict[tuple[str, bytes], Excerpt] = {}
 
 
 def excerpt(
@@ -56,7 +61,10 @@ def excerpt(
     rules: Mapping[str, Any] | None = None,
     charset: str = "",
 ) -> Excerpt | None:
-    """Of the first training table among the files in `sizes`, if any; with a model's `rules`, as its columns."""
+    """Return the beginning of the first training table among the files in `sizes`, or None if there is no table.
+
+    With the preprocessing `rules` of a model, the excerpt has the rows as that model's input columns.
+    """
     source = _first(sizes, is_dataset=document.kind == "dataset")
     if source is None:
         return None
@@ -116,7 +124,10 @@ def _read(path: str, data: bytes, request: Mapping[str, Any]) -> Excerpt:
 
 @cache
 def _child() -> subprocess.Popen[bytes]:
-    """It stays, because its start takes far longer than a preview. It ends when its input is closed."""
+    """Start the process that parses tables. It is reused, because its start takes far longer than a preview.
+
+    The process ends when its standard input is closed.
+    """
     environ = {name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "LD_"))} | _ENVIRON
     command, pipe = [sys.executable, "-P", "-m", "polyshare.toolkit.data.preview"], subprocess.PIPE
     return subprocess.Popen(command, stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL, env=environ)

@@ -1,4 +1,8 @@
-"""What a browser needs to run an ONNX model: its file, and rows of a table that the model was made from."""
+"""Prepares the form with which a visitor runs an ONNX model in the browser.
+
+The form needs the model's file, and example rows from a table that the model was made from. A translation's
+*standalone* file, standalone.onnx, includes the preprocessing, and so takes the raw columns of a table.
+"""
 
 from __future__ import annotations
 
@@ -36,13 +40,14 @@ class BrowserPreprocessing:
     """The parts of a certificate that static/try.js acts on."""
 
     notices: Sequence[str]
-    refusal: str = ""  # of values that are not declared as prepared
+    refusal: str = ""  # the error to show unless the visitor declares that the values are already preprocessed
 
 
 @dataclass(frozen=True, slots=True)
 class TryForm:
     standalone: Mapping[str, Any] | None  # the content of standalone.json, if the browser runs that file
-    examples: Mapping[str, Sequence[float | str | None]]  # its inputs, from a table that the caller can read
+    # Example values for each input, from a table that the caller can read.
+    examples: Mapping[str, Sequence[float | str | None]]
     classes: Sequence[str | float | bool]
     preprocessing: BrowserPreprocessing
     usual: Mapping[str, UsualValues] = field(default_factory=dict)  # by input of the standalone file
@@ -64,7 +69,11 @@ def model_of(document: AssetDocument) -> str | None:
 
 
 def form_of(ports: Ports, caller: Caller, document: AssetDocument) -> TryForm:
-    """Raises NotFound if the asset has no ONNX file that a browser can run, and Conflict if that lacks a step."""
+    """Collect the values of the form for an asset.
+
+    Raises NotFound if the asset has no ONNX file that a browser can run. Raises Conflict if a browser can't use the
+    file, for example because the translation lacks a step of its training program.
+    """
     model = model_of(document)
     if model is None:
         raise NotFound(f"it has no ONNX file of up to {show_bytes(LARGEST_MODEL)}: use polyshare run")
@@ -108,7 +117,7 @@ def _takes_images(certificate: Certificate) -> bool:
 
 
 def _refuse_raw_inputs(certificate: Certificate, document: AssetDocument) -> None:
-    """Only a standalone file applies the rules of a table or an image in a browser. Raises Conflict."""
+    """Raise Conflict if the model needs preprocessing of tables or images, which only standalone.onnx includes."""
     inputs = certificate.inputs
     has_rules = (inputs.encoding or inputs.texts) and not preprocessing.needs_declaration(certificate.rules())
     if not (has_rules or _takes_images(certificate)):
@@ -130,7 +139,7 @@ def _preprocessing(rules: Rules) -> BrowserPreprocessing:
 
 
 def _stated_classes(ports: Ports, caller: Caller, document: AssetDocument) -> Sequence[str | float]:
-    """The classes beside an imported ONNX file."""
+    """Return the class labels that signature.json or config.json states beside an imported ONNX file."""
     for path in ("signature.json", "config.json"):
         with suppress(NotFound, msgspec.MsgspecError, ValueError, RecursionError):
             stated = decoding.decode(read_file(ports, caller, document.id, path, limit=_LARGEST_JSON), _Stated)

@@ -1,4 +1,7 @@
-"""The values that a model's training had, so that static/notices.js can give the notices of `polyshare run`."""
+"""Describes the values that each column had in a model's training.
+
+With these descriptions, static/notices.js warns about unusual inputs in the browser, as `polyshare run` does.
+"""
 
 from __future__ import annotations
 
@@ -13,17 +16,17 @@ from polyshare.toolkit.rules import Options, Rules
 
 @dataclass(frozen=True, slots=True)
 class UsualValues:
-    """Of one column."""
+    """The values that one column had in the training."""
 
     range: Sequence[float] | None = None  # of the training's numbers, or of the years of its dates
     limits: Sequence[float] | None = None  # beyond which a value is far outside that range; for dates, days since 1970
     gap_codes: Sequence[float] = ()  # numbers that stand for a missing value
-    gap_notice: str | None = None  # what follows "missing value" in a notice; None if a gap gets no notice
-    ignores_case: bool = False  # of categories
+    gap_notice: str | None = None  # the text after "missing value" in a notice; None if a missing value gets no notice
+    ignores_case: bool = False  # whether categories match regardless of upper and lower case
 
 
 def usual_values(rules: Rules) -> dict[str, UsualValues]:
-    """By column."""
+    """Return the usual values by column name, from the preprocessing `rules` of a model's certificate."""
     stated = (rules.get("reading") or {}).get("parameters", {})
     options = Options.of({"missing": stated["missing"]} if "missing" in stated else {})
     found = {}
@@ -36,7 +39,11 @@ def usual_values(rules: Rules) -> dict[str, UsualValues]:
 
 
 def _features_by_column(rules: Rules) -> dict[str, list[Mapping[str, Any]]]:
-    """A model that encodes its columns itself has only the bounds that its training was seen with."""
+    """Group the features of the model's encoding by the column from which they are computed.
+
+    A model that encodes its columns itself lists no features. Each column then gets one entry, with the bounds that
+    were observed during the training.
+    """
     found: dict[str, list[Mapping[str, Any]]] = {}
     for feature in rules.get("encoding", ()):
         found.setdefault(feature["column"], []).append(feature)

@@ -1,4 +1,7 @@
-"""The cached public keys of one issuer. They are read in the background, so a slow issuer occupies no more threads."""
+"""Caches the public keys of one token issuer.
+
+A background thread fetches the keys, so that a slow issuer does not occupy the threads of many requests.
+"""
 
 from __future__ import annotations
 
@@ -13,23 +16,30 @@ from polyshare.errors import Unavailable
 if TYPE_CHECKING:
     from joserfc.jwk import KeySet
 
-_FRESH_SECONDS, _STALE_SECONDS = 300.0, 3600.0  # until keys are read again; until they are refused if that fails
-_PAUSE_SECONDS = 10.0  # between two readings
-_SHARED_SECONDS = 1.0  # from the start of a reading, for which all requests wait for it
-_READ_SECONDS = 30.0  # for which the request that started it waits, if it has no keys
+# The age at which keys are fetched again; the age at which they are refused if fetching fails.
+_FRESH_SECONDS, _STALE_SECONDS = 300.0, 3600.0
+_PAUSE_SECONDS = 10.0  # the shortest time between two fetches
+_SHARED_SECONDS = 1.0  # other requests wait for a fetch until this long after its start
+_READ_SECONDS = 30.0  # the request that started a fetch waits this long, if it has no usable keys
 
 
 class IssuerKeys:
-    """Thread-safe."""
+    """The cached keys of an issuer. `read` fetches them. Thread-safe."""
 
     def __init__(self, issuer: str, read: Callable[[], KeySet]) -> None:
         self._issuer, self._read, self._lock = issuer, read, threading.Lock()
-        self._known: tuple[float, KeySet | None] = float("-inf"), None  # with the time of their reading
+        # The time of the last successful fetch, and its keys.
+        self._known: tuple[float, KeySet | None] = float("-inf"), None
         self._reading: Future[KeySet] = Future()
-        self._tried, self._began = float("-inf"), 0.0  # its start by the callers' clock, and the monotonic one
+        # The start of the last fetch: by the callers' clock, and by the monotonic clock.
+        self._tried, self._began = float("-inf"), 0.0
 
     def get(self, now: float, *, fresh: bool) -> KeySet:
-        """`fresh`: a token has an unknown key, which may be new. Raises Unavailable or Misconfigured."""
+        """Return the issuer's keys. Raises Unavailable or Misconfigured.
+
+        Set `fresh` if a token has an unknown key, which may be new. The keys are then fetched again, unless the last
+        fetch was only seconds ago.
+        """
         read_at, keys = self._known
         if keys is not None and now - read_at <= (_PAUSE_SECONDS if fresh else _FRESH_SECONDS):
             return keys

@@ -14,12 +14,16 @@ WINDOW_SECONDS = 10  # short, because clients give up after a minute
 
 
 class RequestCounter:
-    """The library is imported with the first counted request: functions that only get events never need it."""
+    """Counts requests in fixed windows of time.
+
+    `limits` is imported with the first counted request, because functions that only get events never need it.
+    """
 
     def count(self, key: str, most: int, alike: str = "", seconds: int = WINDOW_SECONDS) -> int:
-        """Count a request. Returns 0 for the first `most` of a key in a window of `seconds`, then the time to its end.
+        """Count a request for `key`. Returns 0 if the request is allowed, and otherwise the seconds to wait.
 
-        After a request has passed, those with the same `alike` pass for a window without being counted.
+        The first `most` requests in each window of `seconds` are allowed. `alike` identifies equivalent requests: after
+        one of them was allowed, the others are allowed for one window without being counted.
         """
         from limits import RateLimitItemPerSecond
 

@@ -39,17 +39,21 @@ class AcceptedIssuer:
     is_embedded: bool = False  # whether its tokens come from `up`, `login --user` and `invite`
 
     def access_until(self, issued: float, expires: float) -> float:
-        """When the access that a token shows has ended, unless a newer token follows.
+        """Return the time until which a token counts as evidence of its user's membership, unless a newer one follows.
 
-        The operator chooses how long a token of the embedded issuer lasts. Other issuers' tokens often last minutes,
-        and they don't report that a person has left.
+        For the embedded issuer, this is the token's expiry, which the operator chooses. Other issuers' tokens often
+        last only minutes, and these issuers don't report that a person has left. So their tokens count for at least
+        `_MEMBERSHIP_SECONDS`.
         """
         if self.is_embedded:
             return expires
         return max(expires, issued + _MEMBERSHIP_SECONDS)
 
     def roles(self, claims: Mapping[str, Any]) -> tuple[dict[str, Role], frozenset[str]]:
-        """The caller's highest role in each organisation, and those that the caller audits. Raises Unauthenticated."""
+        """Return the caller's highest role in each organisation, and the organisations in which it is an auditor.
+
+        Raises Unauthenticated.
+        """
         elsewhere = claims.get("_claim_names")  # Entra ID, for a member of more than 200 groups
         if self.groups and isinstance(elsewhere, dict) and self.groups_claim in elsewhere:
             raise Unauthenticated(

@@ -1,4 +1,4 @@
-"""The transitions of assets. Only this module and the conversion of format 1 change their table.
+"""The changes of assets. Only this module and the conversion of format 1 write to the table `assets`.
 
 `_BEFORE` lists the allowed changes of the state:
 
@@ -7,7 +7,10 @@
                             → queued → running → publishing → trained | translated | evaluated | failed
 
 Revocation, erasure and anchoring are separate from the state. The functions change only this table, except that
-`fail_asset` adds a stage. Locks and the journal are the tasks of the caller.
+`fail_asset` and `forget_kept_scores` also change the asset's stages. The caller must take the locks and write the
+journal.
+
+A *reservation* is an id for an asset whose files come later. A *drop* is a dataset that was found in the inbox bucket.
 """
 
 from __future__ import annotations
@@ -79,7 +82,7 @@ class FrozenColumns(TypedDict):
 
 
 def add_asset(connection: sa.Connection, asset: NewAsset) -> None:
-    """Every new asset begins as uploading, even a reservation or a refused drop."""
+    """Insert an asset in the state uploading. Even a reservation or a refused drop begins in this state."""
     connection.execute(assets.insert(), {**asset, "state": State.UPLOADING})
 
 
@@ -89,12 +92,18 @@ def restore_asset(connection: sa.Connection, row: Mapping[str, Any]) -> None:
 
 
 def mark_retrained(connection: sa.Connection, model: str, alias: str) -> None:
-    """For a rebuild: in format 9, only a model's round says that a rule has registered it."""
+    """Note that the retraining rule of an alias registered this model.
+
+    A rebuild needs this for journals of format 9, which state the fact only in the entry of the retraining round.
+    """
     connection.execute(assets.update().where(assets.c.id == model).values(retrained_for=alias))
 
 
 def delete_unregistered(connection: sa.Connection, asset: str) -> None:
-    """Delete a reservation or a repeated drop. The caller ensures that it has no record, which must stay for ever."""
+    """Delete a reservation or a repeated drop.
+
+    The caller ensures that the asset has no record: records stay for ever.
+    """
     connection.execute(assets.delete().where(assets.c.id == asset))
 
 
@@ -107,12 +116,12 @@ def move_asset(
 
 
 def freeze_asset(connection: sa.Connection, asset: Asset, frozen: FrozenColumns) -> None:
-    """Store an asset's record and its final fields. It is then registering, until the journal has it."""
+    """Store an asset's record and its final fields. The asset is then registering, until it is in the journal."""
     _move(connection, asset.id, State.REGISTERING, {"fields": asset.fields, **frozen})
 
 
 def fail_asset(connection: sa.Connection, asset: str, reason: str, now: float) -> None:
-    """End an asset that has no job result."""
+    """Move an asset without a job result to the state failed, and add a stage with the reason."""
     move_asset(connection, asset, State.FAILED, reason=reason)
     add_stage(connection, asset, State.FAILED, now, reason)
 
@@ -143,7 +152,10 @@ def mark_anchored(connection: sa.Connection, ids: Collection[str], column: Ancho
 
 
 def change_visibility(connection: sa.Connection, asset: Asset, visibility: Visibility, access: Access | None) -> None:
-    """Apply a change of visibility. The inbox doesn't undo one that somebody chose."""
+    """Set an asset's visibility, and `access`, which says where its readers come from.
+
+    A visibility that somebody chose for a dataset or model is marked as set, so that the inbox doesn't undo it.
+    """
     _update(connection, asset.id, visibility=visibility)
     if asset.kind == Kind.TRANSLATION or access == Access.INPUTS:
         _update(connection, asset.id, access=access)
@@ -160,18 +172,24 @@ def store_origin_proofs(connection: sa.Connection, asset: str, proofs: OriginPro
 
 
 def limit_visibility(connection: sa.Connection, asset: str, visibility: Visibility) -> None:
-    """Narrow the visibility of a drop that is not registered yet. This doesn't count as its owner's choice."""
+    """Narrow the visibility of a drop or a reservation before its registration.
+
+    This doesn't count as a user's choice.
+    """
     _update(connection, asset, visibility=visibility)
 
 
 def inherit_visibility(connection: sa.Connection, visibility: Visibility, model_has_it: sa.ColumnElement[bool]) -> None:
-    """Copy a visibility to the translations that follow a model with this visibility."""
+    """Give a visibility to the translations that inherit their model's readers and that match `model_has_it`.
+
+    `model_has_it` is the SQL condition that a translation's model has this visibility.
+    """
     outdated = assets.c.access == Access.MODEL, model_has_it, assets.c.visibility != visibility
     connection.execute(assets.update().where(*outdated).values(visibility=visibility))
 
 
 def clear_refused(connection: sa.Connection, asset: str) -> None:
-    """A refused drop loses its fields and its visibility, which may be those of an erased version."""
+    """Reset the fields and the visibility of a refused drop, because they may come from an erased version."""
     _update(connection, asset, fields={}, visibility=Visibility.ORGANISATION)
 
 
@@ -180,8 +198,11 @@ def revoke_asset(connection: sa.Connection, asset: str, reason: str, at: float) 
 
 
 def erase_asset(connection: sa.Connection, asset: Asset, lasting_fields: Mapping[str, object], at: float) -> None:
-    """Forget an asset's metadata and salts. `sweep` continues the erasure until `schedule_erasure` ends that."""
-    request = {"erased": True} if asset.kind.is_made_by_job else None  # shows that there was one
+    """Delete an asset's metadata and salts, except for `lasting_fields`.
+
+    `sweep` continues the erasure until `schedule_erasure` is called with None.
+    """
+    request = {"erased": True} if asset.kind.is_made_by_job else None  # shows that the asset had a job request
     columns = {**ERASED_COLUMNS, "fields": lasting_fields}
     _update(connection, asset.id, erased=at, erase_again=at, request=request, **columns)
 
@@ -195,7 +216,7 @@ def forget_kept_scores(connection: sa.Connection, evaluation: Asset, now: float)
 
 
 def extend_erasure(connection: sa.Connection, asset: str, now: float) -> None:
-    """Let an erasure delete the reports of the trainings that read the asset."""
+    """Extend an asset's erasure to the reports of the trainings that read the asset, and schedule it again."""
     _update(connection, asset, erases_reports=True, erase_again=now)
 
 
@@ -210,14 +231,20 @@ def forget_reasons(connection: sa.Connection, ids: Collection[str]) -> None:
 
 
 def claim_change_number(connection: sa.Connection, asset: str) -> int:
-    """The number of an asset's next change in the journal. The update locks the row, so the numbers are in order."""
+    """Reserve and return the number of an asset's next change in the journal.
+
+    The update locks the row, so concurrent changes get their numbers in order.
+    """
     _update(connection, asset, journalled=assets.c.journalled + 1)
     count = connection.scalar(sa.select(assets.c.journalled).where(assets.c.id == asset))
     return (count or 1) - 1
 
 
 def mark_journalled(connection: sa.Connection, asset: str, number: int) -> None:
-    """Note the number that a change really got. It exceeds the claimed one if an earlier change was not committed."""
+    """Note the number under which the journal stored a change.
+
+    This number exceeds the reserved one if an earlier change reached the journal, but was not committed.
+    """
     _update(connection, asset, journalled=number + 1)
 
 

@@ -52,14 +52,17 @@ class JobResult(msgspec.Struct, frozen=True):
 
 
 class OriginProofs(TypedDict):
-    """The origin's newest proofs of an imported asset."""
+    """The newest proofs of an asset from a delivery.
 
-    proven_at: int  # the time until which the origin has not recalled it, in Unix seconds
+    They come from its origin, the registry that wrote the delivery.
+    """
+
+    proven_at: int  # the origin had not revoked or erased the asset at this time, in Unix seconds
     delivered: dict[str, Any]  # an api.Delivered
 
 
 class BriefAsset(msgspec.Struct, frozen=True, kw_only=True):
-    """The columns of `assets` that say what an asset is, and in what standing. Its documents are slow to read."""
+    """The columns of `assets` that identify an asset and give its status, without the slow JSON documents."""
 
     id: str
     kind: Kind
@@ -139,7 +142,7 @@ class Asset(BriefAsset, frozen=True, kw_only=True):
 
     @property
     def job_request(self) -> JobRequest | None:
-        """None for an asset without a job, for a reservation, and after the asset is erased."""
+        """The request of the asset's job. None without a job, for a reservation, and after the asset is erased."""
         return read_request(self.request)
 
     @property
@@ -162,12 +165,12 @@ class Asset(BriefAsset, frozen=True, kw_only=True):
 
     @property
     def sealed(self) -> Sealed:
-        """Only for a registered asset that is not erased."""
+        """The salt, content root and metadata. The asset must be registered, and not erased."""
         return decoding.convert(self, Sealed, from_attributes=True)
 
     @property
     def result(self) -> JobResult | None:
-        """None until the job ends, and after the asset is erased."""
+        """The result of the asset's job. None until the job ends, and after the asset is erased."""
         if self.outcome is None or self.result_salt is None:
             return None
         assert self.result_root is not None

@@ -85,7 +85,7 @@ class SqlCatalogue:
 
 
 def _unavailable(error: Exception) -> Unavailable:
-    """The reason is only logged: it can name the database's host and user."""
+    """Log a database's error, and return an Unavailable without its text, which can name the host and the user."""
     _log.warning("catalogue: %s", str(getattr(error, "orig", None) or error).strip())
     cause = getattr(error, "orig", None)
     if getattr(cause, "sqlite_errorname", "") == "SQLITE_FULL" or getattr(cause, "sqlstate", "") == _DISK_FULL:

@@ -17,7 +17,8 @@ from polyshare.registry.catalogue.urls import parse_url, servers_of
 
 READ_ONLY = "25006"  # the SQLSTATE of a write in a read-only transaction
 _PURPOSE = "polyshare_purpose"  # key in Connection.info
-_LOCAL_LIMITS = "polyshare_limits"  # likewise: the statements that begin a transaction behind a pooler
+# Key in Connection.info, for the statements that set the time limits of each transaction behind a pooler.
+_LOCAL_LIMITS = "polyshare_limits"
 _STATEMENT_SECONDS = 30
 _LOCK_SECONDS = 10
 _IDLE_SECONDS = 60  # for idle transactions, which block others with their locks
@@ -68,7 +69,9 @@ def _begin_by(engine: sa.Engine, begin: Callable[[PoolProxiedConnection, bool, b
 
 
 def _postgresql(url: sa.URL, pool: int, statement_seconds: int) -> sa.Engine:
-    """Each function has few connections, since functions scale out. `pool_pre_ping` and the timeouts handle failovers.
+    """Create an engine for PostgreSQL.
+
+    Each function has few connections, since functions scale out. `pool_pre_ping` and the timeouts handle failovers.
 
     `?password_file=` is our own option, because libpq ignores a passfile that is readable by others, such as a secret
     mounted for a non-root user. The file is read for each connection, so the password can change at run time.
@@ -77,7 +80,7 @@ def _postgresql(url: sa.URL, pool: int, statement_seconds: int) -> sa.Engine:
     url = url.difference_update_query(["password_file"])
     connect = {
         "connect_timeout": 10,
-        "target_session_attrs": "primary",  # even a read-only one; a standby may not know a recall yet
+        "target_session_attrs": "primary",  # a read-only primary is accepted, but a standby may lack a revocation
         "tcp_user_timeout": 20_000,
         "keepalives_idle": 30,
         "application_name": "polyshare",
@@ -118,7 +121,10 @@ def _give_password(path: str, _dialect: object, _record: object, _args: object, 
 
 
 def _connect_to_writable(_dialect: object, _record: object, _args: object, parameters: dict[str, Any]) -> object:
-    """A connection to the first server that accepts writes. With None, SQLAlchemy connects to the first primary."""
+    """Connect to the first server that accepts writes.
+
+    Returns None if that fails. SQLAlchemy then connects to the first primary, even a read-only one.
+    """
     import psycopg  # late: SQLite doesn't need it
 
     writable: dict[str, Any] = {**parameters, "target_session_attrs": "read-write"}
@@ -129,17 +135,20 @@ def _connect_to_writable(_dialect: object, _record: object, _args: object, param
 
 
 def _reconnect_if_read_only(context: sa.engine.ExceptionContext) -> None:
-    """A session can stay read-only after its server has recovered, or after another server has taken over."""
+    """Discard the connection after an error that says that its session is read-only.
+
+    A session can stay read-only after its server has recovered, or after another server has taken over.
+    """
     if getattr(context.original_exception, "sqlstate", None) == READ_ONLY:
         context.is_disconnect = True
 
 
 def _tune_postgresql(milliseconds: Mapping[str, int], connection: Any, record: ConnectionPoolEntry) -> None:
-    """Set the time limits with statements, because poolers refuse or ignore libpq's parameter `options`.
+    """Set the time limits with SQL statements, because connection poolers refuse or ignore libpq's `options`.
 
-    A pooler may give each transaction another session, and announces a process id of its own. Each transaction then
-    sets the limits, and psycopg must not prepare statements. Otherwise it prepares those that are repeated, because
-    PostgreSQL plans our statements for longer than it runs them.
+    A pooler is recognised by its process id, which differs from the server's. It may give each transaction another
+    session. So behind a pooler, each transaction sets the limits, and psycopg must not prepare statements. Without a
+    pooler, psycopg prepares repeated statements, because PostgreSQL takes longer to plan them than to run them.
     """
     (process,) = connection.execute("SELECT pg_backend_pid()").fetchone()
     limits = _missing_limits(connection, milliseconds)
@@ -153,7 +162,7 @@ def _tune_postgresql(milliseconds: Mapping[str, int], connection: Any, record: C
 
 
 def _missing_limits(connection: Any, milliseconds: Mapping[str, int]) -> list[str]:
-    """Assignments of the limits that a session lacks. Those of the URL's own `options` stay."""
+    """Return a `name = value` for each limit that the session lacks. Limits from the URL's `options` are kept."""
     query = "SELECT name, setting FROM pg_settings WHERE name = ANY(%s) AND source <> 'client'"
     current = connection.execute(query, [list(milliseconds)]).fetchall()
     return [f"{name} = {milliseconds[name]}" for name, value in current if int(value) != milliseconds[name]]
@@ -180,10 +189,11 @@ def _begin_sqlite(connection: PoolProxiedConnection, writes: bool, flushed: bool
 
 
 def _begin_postgresql(connection: PoolProxiedConnection, writes: bool, flushed: bool) -> None:
-    """The driver sends BEGIN itself, before the first statement."""
+    """Configure the next transaction. The driver sends BEGIN itself, before the first statement."""
     driver = connection.driver_connection
     assert driver is not None
-    if writes and driver.read_only is False:  # as after a read; BEGIN READ WRITE would override a read-only server
+    # A read leaves False behind, and the resulting BEGIN READ WRITE would override a read-only server.
+    if writes and driver.read_only is False:
         driver.read_only = None
     if connection.info.get(_LOCAL_LIMITS) and not driver.autocommit:
         driver.execute(connection.info[_LOCAL_LIMITS])

@@ -1,4 +1,4 @@
-"""Rows of the table `files`."""
+"""Rows of the table `files`. An asset's files are grouped in *parts*: content, source, result, report and work."""
 
 from __future__ import annotations
 
@@ -28,13 +28,16 @@ _AT_PATHS = _OF_PARTS.where(in_list(files.c.path, "paths"))
 def file_rows(
     connection: sa.Connection, asset: str, parts: Collection[str], paths: Collection[str] | None = None
 ) -> Sequence[sa.Row[Any]]:
-    """The rows of these parts, or only those at `paths`. Files in packs have none: see `uploads.stored_files`."""
+    """Return the rows of an asset's files in these parts, or only the rows at `paths`.
+
+    Small files that are stored together in a pack have no rows: see `operations.uploads.stored_files`.
+    """
     query = _OF_PARTS if paths is None else _AT_PATHS
     return connection.execute(query, {"asset": asset, "parts": parts, "paths": paths}).all()
 
 
 def insert_files(connection: sa.Connection, asset: str, listed: Iterable[Mapping[str, Any]]) -> None:
-    """Add files to an asset. Each part keeps their order."""
+    """Add files to an asset. Within each part, the files keep the order of `listed`."""
     counts: Counter[str] = Counter()
     rows = []
     for file in listed:

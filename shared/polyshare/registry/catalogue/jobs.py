@@ -36,7 +36,10 @@ _MOVE = jobs.update().where(jobs.c.id == sa.bindparam("job"), one_of(jobs.c.stat
 
 
 class IngestFiles(msgspec.Struct, frozen=True):
-    """The files of an ingest: their folder, number and size, and the object in the store that lists them."""
+    """The files of an ingest, which is the job that imports a dataset from the inbox bucket.
+
+    The fields are the files' folder, number and size, and the key, size and digest of the object that lists them.
+    """
 
     folder: str
     files: int
@@ -44,9 +47,9 @@ class IngestFiles(msgspec.Struct, frozen=True):
     key: str
     key_size: int
     key_digest: str
-    earlier: str = ""  # the id of the version that it builds on
-    unchanged_size: int = 0  # of the files that this version has
-    marker: str = ""  # the marker's key in the inbox
+    earlier: str = ""  # the id of the earlier version that the new one builds on
+    unchanged_size: int = 0  # the bytes of the files that the earlier version already has
+    marker: str = ""  # the inbox key of the file that marks the upload as complete, such as dataset.json
     document_digest: str = ""  # of dataset.json, if the folder has one
 
 

@@ -74,7 +74,7 @@ class Lease:
             yield connection
 
     def renew(self) -> None:
-        """Raises Superseded."""
+        """Extend the lease. Raises Superseded if another process has acquired it."""
         with self.transaction(flushed=False):
             pass
 
@@ -86,4 +86,4 @@ class Lease:
             with self._ports.catalogue.transaction(flushed=False) as connection:
                 connection.execute(_RENEW, {**self._ours, "until": 0.0})
         except Unavailable:
-            pass  # it expires
+            pass  # the lease expires by itself

@@ -1,4 +1,8 @@
-"""The log of a training, in the pieces in which it arrives. They stay until the training's report has the log."""
+"""Stores the log of a running training, in the pieces in which it arrives.
+
+The pieces are kept until the training's report contains the log. Each piece has a *mark*: the job's own note on how far
+it has read its program's output.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,10 @@ def end_of(connection: sa.Connection, asset: str) -> tuple[int, str]:
 
 
 def append(connection: sa.Connection, asset: str, start: int, data: bytes, mark: str) -> None:
-    """Add the bytes that the log of a locked job lacks. A repeated request adds none."""
+    """Append the part of `data` that the log lacks. `start` is the position of `data` in the log.
+
+    The caller must have locked the job. A repeated request adds nothing.
+    """
     size, _ = end_of(connection, asset)
     if start > size or size >= LOG_BYTES:
         return
@@ -25,7 +32,7 @@ def append(connection: sa.Connection, asset: str, start: int, data: bytes, mark:
 
 
 def read(connection: sa.Connection, asset: str, start: int) -> bytes:
-    """At most PIECE_BYTES of a log. No piece is larger, so the result is empty only at the log's end."""
+    """Read at most PIECE_BYTES of a log from `start`. No piece is larger, so the result is empty only at the end."""
     is_wanted = log_pieces.c.asset == asset, log_pieces.c.size.between(start + 1, start + PIECE_BYTES)
     pieces = connection.execute(sa.select(log_pieces).where(*is_wanted).order_by(log_pieces.c.size)).all()
     if not pieces:

@@ -41,14 +41,14 @@ def upgrade(url: str) -> tuple[str | None, str]:
 
 
 def _remedy(engine: sa.Engine, error: DatabaseError) -> str:
-    """In Azure, the owner of a database doesn't own its schema."""
+    """Return advice for a missing privilege, or "". In Azure, the owner of a database doesn't own its schema."""
     if getattr(error.orig, "sqlstate", None) != _INSUFFICIENT_PRIVILEGE:
         return ""
     return f"\nAs the server's admin, run this in that database: GRANT ALL ON SCHEMA public TO {engine.url.username}"
 
 
 def check_revision(url: str) -> str | None:
-    """The revision of a database that `upgrade` accepts. Changes nothing, and raises as `upgrade` does."""
+    """Return a database's revision, after checking that `upgrade` accepts it. Changes nothing; raises as `upgrade`."""
     engine = make_engine(url, pool=1)
     try:
         with engine.connect() as connection:
@@ -98,10 +98,12 @@ def _known_revision(connection: sa.Connection) -> str | None:
 
 
 def _lock(guard: sa.Connection) -> None:
-    """Lock migrations on PostgreSQL until this connection closes. SQLite needs no lock: one stack owns the folder.
+    """Lock migrations on PostgreSQL until the connection `guard` closes.
 
-    The lock belongs to a transaction, because a pooler would keep the lock of a session. CREATE INDEX CONCURRENTLY
-    waits for all older snapshots. So the guard polls instead of waiting in a query, and keeps no snapshot.
+    SQLite needs no lock, because one stack owns the folder.
+
+    The lock belongs to a transaction, because a connection pooler would keep a session's lock. CREATE INDEX
+    CONCURRENTLY waits for all older snapshots. So `guard` polls instead of waiting in a query, and keeps no snapshot.
     """
     if guard.dialect.name != "postgresql":
         return

@@ -1,4 +1,4 @@
-"""Reads the moves of aliases."""
+"""Reads the moves of aliases. A *move* is a row of `aliases`: it points an alias to a version, or removes the alias."""
 
 from __future__ import annotations
 
@@ -45,12 +45,15 @@ def current_moves(asset: Asset, condition: sa.ColumnElement[bool]) -> sa.Select[
 
 
 def newest_move(connection: sa.Connection, asset: Asset, alias: str) -> Move | None:
-    """The newest move of an alias of the asset's name, with the `state` of its write."""
+    """The newest move of an alias of the asset's name, with the `state` of its write to the ledger."""
     return connection.execute(_NEWEST, _named(asset, alias)).first()
 
 
 def end_of_chain(connection: sa.Connection, asset: Asset, alias: str) -> Move | None:
-    """The move that the next one supersedes: the newest that has a record, unless the ledger rejected that."""
+    """Return the move that the alias's next move supersedes on the ledger.
+
+    This is the newest move that has a record and that the ledger did not reject.
+    """
     return connection.execute(_END_OF_CHAIN, _named(asset, alias)).first()
 
 
@@ -73,7 +76,10 @@ def moves_at(asset: Asset, time: float) -> sa.Select[Any]:
 
 
 def time_of_loss(connection: sa.Connection, asset: Asset, alias: str) -> float | None:
-    """When an alias last moved away from this version, or was removed from it. None unless it did."""
+    """Return when an alias last moved away from this version, or was removed from it.
+
+    Returns None if the alias never pointed to the version, or still does.
+    """
     same = [aliases.c[name] == value for name, value in _named(asset, alias).items()]
     gained = sa.select(sa.func.max(aliases.c.at)).where(*same, aliases.c.asset == asset.id, ~aliases.c.removed)
     lost = sa.select(sa.func.min(aliases.c.at)).where(*same, aliases.c.at > gained.correlate(None).scalar_subquery())

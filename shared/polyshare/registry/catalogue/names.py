@@ -1,4 +1,4 @@
-"""Finds names by an alias, or by a part with each database's index of trigrams. See `tables.NAME_INDEX`."""
+"""Finds the names of assets by an alias, or by a substring with a trigram index (`tables.NAME_INDEX`)."""
 
 from __future__ import annotations
 
@@ -16,7 +16,8 @@ _SHORTEST_INDEXED = 3  # characters
 _TEXT = sa.bindparam("text", type_=sa.Text)
 _MOVES_OF_ALIAS = CURRENT_MOVES.where(aliases.c.alias == _TEXT)
 _HAS_ALIAS = assets.c.id.in_(_MOVES_OF_ALIAS.with_only_columns(aliases.c.asset))
-# No index answers it. So for a text that many names have, the database can read the newest assets until it has enough.
+# No index serves this condition. So if many names contain the text, the database can scan the newest assets, and stop
+# when it has enough.
 HAS_TEXT = (sa.func.replace(assets.c.name, _TEXT, "") != assets.c.name) | _HAS_ALIAS
 
 _MOST: sa.BindParameter[int] = sa.bindparam("most")
@@ -28,14 +29,17 @@ _NAMES_WITH_ALIAS: sa.Select[Any] = _MOVES_OF_ALIAS.with_only_columns(*aliases.c
 
 
 def with_alias(connection: sa.Connection, text: str, most: int) -> Sequence[sa.Row[Any]]:
-    """The `organisation` and `name` of the names that have this alias, whoever can read them."""
+    """Return the `organisation` and `name` of the names that have this alias. Read access is not checked."""
     if not _PART_OF_A_NAME.fullmatch(text):
         return []
     return connection.execute(_NAMES_WITH_ALIAS, {"text": text, "most": most}).all()
 
 
 def containing(connection: sa.Connection, text: str, most: int) -> Sequence[sa.Row[Any]]:
-    """The `organisation` and `name` of the names with this text, whoever can read them. Some may no longer exist."""
+    """Return the `organisation` and `name` of the names that contain this text.
+
+    Read access is not checked, and some of the names may no longer exist.
+    """
     if not _PART_OF_A_NAME.fullmatch(text):
         return []
     if connection.dialect.name == "sqlite" and len(text) >= _SHORTEST_INDEXED:

@@ -1,4 +1,4 @@
-"""A network plugin lets a new pod reach the database only some seconds after the pod's start."""
+"""Waits until a new Kubernetes pod can reach the database: network plugins apply policies only after some seconds."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def wait_for_network_policy(database: str) -> None:
 
 
 def _answers(url: sa.URL) -> bool:
-    """As pg_isready: a server that is still starting has an open port, but refuses connections."""
+    """Whether the server accepts connections, as pg_isready checks. A starting server already has an open port."""
     from psycopg import conninfo, pq  # late: SQLite doesn't need it
 
     server = conninfo.make_conninfo(user=url.username, connect_timeout=2, **server_parameters(servers_of(url)))

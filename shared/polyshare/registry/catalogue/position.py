@@ -1,7 +1,9 @@
-"""A database's position: the number of its writes that an older copy must not undo. See `recovery.outdated`.
+"""Tracks a database's *position*: the number of its writes that the restore of an older copy must not undo.
 
-Each such write adds a row to `advances`, and the position is their sum. So it grows with each commit, in any order,
-and no transaction waits for another.
+`operations.recovery.outdated` compares the position with the journal, to detect an outdated database.
+
+Each such write adds a row to `advances`, and the position is their sum. So the position grows with each commit, in any
+order, and no transaction waits for another.
 """
 
 from __future__ import annotations
@@ -12,12 +14,13 @@ from polyshare.registry.catalogue.tables import advances, comparisons
 
 _POSITION = sa.select(sa.func.coalesce(sa.func.sum(advances.c.steps), 0))
 _INCARNATIONS = {
-    # A restored dump has another file for the table. Any other copy runs in another process of the server.
+    # After a dump is restored, the table has another file node. Any other copy runs in another server process.
     "postgresql": sa.text(
         "SELECT concat_ws(' ', extract(epoch FROM pg_postmaster_start_time()), oid,"
         " pg_relation_filenode('comparisons')) FROM pg_database WHERE datname = current_database()"
     ),
-    # SQLite's own restore raises this number. The file is replaced only between starts, and each start compares anew.
+    # SQLite's own restore increases this number. The file is replaced only while the stack is stopped, and each start
+    # compares the database with the journal again.
     "sqlite": sa.text("PRAGMA schema_version"),
 }
 
@@ -41,17 +44,17 @@ def is_folded(connection: sa.Connection) -> bool:
 
 
 def fold(connection: sa.Connection) -> None:
-    """Replace the rows by one, with the same sum."""
+    """Replace all rows of `advances` by one row with the same sum."""
     advance(connection, sum(connection.scalars(advances.delete().returning(advances.c.steps))))
 
 
 def incarnation_of(connection: sa.Connection) -> str:
-    """A name that changes whenever the database may have been replaced under running functions."""
+    """Return the database's *incarnation*: a text that changes whenever the database may have been replaced."""
     return str(connection.scalar(_INCARNATIONS[connection.dialect.name]))
 
 
 def was_compared(connection: sa.Connection, incarnation: str) -> bool:
-    """Whether this incarnation of the database is known to have everything that the journal has."""
+    """Whether this incarnation of the database has passed the comparison with the journal."""
     return connection.scalar(sa.select(sa.exists().where(comparisons.c.incarnation == incarnation))) or False
 
 

@@ -1,7 +1,8 @@
-"""Finds the assets that have changed lately, with plain queries, which also work behind a pooler.
+"""Finds the assets that have changed lately, so that `web.waiting` can wake the requests that wait for them.
 
-It compares the newest stages and moves with those of the call before. A cursor would miss a row that PostgreSQL commits
-after a later one, and the rows of a database that was replaced.
+It uses plain queries, which also work behind a connection pooler. Each call compares the newest stages of assets and
+moves of aliases with the rows that the previous call saw. A cursor would miss a row that PostgreSQL commits after a
+later one, and the rows of a database that was replaced.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ _NAMES = (
 
 
 class RecentChanges:
-    """For one thread at a time."""
+    """Remembers the rows that the previous call saw. Not thread-safe."""
 
     def __init__(self) -> None:
         self._is_first = True
@@ -38,9 +39,10 @@ class RecentChanges:
         self._moves: Set[object] = set()
 
     def references(self, connection: sa.Connection) -> set[str] | None:
-        """Each reference and address that a change since the last call may concern. None if any may have changed.
+        """Return each reference and address that a change since the previous call may concern.
 
-        A translation's change concerns its model, and a revocation concerns all that was made from the asset.
+        Returns None if any asset may have changed: in the first call, or after too many changes. A translation's change
+        also concerns its model, and a revocation concerns all assets that were made from the revoked asset.
         """
         stages, moves = set(connection.execute(_STAGES)), set(connection.execute(_MOVES))
         added, moved = stages - self._stages, moves - self._moves

@@ -1,4 +1,4 @@
-"""The relay sends events after their transactions are committed."""
+"""The relay sends the events in the `outbox` after their transactions are committed."""
 
 from __future__ import annotations
 
@@ -10,17 +10,22 @@ import time
 from polyshare.registry.catalogue.outbox import deliver
 from polyshare.registry.context import Ports
 
-_BURST_SECONDS = 1.0  # of pauses, which a process saves up while it is idle
+_BURST_SECONDS = 1.0  # an idle process earns up to this much credit, which shortens its next pauses
 
 
 def pace(count: int) -> float:
-    """Seconds until the next batch after one of `count` items. Larger batches are cheaper, so the interval grows with
-    the load."""
+    """Return the seconds to wait after a batch of `count` items.
+
+    Larger batches are cheaper, so the interval grows with the load.
+    """
     return min(0.25 + count / 50, 1.0)
 
 
 class Pacer:
-    """Spaces batches by `pace`. After an idle time, a few need no pause, such as those of a job's consecutive steps."""
+    """Keeps the interval `pace` between batches.
+
+    After an idle time, a few batches need no pause, such as the events of a job's consecutive steps.
+    """
 
     def __init__(self) -> None:
         self._next = -math.inf  # earliest time of the next batch, on the monotonic clock
@@ -36,7 +41,10 @@ class Pacer:
         return max(0.0, self._next - time.monotonic())
 
     def gather(self, began: float, count: int) -> None:
-        """Sleep until the next batch is due, but never longer than `pace`, even if the clock is changed."""
+        """Note a batch of `count` items that started at the Unix time `began`, and sleep until the next batch is due.
+
+        The sleep is never longer than `pace`, even if the clock is changed.
+        """
         self.record(count, seconds_ago=max(0.0, time.time() - began))
         time.sleep(self.pause())
 
@@ -103,7 +111,10 @@ class Relay:
 
 
 def send_now(ports: Ports) -> None:
-    """Send one batch before the response, where threads stop after it. The request succeeds even if this fails."""
+    """Send one batch of events before the response, on platforms that stop a function's threads after it.
+
+    A failure is only logged, so the request still succeeds.
+    """
     try:
         deliver(ports)
     except Exception:

@@ -1,4 +1,8 @@
-"""Reads the retraining rules of aliases, and their rounds. The journal stores both as JSON."""
+"""Reads the retraining rules of aliases, and their rounds. The journal stores both as JSON.
+
+A *rule* retrains an alias's model whenever a dataset gets a new version. A *round* is one such retraining: it trains a
+model, evaluates it, and may *promote* it by moving the alias to it.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from polyshare.core.domain.assets import Caller
 from polyshare.registry.catalogue.assets import BriefAsset
 from polyshare.registry.catalogue.tables import assets, retraining
 
-RULE = "rule"  # the `topic` of a rule's row; that of a round is the id of its dataset
+RULE = "rule"  # the `topic` of a rule's row; the `topic` of a round's row is the id of its dataset
 RULES = sa.select(retraining).where(retraining.c.topic == RULE, retraining.c.state.is_not(None))
 
 
@@ -21,7 +25,7 @@ class Rule(msgspec.Struct, frozen=True, kw_only=True):
     organisation: str
     name: str
     alias: str
-    asset: str  # a version of the name, whose journal has each round until that has a model
+    asset: str  # a version of the name; a round is stored in this version's journal until the round has a model
     at: float
     dataset: str  # org/name
     after: int  # the dataset's newest version when the rule was made
@@ -33,16 +37,17 @@ class Rule(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RoundComparison(msgspec.Struct, frozen=True):
-    """The evaluations for one requirement: of the round's model, and of the version that it would replace."""
+    """The evaluations for one requirement of the alias: of the round's model, and of the version to be replaced."""
 
     metrics: list[str]
     evaluation: str
     previous: str | None
-    on_common_rows: str | None = None  # of both, if one of them has seen rows of the dataset
+    # An evaluation of both on the rows that neither has seen, if one has seen rows of the dataset.
+    on_common_rows: str | None = None
 
 
 class Round(msgspec.Struct, frozen=True, kw_only=True):
-    """It has no scores and no messages of jobs, because not all who see a round may read these."""
+    """The state of a round. It has no scores and no messages of jobs, because some of its readers may not see those."""
 
     dataset: str  # an id, as are the other assets
     version: int  # of the dataset
@@ -54,7 +59,8 @@ class Round(msgspec.Struct, frozen=True, kw_only=True):
     outcome: Outcome = "running"
     reason: str | None = None
     failed_job: str | None = None
-    breaks: tuple[str, str] | None = None  # the translation whose callers it would break, and its own
+    # The translation whose callers the new model would break, and the new model's translation.
+    breaks: tuple[str, str] | None = None
 
 
 def read_rule(row: sa.Row[Any]) -> Rule:
@@ -74,7 +80,7 @@ def of_alias(organisation: str, name: str | None, alias: str) -> sa.Select[Any]:
 
 
 def rounds_of(connection: sa.Connection, rule: Rule, most: int) -> list[Round]:
-    """The newest rounds of an alias, even those of earlier rules. Only the first one can be running."""
+    """Return the newest rounds of an alias, even from earlier rules, newest first. Only the first can be running."""
     query = of_alias(rule.organisation, rule.name, rule.alias).where(retraining.c.topic != RULE).limit(most)
     return [decoding.convert(state, Round) for state in connection.scalars(query)]
 

@@ -1,9 +1,14 @@
 """The roles of people, as their logins and their admins have stated them.
 
-A login carries its own roles, and can't be recalled. So a statement limits all logins that were issued before it. An
-OIDC issuer renews logins without asking anybody, so an admin's newest statement limits its later logins too.
+A *statement* says that a person had a role at some time. It comes from a *login*, which is a person's token, or from an
+admin's decision.
 
-The table has only the newest statement of each source and role, because that limits all that the older ones do.
+A login carries its own roles, and can't be revoked. So a statement limits the role of all logins that were issued
+before it. An OIDC issuer renews logins without an admin's consent, so an admin's newest statement also limits the later
+logins from that issuer.
+
+The table keeps only the newest statement for each source and role, because it limits every login that the older
+statements limit.
 """
 
 from __future__ import annotations
@@ -31,7 +36,7 @@ _ORDER = attrgetter("at", "role")
 
 
 class RoleStatement(msgspec.Struct, frozen=True):
-    """A person had this role at the Unix time `at`. The journal stores those of admins as JSON."""
+    """A person had this role at the Unix time `at`. The journal stores the statements of admins as JSON."""
 
     subject: str
     organisation: str
@@ -46,7 +51,10 @@ class RoleStatement(msgspec.Struct, frozen=True):
 
     @property
     def reach(self) -> float:
-        """It withdraws the tokens and webhooks from before this time. Later ones may come from a later login."""
+        """The time before which the statement withdraws the person's tokens and webhooks.
+
+        For a login, this is the login's own time, because later tokens and webhooks may come from a later login.
+        """
         return LATEST_TIME if self.source == "admin" else self.at
 
 
@@ -76,7 +84,7 @@ class Member:
 
     @property
     def is_auditor(self) -> bool:
-        """Whether the newest login reads the audit log now, without being an admin's."""
+        """Whether the newest login may read the audit log now, although it lacks the role admin."""
         newest = self.login or self.decision
         if newest is None or self.role in (NO_ROLE, Role.ADMIN):
             return False
@@ -93,7 +101,7 @@ class Member:
 
     @property
     def has_lost_publishing(self) -> bool:
-        """Whether the person may have been a publisher before that time."""
+        """Whether the person may have been a publisher before `last_without_publishing`."""
         end = self.last_without_publishing
         was_lowered = any(one.source == "admin" and one.role < Role.PUBLISHER for one in self.statements)
         return was_lowered or any(one.role >= Role.PUBLISHER and one.at < end for one in self.statements)
@@ -113,12 +121,12 @@ class Member:
         return found
 
     def knows(self, new: RoleStatement) -> bool:
-        """Whether it has this statement, or a newer one of the same kind."""
+        """Whether this statement is already known, or a newer one with the same source and role."""
         return any((one.source, one.role) == (new.source, new.role) and one.at >= new.at for one in self.statements)
 
 
 def limited(connection: sa.Connection, login: Caller) -> Caller:
-    """A person's login with the roles that it still has."""
+    """Return a person's login, reduced to the roles that newer statements still allow."""
     known = memberships(connection, login.subject)
     remaining = {}
     audits = set()

@@ -1,7 +1,10 @@
-"""Search by metadata, metrics and parameters. Sealed documents stay the source; erasing an asset deletes both.
+"""Searches assets by metadata, metrics and parameters, with the index table `field_values`.
 
-A name means the first of these that an asset has: a metadata field or metric, a validation score, a parameter. If the
-asset has none of them, the name's next spelling counts. A condition on `name` also looks at the asset's own name.
+The index only copies values from the assets' metadata documents. Erasing an asset deletes both.
+
+A name in a search means the first of these that an asset has: a metadata field or metric, a validation score, a
+parameter. If the asset has none of them, the next of the name's `spellings` is tried. A condition on `name` also looks
+at the asset's own name.
 """
 
 from __future__ import annotations
@@ -34,14 +37,14 @@ _FIELDS = sa.select(field_values).where(in_list(field_values.c.asset, "assets"),
 
 
 class FieldValue(NamedTuple):
-    """The value of a name in an asset."""
+    """The value that a searched name has in an asset."""
 
     value: Scalar
     is_validation_score: bool = False
 
 
 def index(connection: sa.Connection, asset: str, fields: Mapping[str, Any]) -> None:
-    """Add an asset's fields to those that it has."""
+    """Add an asset's fields to the index. They replace the asset's indexed fields of the same names."""
     rows = []
     for name, value in fields.items():
         number = float(value) if isinstance(value, int | float) and not isinstance(value, bool) else None
@@ -59,7 +62,7 @@ def forget(connection: sa.Connection, asset: str) -> None:
 
 
 def spellings(name: str) -> list[str]:
-    """The name itself, and then the stored names that people and pages write in this way: `ROC AUC` is roc_auc."""
+    """Return the name itself, and then the stored names that it can stand for: `ROC AUC` can mean `roc_auc`."""
     joined = name.replace(" ", "_")
     return list(dict.fromkeys([name, joined, joined.lower()]))
 
@@ -74,7 +77,7 @@ def matches(condition: Condition, readable: sa.ColumnElement[bool], dialect: str
 
 
 def number_of(name: str, dialect: str) -> sa.ColumnElement[float]:
-    """A number of a row of `assets`, for sorting."""
+    """Return the SQL expression for the numeric value of a name in a row of `assets`, for sorting."""
     numbers: list[sa.ColumnElement[float]] = []
     for spelling in spellings(name):
         numbers.append(sa.select(sa.func.max(_field_number())).where(_meant(spelling)).scalar_subquery())
@@ -83,13 +86,13 @@ def number_of(name: str, dialect: str) -> sa.ColumnElement[float]:
 
 
 def with_score(connection: sa.Connection, page: Sequence[Asset], name: str) -> set[str]:
-    """The ids of the assets for which the name means a metric, or is that of a usual one."""
+    """Return the ids of the assets in which the name means a metric, or a field that is named like a usual metric."""
     stored = [one for one in _stored_names(name) if one.startswith(_METRIC) or one in METRICS]
     return {row.asset for row in connection.execute(_FIELDS, {"assets": [asset.id for asset in page], "names": stored})}
 
 
 def shown(connection: sa.Connection, page: Sequence[Asset], names: Sequence[str]) -> dict[str, dict[str, FieldValue]]:
-    """The values of these names, by asset."""
+    """Return the values of these names, by asset id and name."""
     wanted = [stored for name in names for stored in _stored_names(name)]
     fields: dict[str, dict[str, Scalar]] = {asset.id: {} for asset in page}
     for row in connection.execute(_FIELDS, {"assets": list(fields), "names": wanted}):
@@ -148,19 +151,22 @@ def _stored_names(name: str) -> list[str]:
 
 
 def _plain(number: float) -> float:
-    """The index stores the year 2024 as 2024.0."""
+    """Return a whole number as an int, because the index stores the year 2024 as 2024.0."""
     return int(number) if number.is_integer() and abs(number) < 2**53 else number
 
 
 def _ranks(name: str) -> dict[str, int]:
-    """The fields that a name can mean, the preferred first. Models from MLflow have their parameters as fields."""
+    """Return the stored fields that a name can mean, each with its rank. The lowest rank is preferred.
+
+    Models from MLflow have their parameters as fields.
+    """
     if field_name(name) == "licence":
         return {name: 0, "licence": 0, "license": 0}
     return {_METRIC + name: 0, name: 0, _VALIDATION + name: 1, _PARAMETER + name: 2}
 
 
 def _meant(name: str) -> sa.ColumnElement[bool]:
-    """Whether a row of `field_values` is the meaning of a name in a row of `assets`."""
+    """The SQL condition that a row of `field_values` is the best-ranked field for a name in a row of `assets`."""
     ranks, field = _ranks(name), field_values.c
     unrivalled = [
         (field.name != stored) | _lacks(other for other in ranks if ranks[other] < rank)
@@ -196,7 +202,11 @@ def _field_number() -> sa.ColumnElement[float]:
 
 
 def _exact_number(condition: Condition, readable: sa.ColumnElement[bool]) -> sa.ColumnElement[float]:
-    """A field's number for equality. Release 1.1 is not release 1.10, if an asset has that spelling."""
+    """Return the SQL expression for a field's number in a test for equality.
+
+    A value such as 1.10 can be text, for example the name of a release. If a readable asset has exactly that text, only
+    metrics are compared as numbers, so that 1.10 doesn't match the release 1.1.
+    """
     field, other = field_values.c, field_values.alias()
     number: sa.ColumnElement[float] = field.number
     if isinstance(read_metadata(condition.value), str):
@@ -225,6 +235,6 @@ def _equals(
 
 
 def _text(value: object) -> str:
-    """Text itself; true, false, null and numbers as in JSON."""
+    """Return a value as the index stores it: a text as it is, other values as JSON, and at most 200 characters."""
     text = value if isinstance(value, str) else json.dumps(value)
     return text.replace("\0", " ")[:200]

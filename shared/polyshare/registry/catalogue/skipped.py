@@ -1,6 +1,7 @@
-"""The versions that a plain name skips: models of a retraining rule that never had an alias, or were rolled back.
+"""Finds the versions that are skipped when a name without a version or an alias is resolved.
 
-Nobody has chosen such a version, and the rule may have rejected it. It keeps its number and its UUID.
+These are models that a retraining rule trained, and that never had an alias or were rolled back. Nobody has chosen such
+a version, and the rule may have rejected it. The version keeps its number and its UUID.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ _ROLLBACKS = (
     .where(_back.c.at > _LAST_GAIN.scalar_subquery())
     .correlate(assets)
 )
-# These are no EXISTS, for which PostgreSQL may read all moves.
+# These conditions avoid EXISTS, for which PostgreSQL may read all moves of aliases.
 _HAD_ALIAS = _GAINS.limit(1).scalar_subquery().is_not(None)
 _WAS_ROLLED_BACK = _ROLLBACKS.limit(1).scalar_subquery().is_not(None)
 SKIPPED = assets.c.retrained_for.is_not(None) & (~_HAD_ALIAS | _WAS_ROLLED_BACK)
@@ -36,7 +37,7 @@ _SKIPPED_AMONG = sa.select(assets.c.id, _HAD_ALIAS).where(in_list(assets.c.id, "
 
 
 def why_skipped(connection: sa.Connection, versions: Sequence[BriefAsset]) -> dict[str, Skipped]:
-    """The cause for each of these versions that its plain name skips, by id."""
+    """Return, by id, the reason why each skipped version among `versions` is skipped."""
     retrained = {version.id: version for version in versions if version.retrained_for}
     if not retrained:
         return {}
@@ -47,7 +48,10 @@ def why_skipped(connection: sa.Connection, versions: Sequence[BriefAsset]) -> di
 
 
 def _outcome(connection: sa.Connection, model: BriefAsset) -> Skipped:
-    """A model lacks a round if its rule was changed just as it was registered."""
+    """Return why a retrained model never got an alias, from the outcome of the retraining round that trained it.
+
+    A model has no round if its rule was changed at the moment of the model's registration.
+    """
     state = round_of(connection, model)
     if state is None or state.outcome == "promoted":
         return "superseded"

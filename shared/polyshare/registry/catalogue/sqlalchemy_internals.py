@@ -18,7 +18,7 @@ from polyshare.errors import Misconfigured
 def begin_with(engine: sa.Engine, begin: Callable[[PoolProxiedConnection], None]) -> None:
     """Begin the engine's transactions with this function. Raises Misconfigured if SQLAlchemy would not call it.
 
-    The public way, the event `begin`, slows down every statement. Use it when that has changed.
+    The public alternative, SQLAlchemy's event `begin`, slows down every statement. Switch to it when it no longer does.
     """
     if not hasattr(engine.dialect, "do_begin"):
         raise Misconfigured(f"polyshare does not support SQLAlchemy {sa.__version__}: install polyshare again")
@@ -26,7 +26,10 @@ def begin_with(engine: sa.Engine, begin: Callable[[PoolProxiedConnection], None]
 
 
 def reuse_sqlite_plans(engine: sa.Engine) -> None:
-    """Write `LIMIT +:n`. With a bare parameter, newer versions of SQLite plan our long statements for each run."""
+    """Make the engine write `LIMIT +:n`.
+
+    With `LIMIT :n`, newer versions of SQLite plan a statement again for each run.
+    """
     engine.dialect.statement_compiler = _ReusablePlans
 
 

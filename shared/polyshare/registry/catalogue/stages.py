@@ -1,7 +1,8 @@
-"""The stages that an asset has reached. Only this module and the conversion of format 1 use their table.
+"""The stages that an asset has reached. Only this module and the conversion of format 1 use the table `stages`.
 
-Users see the stages as an asset's progress, and each new one wakes the requests that wait for the asset. A rebuild
-restores only those that a change of the journal adds, and the end of a translation.
+A *stage* is a named event in an asset's history, such as "revoked", with a time and an optional detail. Users see the
+stages as an asset's progress, and each new stage wakes the requests that wait for the asset. A rebuild restores only
+the stages that a change in the journal adds, and the end of a translation.
 """
 
 from __future__ import annotations
@@ -17,13 +18,17 @@ from polyshare.registry.catalogue.tables import assets, parents, stages
 
 REVOKED, REVOKED_ON_LEDGER = "revoked", "revoked on ledger"
 ERASURE_COMPLETE = "erasure complete"
-PURGED = "purged"  # the stage before it on the embedded stack; its detail names copies that remain
+# The embedded stack has removed the erased bytes from its disk; this precedes ERASURE_COMPLETE, and its detail names
+# the copies that remain.
+PURGED = "purged"
 SOFT_DELETE_ENDS = "soft delete ends"  # its time is when the store deletes an erased asset's files for good
-WORK_ERASED = "work files erased"  # of an erased asset: those of the trainings that read it are deleted
+WORK_ERASED = "work files erased"  # the work files of the trainings that read this erased asset are deleted
 PRUNED = "pruned"  # erased only to free its space, which needs no purge
 TRANSLATION_REGISTERED, NOT_TRANSLATED = "translation registered", "not translated"
-WITHHELD, CONFIRMED = "readers withheld", "row values confirmed"  # of a model that contains values of its data
-REVOKED_EARLIER = "revoked earlier"  # of a failed translation whose examples have refuted others
+# Stages of a model that contains values of its training rows.
+WITHHELD, CONFIRMED = "readers withheld", "row values confirmed"
+# The examples of this failed translation showed that earlier translations are wrong, so these were revoked.
+REVOKED_EARLIER = "revoked earlier"
 LONGEST_NAME = 32
 
 Text = str | sa.ColumnElement[str]
@@ -52,7 +57,7 @@ def add_stage_to_all(connection: sa.Connection, ids: Iterable[str], stage: str, 
 
 
 def remove_stage(connection: sa.Connection, asset: str, stage: str, **equal: object) -> None:
-    """Remove an asset's stages of this name. `at` or `detail` limits that to those with this value."""
+    """Remove an asset's stages of this name. The keywords `at` and `detail` select only stages with these values."""
     connection.execute(stages.delete().filter_by(asset=asset, stage=stage, **equal))
 
 
@@ -66,7 +71,7 @@ def forget_details(connection: sa.Connection, ids: Collection[str] | sa.Select[A
 
 
 def stages_of(connection: sa.Connection, asset: str) -> Sequence[Stage]:
-    """The oldest comes first."""
+    """Return all stages of an asset, oldest first."""
     return connection.execute(_ALL, {"asset": asset}).all()
 
 
@@ -93,7 +98,10 @@ def has_stage(asset: Text, stage: str, detail: Text | None = None) -> sa.Exists:
 
 
 def lacks_stage(asset: Text, stage: str) -> sa.ColumnElement[bool]:
-    """For a query of few assets among many. For `has_stage`, PostgreSQL may read the stages of all."""
+    """The opposite of `has_stage`, for a query that selects few assets among many.
+
+    It avoids EXISTS, for which PostgreSQL may read the stages of all assets.
+    """
     found = sa.select(stages.c.row).where(stages.c.asset == asset, stages.c.stage == stage)
     return found.limit(1).scalar_subquery().is_(None)
 

@@ -20,14 +20,14 @@ _IN: operators.custom_op[bool] = operators.custom_op("IN", precedence=5, is_comp
 
 
 def one_of(column: sa.ColumnElement[Any], constants: Collection[str | int]) -> sa.ColumnElement[bool]:
-    """The column has one of these values, of which there is at least one."""
+    """The SQL condition that the column equals one of the constants. There must be at least one constant."""
     return column.in_([written(constant) for constant in constants])
 
 
 def written(constant: str | int) -> sa.ColumnElement[Any]:
-    """A word or number as part of the SQL. Unlike a parameter, it counts in a plan that the database reuses.
+    """Write a word or a number directly into the SQL. Unlike a parameter, its value then informs a reused query plan.
 
-    Raises ValueError for a text that would need escaping. Users' texts are always parameters.
+    Raises ValueError for a text that would need escaping. Users' texts must always be parameters.
     """
     if isinstance(constant, int):
         return sa.literal_column(f"{constant:d}", sa.Integer)
@@ -37,7 +37,7 @@ def written(constant: str | int) -> sa.ColumnElement[Any]:
 
 
 def in_list(column: sa.ColumnElement[str], parameter: str) -> sa.ColumnElement[bool]:
-    """The column has one of the texts in a parameter, which is a collection of any size."""
+    """The SQL condition that the column equals one of the texts in a parameter, which is a collection of any size."""
     return _InList(column, sa.bindparam(parameter, type_=_Texts()), _IN, type_=sa.Boolean())
 
 
