@@ -1,4 +1,4 @@
-"""Waiting for something that sends no signal. `transport.retry` repeats a request that failed."""
+"""Polls for a condition that sends no notification. To repeat a request that failed, use `transport.retry`."""
 
 from __future__ import annotations
 

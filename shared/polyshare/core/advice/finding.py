@@ -9,7 +9,8 @@ from dataclasses import dataclass
 class Finding:
     """The result of one check. `advice` says how to fix a problem.
 
-    A `warning` is no problem, but no success either: the cluster has a limit, or a test was skipped on purpose.
+    `what` names the checked thing, `well` says whether the check passed, and `found` describes the result. A `warning`
+    is no problem, but no success either: the cluster has a limit, or a test was skipped on purpose.
     """
 
     what: str

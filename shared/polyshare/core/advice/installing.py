@@ -1,4 +1,4 @@
-"""How to add packages to this installation.
+"""Builds the advice, for error messages, on how to add packages to this installation of polyshare.
 
 An extra comes from the same source as this copy of polyshare: on a package index, the name can belong to somebody else.
 Installers record the source in direct_url.json (PEP 610).
@@ -18,7 +18,7 @@ from polyshare.core.advice import shell
 
 
 def install_extra(extra: str) -> str:
-    """The advice to install an extra of polyshare. It ends a message."""
+    """Returns the advice to install an extra of polyshare. Put the advice at the end of a message."""
     arguments = _source_with(extra)
     if arguments is None:
         return f"install polyshare with its extra '{extra}', as in docs/install.md"
@@ -26,7 +26,7 @@ def install_extra(extra: str) -> str:
 
 
 def install(*arguments: str) -> str:
-    """The advice to run `pip install` for this Python. It ends a message."""
+    """Returns the advice to run `pip install` for this Python. Put the advice at the end of a message."""
     if util.find_spec("pip") is None:  # uv makes environments without pip
         return "run  " + shell.join(["uv", "pip", "install", "--python", sys.executable, *arguments])
     is_on_path = Path(shutil.which("python") or "") == Path(sys.executable)
@@ -35,7 +35,10 @@ def install(*arguments: str) -> str:
 
 
 def _source_with(extra: str) -> list[str] | None:
-    """The arguments of pip for this copy's source. None if the source is unknown, or no longer exists."""
+    """Returns pip's arguments to install the extra from the source of this copy of polyshare.
+
+    Returns None if that source is unknown, or no longer exists.
+    """
     try:
         distribution = metadata.distribution("polyshare")
     except metadata.PackageNotFoundError:

@@ -1,4 +1,7 @@
-"""Commands to paste into a shell. Where one spelling suits a POSIX shell, PowerShell and cmd, it is preferred."""
+"""Writes commands that a user can paste into a shell.
+
+Where possible, a command uses a spelling that suits a POSIX shell, PowerShell and cmd alike.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,10 @@ _ACTIVE_IN_DOUBLE_QUOTES_ON_WINDOWS = re.compile(r'[$`"“”„]|\\$')
 
 
 def quote(argument: object) -> str:
-    """One argument of a command. If only single quotes can protect it, it suits this machine's shell, but not cmd."""
+    """Quotes one argument of a command.
+
+    If the argument needs single quotes, the result suits this machine's shell, but not cmd.
+    """
     text = str(argument)
     if _PLAIN.fullmatch(text):
         return text
@@ -24,7 +30,7 @@ def quote(argument: object) -> str:
 
 
 def join(arguments: Iterable[object]) -> str:
-    """A command line."""
+    """Quotes the arguments, and joins them into a command line."""
     program, *rest = map(quote, arguments)
     if sys.platform == "win32" and program.startswith(("'", '"')):
         program = f"& {program}"  # PowerShell would print the string

@@ -1,4 +1,4 @@
-"""What needs Linux, and what to do instead on Windows and macOS."""
+"""Refuses commands that need Linux on Windows and macOS, and tells the user what to do instead."""
 
 from __future__ import annotations
 

@@ -107,7 +107,10 @@ def decode(body: bytes, kind: type[Any]) -> Any:
 
 
 def _typed(body: bytes, kind: type[Any]) -> Any:
-    """Only a body that doesn't fit its type is searched for nulls, so other bodies are parsed once."""
+    """Decodes the body as `kind`, and treats optional fields that are null as absent.
+
+    Only a body that doesn't fit its type is searched for nulls, so other bodies are parsed once.
+    """
     try:
         return decoding.decode(body, kind)
     except msgspec.ValidationError:

@@ -1,4 +1,7 @@
-"""The rows that a comparison of models gets from their logs and their evaluations, in a terminal and on the page."""
+"""Builds the rows of a table that compares models, from the models' training logs and evaluations.
+
+The command line and the web page both show this table.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,7 @@ def evaluation_facts(newest_first: Sequence[Evaluation]) -> dict[str, float]:
 
 
 def _terms(evaluation: Evaluation, metric: str) -> Iterator[str]:
-    """All that makes a score differ from another one on the same dataset, except the model."""
+    """Yields the conditions, apart from the model, that distinguish this score from others on the same dataset."""
     if evaluation.target:
         yield f"labels in {evaluation.target}"
     if evaluation.positive and metric in OF_POSITIVE:

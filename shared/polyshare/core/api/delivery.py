@@ -1,4 +1,8 @@
-"""Deliveries: writing one, importing one, and the origins that an organisation trusts."""
+"""Deliveries: writing one, importing one, and the origins that an organisation trusts.
+
+A delivery is a folder that moves a model, with its proofs, to another registry. The registry that wrote the folder is
+its origin.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The function govern."""
+"""Bodies of the function govern, which handles tokens, roles, sharing, aliases, revocations and erasures."""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The hint that the function prove sends to a waiting follower."""
+"""The hint that the function prove sends to a waiting follower.
+
+A follower is a running `polyshare serve` or `polyshare fetch --watch`. A hint tells it to request a new proof.
+"""
 
 from __future__ import annotations
 

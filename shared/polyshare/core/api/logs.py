@@ -1,4 +1,4 @@
-"""Reads a training's log as it grows. The ledger covers only a finished one, so these bytes are not verified."""
+"""Reads a training's log as it grows. The ledger covers only a finished log, so these bytes are not verified."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class LogReader:
 
 
 def resumed_trainings(read: Read, model: str) -> list[str]:
-    """The ids of the trainings that led to a model, the first one first, and its own."""
+    """Returns the ids of a chain of resumed trainings, oldest first. The last id is that of `model`."""
     chain = [model]
     while (earlier := LogReader(read, chain[0]).resumed()) and earlier not in chain:
         chain.insert(0, earlier)

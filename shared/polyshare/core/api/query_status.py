@@ -1,4 +1,4 @@
-"""The function query_status."""
+"""Answers of the function query_status: the state of an asset, and the queue of jobs."""
 
 from __future__ import annotations
 

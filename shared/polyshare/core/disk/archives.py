@@ -26,7 +26,7 @@ _MAX_GLOBAL_CHARACTERS = 4096  # of all global headers, which tarfile copies to 
 _MAX_PATH_BYTES = 16 * 1024 * 1024  # of all selected files together
 _MAX_END_BYTES = 1024 * 1024  # of padding after the last entry
 _MAX_EXPANSION = 200  # weights shrink by less than 2, and text by about 10
-_SMALL_BYTES = 64 * 1024 * 1024  # can expand by any factor
+_SMALL_BYTES = 64 * 1024 * 1024  # an archive that unpacks to no more than this may expand by any factor
 _ADVICE = "unpack it yourself, and register the folder with the polyshare command"
 
 
@@ -126,7 +126,7 @@ def _reading(name: str) -> Iterator[None]:
 
 
 class _Paths:
-    """The paths of the selected files. Nothing else is kept from one entry to the next."""
+    """Checks the paths of the selected files against the limits. Nothing else is kept from one entry to the next."""
 
     def __init__(self, name: str, limits: ArchiveLimits) -> None:
         self._name = name
@@ -154,7 +154,7 @@ class _Paths:
 
 
 class _Compressed(io.RawIOBase):
-    """Pieces as a file, which counts the bytes that were read."""
+    """Presents an iterator of byte strings as a file, and counts the bytes that were read."""
 
     def __init__(self, pieces: Iterator[bytes]) -> None:
         self._pieces = filter(None, pieces)
@@ -198,7 +198,10 @@ class _Decompressed:
         return self._last
 
     def check_end(self) -> None:
-        """tarfile stops silently at a damaged header, and gzip checks its CRC only at the end."""
+        """Raises tarfile.ReadError unless the rest of the stream is only padding.
+
+        tarfile stops silently at a damaged header, and gzip checks its CRC only at the end.
+        """
         rest = self._last + self._file.read(_MAX_END_BYTES)
         if any(rest) or self._file.read(1):
             raise tarfile.ReadError("it has a damaged header, or no proper end")

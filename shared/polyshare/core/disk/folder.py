@@ -1,4 +1,7 @@
-"""The files of an asset on disk, with their digests."""
+"""Prepares local files for a registration: hashes them, packs the small ones, and splits them into train and test.
+
+A pack is a tar file of many small files, which is uploaded as one object (see `disk.packs`).
+"""
 
 from __future__ import annotations
 
@@ -25,11 +28,11 @@ from polyshare.core.domain.manifest import LIST, Entry, Manifest, check_path
 from polyshare.core.domain.selection import Selection, few, is_hidden
 from polyshare.errors import Invalid, Mismatch
 
-_READING = Lock()  # packs: more threads would mostly wait for each other
+_READING = Lock()  # one thread at a time reads a pack: more threads would mostly wait for each other
 
 
 class LocalSource(msgspec.Struct, frozen=True, gc=False):
-    """A file on disk, its path in the asset, and its digests. A pack has the small files that it consists of."""
+    """A file on disk, with its path in the asset and its digests. For a pack, `files` lists the small files inside."""
 
     path: str
     file: str
@@ -62,7 +65,7 @@ class LocalSource(msgspec.Struct, frozen=True, gc=False):
         return data
 
     def with_content(self, data: bytes) -> LocalSource:
-        """A temporary file that takes this one's place in the asset."""
+        """Returns a temporary file with this content, and with the same path in the asset."""
         folder = tempfile.TemporaryDirectory(prefix="polyshare-")
         copy = Path(folder.name, "copy")
         copy.write_bytes(data)
@@ -104,7 +107,9 @@ def hash_found(found: Sequence[tuple[str, str]], progress: Progress) -> list[Loc
 
 
 def empty_folders(path: Path, selection: Selection) -> list[LocalSource]:
-    """An empty file for each folder without a selected file: training code may expect to write there.
+    """Returns an empty marker file for each folder without a selected file.
+
+    Training code may expect to write into such a folder, and an asset has only files.
 
     An ignored folder is kept too, but without its subfolders.
     """

@@ -1,6 +1,7 @@
 """A bounded cache of folders: resolved requirements, installed wheels, and the verified inputs of jobs.
 
-Users of an entry get hard links to its files. So it takes no second copy, and anybody can evict it at any time.
+The caller gets hard links to an entry's files. So the files need no second copy, and any process can evict the entry at
+any time.
 """
 
 from __future__ import annotations
@@ -19,12 +20,12 @@ from polyshare.errors import Misconfigured
 
 _GIB = 1024**3
 _RUNNER_BYTES = 100 * _GIB
-_LEFT_FREE = 4 * _GIB  # of the disk, besides as much as the cache has
+_LEFT_FREE = 4 * _GIB  # the disk keeps this much free space, plus as much as the cache occupies
 _BLOCK = 4096  # bytes that a file takes at least
 
 
 def cache_limit(default: int, environ: Mapping[str, str] = os.environ) -> int:
-    """Raises Misconfigured."""
+    """Returns the cache's size limit in bytes: POLYSHARE_CACHE_BYTES, or else `default`. Raises Misconfigured."""
     limit = environ.get("POLYSHARE_CACHE_BYTES") or str(default)
     if not limit.isdecimal():
         raise Misconfigured(f"POLYSHARE_CACHE_BYTES is {limit[:50]!r}: set it to a number of bytes, or to 0")
@@ -33,7 +34,10 @@ def cache_limit(default: int, environ: Mapping[str, str] = os.environ) -> int:
 
 @dataclass(frozen=True, slots=True)
 class FolderCache:
-    """An entry's name has the digest of its key, and its size. If the cache can't be written, it keeps nothing."""
+    """A cache whose entries are folders named `<digest of the key>.<size in bytes>`.
+
+    If the cache can't be written, it keeps nothing.
+    """
 
     folder: Path
     limit: int  # bytes
@@ -43,7 +47,9 @@ class FolderCache:
         return cls(spool / "cache", cache_limit(_RUNNER_BYTES))
 
     def fill(self, key: object, target: Path, make: Callable[[Path], None]) -> None:
-        """Create the folder `target`, whose files nobody may change. Without an entry, `make` fills it.
+        """Create the folder `target` from the entry for `key`. If there is no such entry, `make` fills the folder.
+
+        Nobody may change the folder's files, because the cache shares them.
 
         `key` is JSON, and must cover everything that decides the content.
         """
@@ -66,7 +72,7 @@ class FolderCache:
                 self._evict(entries.pop(0))
 
     def clear(self) -> None:
-        """Also removes what a killed process has left."""
+        """Evict all entries, and remove the temporary folders that a killed process has left."""
         for entry in self.folder.glob("*"):
             self._evict(entry)
 
@@ -107,7 +113,10 @@ def _size(entry: Path) -> int:
 
 
 def _link_tree(source: str | Path, target: str | Path) -> int:
-    """Returns the size of the folder. Files are copied if they can't be linked, as between two disks."""
+    """Recreates a folder with hard links, and returns its size.
+
+    Files are copied if they can't be linked, as between two disks.
+    """
     size = _BLOCK
     os.mkdir(target)
     with os.scandir(source) as entries:

@@ -12,7 +12,10 @@ NO_SPACE = (errno.ENOSPC, errno.EDQUOT)
 
 
 def full_disk(owner: str) -> Unavailable:
-    """Jobs wait for room. Because of the field, a person's client reports this soon."""
+    """Returns the error for a full disk of `owner`.
+
+    Jobs retry until there is room. A person's client sees the field `disk_full`, and soon reports the error.
+    """
     return Unavailable(f"the disk of {owner} is full: free some space on it (see polyshare doctor)", disk_full=True)
 
 

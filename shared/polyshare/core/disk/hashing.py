@@ -52,7 +52,10 @@ def sha256_files(
 
 
 def read_small(path: Path | str, size: int) -> bytes | None:
-    """A file of this size, or None if it has another one. `open` needs three times as many system calls."""
+    """Returns the content of a small file, or None if its size isn't `size`.
+
+    This uses `os.open`, because `open` needs three times as many system calls.
+    """
     fd = os.open(path, os.O_RDONLY | getattr(os, "O_BINARY", 0))
     try:
         data = os.read(fd, size + 1)
@@ -69,7 +72,10 @@ def _hash_all(
     hash_one: Callable[[Path | str, OnBytes], T],
     result: Callable[[int, bytes], T],
 ) -> Iterator[T]:
-    """`result` makes the same as `hash_one` from the size and SHA-256 of a small file."""
+    """Yields the result of `hash_one` for each file, in order.
+
+    Small files take a shortcut: `result` builds the same value from a file's size and SHA-256.
+    """
     workers = workers or os.cpu_count() or 1
     files = zip(paths, sizes, strict=True) if sizes else ((path, os.stat(path).st_size) for path in paths)
     ended = False
@@ -155,7 +161,7 @@ def _sha256_one(path: Path | str, on_bytes: OnBytes) -> bytes:
 
 @contextmanager
 def _opened(path: Path | str) -> Iterator[tuple[FileIO, os.stat_result]]:
-    """A file and its status. Raises Mismatch if it changes meanwhile."""
+    """Opens a file, and yields it with its status. Raises Mismatch if the file changes during the block."""
     with open(path, "rb", buffering=0) as file:
         before = os.fstat(file.fileno())
         yield file, before

@@ -1,4 +1,4 @@
-"""Links in the file system."""
+"""Recognises links in the file system, on Windows too."""
 
 from __future__ import annotations
 

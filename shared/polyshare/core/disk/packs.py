@@ -1,7 +1,7 @@
 """Packs: many small files travel together in ordinary tar files. `domain.listing` says how they are listed.
 
-A pack ends after a file whose digest has a certain form. So the same files give the same packs, and a new version of a
-dataset has new packs only where files changed.
+The files' digests decide where a pack ends, as in content-defined chunking. So the same files give the same packs, and
+a new version of a dataset has new packs only where files changed.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from polyshare.core.domain.manifest import LARGEST_PACK, Entry, check_path, leaf
 from polyshare.errors import Invalid, Mismatch
 
 LARGEST_FILE = 1024 * 1024  # larger files are objects of their own
-FEWEST = 100  # small files; fewer are objects of their own
+FEWEST = 100  # with fewer small files than this, nothing is packed
 _READ, _GAP = 16 * 1024 * 1024, 16 * 1024  # bytes read at once; unwanted bytes that are cheaper than a request
 T = TypeVar("T")
 
@@ -64,7 +64,7 @@ class Packer:
 
 
 def check(data: bytes, digest: bytes) -> None:
-    """Raises Mismatch unless this is a tar file of the files whose pack has this digest in the manifest."""
+    """Raises Mismatch unless `data` is a tar file of exactly the files that the manifest's `digest` covers."""
     position, members = 0, hashlib.sha256()
     try:
         while len(data) - position > len(tar.END):

@@ -56,7 +56,10 @@ def sync(path: Path | str) -> None:
 
 
 def _replace(draft: Path, path: Path) -> None:
-    """Windows can't replace a file while another process reads it, so the reader gets a moment to finish."""
+    """Renames `draft` to `path`.
+
+    Windows can't replace a file while another process reads it, so this retries there for a few seconds.
+    """
     if sys.platform == "win32":
         for _ in polls(_READER_SECONDS, _POLL_SECONDS):
             with suppress(PermissionError):

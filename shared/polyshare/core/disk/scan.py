@@ -1,4 +1,4 @@
-"""Find the files of a folder that are to be registered."""
+"""Finds the files to register in a user's folder, before the client hashes and uploads them."""
 
 from __future__ import annotations
 
@@ -54,9 +54,13 @@ class _Walk:
     left_out: list[str] = field(default_factory=list)
 
     def add(self, folder: str, prefix: str, above: tuple[Path, ...]) -> None:
-        """`above` has the real path of this folder, and of those that led to it."""
+        """Adds the files below `folder` to `found` or `left_out`.
+
+        `prefix` is the folder's path in the asset. `above` has the real paths of this folder and of the folders that
+        led to it, to detect cycles of links.
+        """
         for short, entry in _entries(folder).items():
-            if not prefix and is_own(short):  # of a fetched folder
+            if not prefix and is_own(short):  # skip the files that `polyshare fetch` adds, such as polyshare.json
                 continue
             name = prefix + short
             is_folder = os.path.isdir(entry) if entry.is_symlink() else entry.is_dir()
@@ -76,7 +80,12 @@ class _Walk:
                 raise Invalid(f"{entry.path} is not a regular file: remove it, or leave it out with --exclude")
 
     def _is_ignored_link(self, name: str, entry: os.DirEntry[str]) -> bool:
-        """A pattern for other files must not lead into an ignored link, such as one to a folder of data."""
+        """Whether the entry is a link to a folder that .gitignore ignores, and that no `--include` pattern matches.
+
+        With any `--include` pattern, the walk enters ignored folders too, because they may contain matching files. But
+        `--include '*.yaml'` must not make it follow an ignored link, such as a link to a folder of data. With
+        `--follow-links`, this rule is off.
+        """
         if self.links or not is_link(entry) or not os.path.isdir(entry):
             return False
         return self.selection.ignores(f"{name}/") and not self.selection.includes(name)
@@ -112,7 +121,10 @@ def _entries(folder: str) -> dict[str, os.DirEntry[str]]:
 
 
 def _is_in_hub_cache(link: Path, real: Path) -> bool:
-    """Whether a link leads from a snapshot to a blob of its repository, or of the cache that it shares with others."""
+    """Whether a link in a Hugging Face cache leads from a snapshot to a blob.
+
+    The blob can belong to the snapshot's repository, or to the folder `blobs` that several repositories share.
+    """
     snapshots = next((one for one in link.parents if one.name == "snapshots"), None)
     if snapshots is None or not snapshots.parent.name.startswith(("models--", "datasets--", "spaces--")):
         return False

@@ -1,6 +1,7 @@
 """The folder for a user's state.
 
-It follows XDG on every system, like the cache and the profile. platformdirs would move them on Windows and macOS.
+The folder follows XDG on every system, like the cache and the profile. platformdirs would put all three elsewhere on
+Windows and macOS.
 """
 
 from __future__ import annotations
@@ -10,5 +11,5 @@ from pathlib import Path
 
 
 def state_folder() -> Path:
-    """Where the client keeps what it must not forget."""
+    """The folder for the client's lasting state, such as unfinished uploads and ledger checkpoints."""
     return Path(os.environ.get("XDG_STATE_HOME") or Path.home() / ".local" / "state") / "polyshare"

@@ -28,7 +28,10 @@ class Kind(enum.IntEnum):
 
     @property
     def definition(self) -> Kind:
-        """The kind of its contract. An evaluation uses a model's, so that deployed ledgers accept it."""
+        """The kind of the asset's contract.
+
+        An evaluation uses a model's contract, so that deployed ledgers accept it.
+        """
         return Kind.MODEL if self is Kind.EVALUATION else self
 
     @property
@@ -65,7 +68,9 @@ class State(enum.StrEnum):
     FAILED = "failed"
 
 
-INBOX_OWNER = "inbox:"  # with an organisation, the owner of the datasets from its inbox; its admins read as that owner
+# This prefix and an organisation's name form the owner of the datasets from its inbox. The organisation's admins can
+# read what that owner can.
+INBOX_OWNER = "inbox:"
 UNACKNOWLEDGED = (State.UPLOADING, State.REGISTERING)
 COMPLETE = (State.REGISTERED, State.TRAINED, State.TRANSLATED, State.EVALUATED)  # the asset has its files
 
@@ -95,10 +100,10 @@ class Visibility(enum.StrEnum):
 
 
 class Access(enum.StrEnum):
-    """The origin of a translation's or a model's readers, in addition to its own grants.
+    """Says what decides the readers of a translation or a model, in addition to the asset's own grants.
 
-    Translations of format 2 have no value. Their readers need both kinds of access, so an upgrade adds no reader.
-    A model without a value has a visibility that somebody chose.
+    Translations of format 2 have no value. A reader of such a translation needs access to both the translation and its
+    model, so an upgrade adds no reader. A model without a value has a visibility that somebody chose.
     """
 
     MODEL = "model"  # a translation has the readers of its model
@@ -145,7 +150,8 @@ class Caller:
     subject: str
     organisations: Mapping[str, Role] = field(default_factory=dict)
     is_machine: bool = False
-    access_until: float = field(default=LATEST_TIME, compare=False)  # of a person's webhooks, without another login
+    # When a person's webhooks end, unless the person logs in again.
+    access_until: float = field(default=LATEST_TIME, compare=False)
     uploader: Uploader | None = None
     token_digest: bytes | None = field(default=None, compare=False)  # of a machine's token
     issued: float = field(default=LATEST_TIME, compare=False)  # when a person's login was issued, in Unix seconds
@@ -169,12 +175,16 @@ class Caller:
 
     @property
     def read_access(self) -> list[str]:
-        """What a job stores of its requester: the organisations, and the owners of the inboxes that it reads as."""
+        """The requester's read access, in the form that a job stores.
+
+        The list has the caller's organisations, and the inbox owner (see INBOX_OWNER) of each organisation in which the
+        caller is an admin.
+        """
         return sorted([*self.organisations, *(INBOX_OWNER + name for name in self.organisations_as(Role.ADMIN))])
 
     @classmethod
     def of_job(cls, subject: str, read_access: Collection[str]) -> Caller:
-        """A publisher with this `read_access`."""
+        """Rebuilds a job's requester from the stored `read_access`, as a publisher or an admin of each organisation."""
         names = (name for name in read_access if not name.startswith(INBOX_OWNER))
         roles = {name: Role.ADMIN if INBOX_OWNER + name in read_access else Role.PUBLISHER for name in names}
         return cls(subject, roles)
@@ -237,7 +247,7 @@ class Reference:
 
     @classmethod
     def parse(cls, text: str) -> Reference:
-        """Raises Invalid."""
+        """Reads a reference in any of its forms. Raises Invalid."""
         try:
             is_id = len(text) == 36 and "/" not in text
             return cls(id=str(uuid.UUID(text))) if is_id else cls._named(text)

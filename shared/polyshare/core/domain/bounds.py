@@ -1,4 +1,4 @@
-"""The bounds of a requirement, such as `f1>=0.9` or `recall:fault>0.8`."""
+"""Parses the bounds on scores that an alias can require of a model, such as `f1>=0.9` or `recall:fault>0.8`."""
 
 from __future__ import annotations
 

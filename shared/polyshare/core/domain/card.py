@@ -1,4 +1,4 @@
-"""An asset's README.md, with YAML front matter as on the Hugging Face Hub."""
+"""Parses an asset's card: its README.md, with YAML front matter as on the Hugging Face Hub."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The channels of a job: folders with the files of its inputs."""
+"""Decides which files of its inputs a job gets, and in which folders.
+
+A *channel* is a folder of input files, such as `train` or `test`, as in SageMaker. Each input asset has a *role* in its
+job, which is usually the name of its channel.
+"""
 
 from __future__ import annotations
 
@@ -9,18 +13,21 @@ from polyshare.errors import Invalid
 
 T = TypeVar("T")
 CODE = "code"  # the channel of the training source, mounted at /opt/ml/code
-PACKAGES = "python-packages"  # the channel of a job's own packages, see jobs.packages
+PACKAGES = "python-packages"  # the channel of a job's own packages, see runner.jobs.packages
 TRANSLATION, TEST = "translation", "test"  # the channels of an evaluation
-ANSWERS = "answers"  # the channel in which its scoring program gets the model's answers
+ANSWERS = "answers"  # the channel in which an evaluation's scoring program gets the model's answers
 OF_SCORER = CODE, PACKAGES  # the roles of that program's source and packages
-TRAINED = "trained-"  # with a number, its channel for each dataset that the model has learnt from
-CHAMPION = "rival"  # its channel for a translation to compare with
+TRAINED = "trained-"  # with a number, an evaluation's channel for each dataset that the model has learnt from
+CHAMPION = "rival"  # an evaluation's channel for the translation that the model is compared with
 CHAMPION_TRAINED = "rival-"  # as TRAINED, for that translation
-COMPARED = TRAINED, CHAMPION  # the roles of an evaluation's inputs that don't change its files begin with one of these
-BASE = "base-"  # with a channel of a training, a translation's channel for the possible base of an adapter
+# Prefixes of the roles of an evaluation's inputs that serve only for comparisons, and don't change its files.
+COMPARED = TRAINED, CHAMPION
+# With the name of a training's channel appended, a translation's channel for a model that may be an adapter's base.
+BASE = "base-"
 EXAMPLES = "polyshare-examples"  # a translation's channel for the work files whose paths start with this name
-INBOX, EARLIER = "inbox", "earlier"  # the channels of an ingest: its files, and the version that it builds on
-_LONGEST_ROLE = 16  # that the catalogue stores
+# The channels of a job that reads a dataset from the inbox: the files, and the version that it builds on.
+INBOX, EARLIER = "inbox", "earlier"
+_LONGEST_ROLE = 16  # characters; the catalogue stores no longer role
 
 
 def check_channels(channels: Collection[str], *, has_dataset: bool) -> None:
@@ -53,7 +60,10 @@ def channel_files(
 
 
 def shadowed(files: Iterable[T], path_of: Callable[[T], str]) -> list[str]:
-    """The paths of a dataset that a job doesn't get, such as a.csv beside train/a.csv, which has its place."""
+    """Returns the paths of a dataset that a job doesn't get.
+
+    For example, a.csv is left out if there is train/a.csv, because both would be a.csv in the channel train.
+    """
     others = {path for path in map(path_of, files) if not path.startswith(("train/", "test/"))}
     if not others:
         return []
@@ -72,7 +82,7 @@ def _role_files(role: str, files: Iterable[T], path_of: Callable[[T], str]) -> I
 
 
 def _is_described_as_whole(paths: Collection[str]) -> bool:
-    """Whether a model with a folder `model` has its description outside that folder."""
+    """Whether a model with a folder `model` has its description, such as signature.json, outside that folder."""
     has_outer = any(path.startswith(("polyshare-observed/", "signature.json", EXAMPLES)) for path in paths)
     return has_outer and "model/signature.json" not in paths
 

@@ -1,4 +1,8 @@
-"""A delivery's folder, and the fields with which the record of an imported one names its origin."""
+"""The names in a delivery's folder, and the metadata fields in which an imported model records its origin.
+
+A delivery is a folder that moves a model, with its proofs, to another registry. The registry that wrote the folder is
+its origin.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ DELIVERY = "polyshare-delivery.json"  # the document, beside the two folders
 MODEL_FOLDER = "model"
 ONNX_FOLDER = "onnx"
 
-# Sealed fields of an imported model and of its translation. Only the registry sets them.
+# Metadata fields of an imported model and of its translation. Only the registry sets them.
 ORIGIN_NAME = "polyshare_origin_name"  # the model's reference at its origin
 ORIGIN_CONTRACT = "polyshare_origin_contract"
 ORIGIN_TRUST = "polyshare_origin_trust"  # the origin's trust root as JSON, as an admin had pinned it
@@ -21,7 +25,10 @@ LICENCES = "licence", "license"  # fields of a source that a delivery discloses
 
 
 class OriginContracts(TypedDict):
-    """The contracts whose revocation recalls an imported asset. They outlast its erasure, as copies of it do."""
+    """The contracts at the origin whose revocation also revokes an imported asset.
+
+    The registry keeps this list after the asset's erasure, because copies of the asset outlast the erasure too.
+    """
 
     ledger: str  # see `ledger_name`
     own: str
@@ -29,7 +36,10 @@ class OriginContracts(TypedDict):
 
 
 def check_no_delivery(paths: Iterable[str]) -> None:
-    """Raises Invalid if a model's files include a delivery, which would lose its proofs and its recalls as such."""
+    """Raises Invalid if a model's files include a delivery.
+
+    Registered as plain files, the delivery would lose its proofs and its revocations.
+    """
     for path in paths:
         folder, _, name = path.rpartition("/")
         if name == DELIVERY:

@@ -1,4 +1,4 @@
-"""Small documents as editors save them: character sets, and YAML within limits."""
+"""Decodes small documents that people write in editors: detects their character set, and parses YAML within limits."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def utf8(data: bytes) -> bytes:
 
 
 def json_problem(error: Exception, data: bytes) -> str:
-    """A decoder's error, with the line and the usual causes if it is one of syntax."""
+    """Returns the message of a JSON decoder's error. For a syntax error, adds the line and the usual causes."""
     found = re.fullmatch(r"JSON is malformed: .*\(byte (\d+)\)", str(error))
     if found is None:
         return str(error)
@@ -30,7 +30,7 @@ def json_problem(error: Exception, data: bytes) -> str:
 
 
 def prose(data: bytes) -> str:
-    """The text of a document that is never refused. A replacement character shows each byte that isn't Unicode."""
+    """Decodes a document without ever failing. A replacement character stands for each byte that isn't Unicode."""
     text: str = webencodings.decode(data, webencodings.UTF8, "replace")[0]
     return text.replace("\r\n", "\n").replace("\r", "\n")
 

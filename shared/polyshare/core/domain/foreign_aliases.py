@@ -1,4 +1,6 @@
-"""MLflow's aliases and the Hub's tags as aliases. Those that are no valid alias, such as Champion or 1.0, are escaped.
+"""Converts MLflow's aliases and the Hugging Face Hub's tags to polyshare's aliases, and back.
+
+A name that is not a valid alias, such as Champion or 1.0, is escaped.
 
 Champion is `x--_champion`, 1.0 is `x--1.0`, and rc/1 is `x--rc_0471`: other bytes are three decimal digits.
 """
@@ -15,7 +17,10 @@ _PREFIX = "x--"
 
 
 def to_alias(name: str) -> str:
-    """Different names get different aliases. Raises Invalid if the name is empty or too long."""
+    """Returns the alias for a name.
+
+    Different names get different aliases. Raises Invalid if the name is empty or too long.
+    """
     for alias in (name, _escaped(name)):
         if is_alias(alias):
             return alias

@@ -1,4 +1,4 @@
-"""The rules of .gitignore files: those of a training's source, and the one that the Hub's clients send along.
+"""Matches paths against .gitignore files: the files in a training's source, and the file that the Hub's clients send.
 
 Each name in a rule becomes a regular expression, because fnmatch lacks escapes, [^a] and [[:digit:]].
 pathspec 1.1.1 disagrees with Git on such rules too. Its expressions also backtrack, so one rule could block a function.
@@ -32,7 +32,11 @@ _STAR, _SLASH = "*", "/"  # among the expressions of single characters
 
 
 class GitIgnore:
-    """`text` is the file of the top folder. `nested` returns the text for a subfolder's path, or "" if it has none."""
+    """The .gitignore rules of a folder tree.
+
+    `text` is the content of the top folder's file. `nested` returns the content for a subfolder's path, or "" if the
+    subfolder has no such file.
+    """
 
     def __init__(self, text: str, nested: Callable[[str], str] | None = None) -> None:
         self._has_nested = nested is not None
@@ -46,7 +50,7 @@ class GitIgnore:
         return self._excludes(names, is_folder=path.endswith("/"))
 
     def _excludes(self, names: list[str], *, is_folder: bool) -> bool:
-        """The last matching rule of the nearest file counts."""
+        """Whether the rules exclude this path itself. The last matching rule of the nearest .gitignore file decides."""
         for depth in reversed(range(len(names) if self._has_nested else 1)):
             if rules := self._rules_of("/".join(names[:depth])):
                 below = [_as_bytes(name) for name in names[depth:]]
@@ -66,7 +70,7 @@ def _rules(text: str) -> list[_Rule]:
 
 
 class _Malformed(ValueError):
-    """In Git, such a rule matches nothing."""
+    """A rule has invalid syntax. In Git, such a rule matches nothing."""
 
 
 class _Rule:
@@ -100,7 +104,7 @@ def _as_bytes(text: str) -> str:
 
 
 def _without_trailing_spaces(line: str) -> str:
-    """An escaped space stays."""
+    """Removes the trailing spaces of a line, except an escaped one."""
     bare = line.rstrip(" ")
     backslashes = len(bare) - len(bare.rstrip("\\"))
     return line[: len(bare) + backslashes % 2]
@@ -143,7 +147,7 @@ def _member(member: re.Match[str]) -> str:
 
 
 def _expression(name: list[str]) -> re.Pattern[str] | None:
-    """None for **, which matches any number of names."""
+    """Compiles one name of a pattern. Returns None for **, which matches any number of names."""
     if len(name) > 1 and set(name) == {_STAR}:
         return None
     runs: list[list[str]] = [[]]  # between the stars

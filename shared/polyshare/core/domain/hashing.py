@@ -1,7 +1,7 @@
 """Digests of files: plain SHA-256, as `sha256sum` prints it.
 
 A file also has parts of `part_size(size)` bytes, whose digests let the store check each part of an upload, and a client
-each part of a download. Users never see them.
+each part of a download. Users never see the parts.
 """
 
 from __future__ import annotations
@@ -98,7 +98,10 @@ class Hashed(msgspec.Struct, frozen=True, gc=False):
 
     @classmethod
     def of(cls, size: int, sha256: bytes, parts: Sequence[bytes]) -> Hashed:
-        """Raises Invalid for a wrong number of parts."""
+        """Builds the digest from a file's size, SHA-256 and part digests.
+
+        Raises Invalid for a wrong number of parts.
+        """
         if len(parts) != part_count(size):
             raise Invalid(f"a file of {size} bytes has {part_count(size)} part digests, not {len(parts)}")
         return cls(Digest(size, sha256, root(parts) if len(parts) > 1 else b""), tuple(parts))

@@ -1,4 +1,4 @@
-"""The metadata that a version passes on to a next one that is made from it."""
+"""Decides which metadata fields a new version of an asset inherits from the version that it is made from."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ DERIVED = (
     *delivery.FIELDS,
 )
 _SIGNATURE = "signature"  # it covers all metadata of one version
-# These say how exactly these files were made, so they would be false for others.
+# These fields say how one version's files were made, so they would be false for other files.
 _OF_THE_FILES = "origin_commit", "commit_message", "commit_description"
 _OF_THE_RUN = "mlflow_", "metric_", "parameter_"  # prefixes
 
@@ -56,7 +56,7 @@ def merged(earlier: Fields, later: Fields) -> dict[str, Scalar]:
 
 
 def without(fields: Fields, names: Collection[str]) -> dict[str, Scalar]:
-    """The other fields. `license` and `licence` are one field."""
+    """Returns the fields except `names`. `license` and `licence` count as one field."""
     unwanted = set(map(_spelling, names))
     return {name: value for name, value in fields.items() if _spelling(name) not in unwanted}
 

@@ -1,4 +1,4 @@
-"""Jobs and the port of runners."""
+"""A job as a runner receives it, and the interface that each runner implements, on one machine or on a cluster."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ from polyshare.core.domain.assets import Action
 PLAIN_PROCESS = "a process without namespaces"  # the name of the weakest sandbox, in run records
 NO_ROOM = "other work leaves no room for it"  # in the last message of an attempt that gives up its turn
 PERSONAL_USER = "me"  # the user who has started an embedded registry
-Role = Literal["main", "converter", "native", "gate", "answers"]  # of a run; a translation has the last four
+# The role of one sandboxed run within a job; a translation has the last four.
+Role = Literal["main", "converter", "native", "gate", "answers"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -27,14 +28,22 @@ class Job:
     token: str = field(repr=False)
     deadline: float  # Unix seconds
     requires: Mapping[str, str] = field(default_factory=dict)
-    """Of the runner: organisation (they take turns), backlog (its earlier unfinished jobs of this action), most_jobs
-    and most_gpus (that it may use at a time), gpus, gpu_type, cuda ("13" if its GPUs must support that version), cpus
-    (if requested) or useful_cpus (for its inputs), volume (bytes for inputs and outputs), own_runs with their
-    limits on a cluster (both JSON), translated_trainer, and on a personal registry trusted and imported."""
+    """The job's requirements on the runner, as texts under these keys:
+
+    - `organisation`: organisations take turns.
+    - `backlog`: the organisation's earlier unfinished jobs of this action.
+    - `most_jobs`, `most_gpus`: how many the organisation may use at a time.
+    - `gpus`, `gpu_type`, and `cuda`, which is "13" if the job's GPUs must support that version.
+    - `cpus`, if cores were requested, or else `useful_cpus`, which suits the job's inputs.
+    - `volume`: the bytes for inputs and outputs.
+    - `own_runs` (see the property) and, on a cluster, the `limits` of those runs. Both are JSON.
+    - `translated_trainer`: see the property.
+    - `trusted`, `imported`: only on a personal registry; see `is_trusted` and `imported_roles`.
+    """
 
     @property
     def is_trusted(self) -> bool:
-        """Whether it runs only polyshare's code and that of the registry's user, apart from `imported_roles`."""
+        """Whether the job runs only code of polyshare and of the registry's user, apart from `imported_roles`."""
         return "trusted" in self.requires
 
     @property
@@ -84,5 +93,8 @@ class Runner(Protocol):
         ...
 
     def rescue(self, job_id: str) -> str:
-        """Free a silent job that is stuck. Returns why no other machine can reach its files, or else ""."""
+        """Free a job that has stopped reporting because it is stuck.
+
+        If no other machine can reach the job's files, returns the reason. Otherwise, returns "".
+        """
         ...

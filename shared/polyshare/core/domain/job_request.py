@@ -18,11 +18,14 @@ from polyshare.core.domain.origin import Origin
 TRAINING_SCHEMA: Final = "polyshare/training/1"
 TRANSLATION_SCHEMA: Final = "polyshare/translation/1"
 EVALUATION_SCHEMA: Final = "polyshare/evaluation-request/1"
-# The `contract` of new trainings. In 1, a source was read-only, started in the home folder and got only `train`.
-# In 2, nothing ran after the program, and most programs got `train`. In 3, the names of files decided which
-# of them became the model. In 4, a name could still drop a file, or publish a report. In 5, settings, reports
-# and vocabularies joined the model by their names and shapes. In 6, an environment of release 0.8.0 kept its own
-# observer. See jobs.launcher.
+# The `contract` of new trainings: the revision of the interface between polyshare and training code. Stored requests
+# can have these earlier revisions (see runner.jobs.launcher):
+# 1: the source was read-only, and the program started in the home folder and got only the argument `train`.
+# 2: nothing ran after the program, and most programs got the argument `train`.
+# 3: the names of files decided which files became the model.
+# 4: a file's name could still drop the file, or publish a report.
+# 5: settings, reports and vocabularies joined the model by their names and shapes.
+# 6: an environment of release 0.8.0 kept its own observer.
 CONTRACT_REVISION: Final = 7
 MAX_SEED: Final = 2**31 - 1
 
@@ -31,9 +34,9 @@ Inferred = Literal["target", "task"]  # the parameters that a built-in trainer i
 
 
 class _Source(TypedDict, total=False):
-    """Added to every request when its upload is complete.
+    """The field `source`, which is added to every request when its upload is complete.
 
-    The groups of fields below inherit it too: mypy requires that to unpack them into a request.
+    The groups of fields below inherit this class too: mypy requires that to unpack them into a request.
     """
 
     source: str | None  # the content root of the training code, if there is any
@@ -62,7 +65,7 @@ class GpuChoice(TypedDict, total=False):
 
 
 class TranslationChoices(_Source, total=False):
-    """How a translation gets its program's answers. Those that are not set are absent."""
+    """The choices that make a translation give the same answers as the training program. Unset choices are absent."""
 
     file: str
     signature: dict[str, Any]  # the model's description, as in signature.json
@@ -108,7 +111,7 @@ class FromTraining(_Source, total=False):
 
 class TranslationRequest(_CommonFields, TranslationOptions, TranslationChoices, FromTraining):
     schema: Literal["polyshare/translation/1"]
-    gate: str  # the gate's environment, pinned by its digest
+    gate: str  # the pinned environment of the gate, which compares the ONNX file with the original model
 
 
 class ScorerRequest(TypedDict):
@@ -127,8 +130,8 @@ class EvaluationRequest(_CommonFields):
     schema: Literal["polyshare/evaluation-request/1"]
     parameters: dict[str, str]  # how the dataset is read
     by: str | None  # the column whose groups are scored too
-    least_rows: int  # of a score
-    blind: bool  # for a partner who can't read the dataset
+    least_rows: int  # the fewest rows on which a score may be computed
+    blind: bool  # whether the evaluation is for a partner who can't read the dataset
     scorer: NotRequired[ScorerRequest]
     scorer_environment: NotRequired[str]  # pinned by its digest
 
@@ -196,7 +199,7 @@ def request_root(request: Mapping[str, Any]) -> bytes:
 def inputs_of(request: JobRequest | None) -> dict[str, str]:
     """A job's inputs for its run record: commitments on the ledger, and the content root of its source.
 
-    They reveal nothing about an asset to callers without read access.
+    These values reveal nothing about an asset to callers without read access.
     """
     if request is None:
         return {}

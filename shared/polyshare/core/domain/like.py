@@ -1,7 +1,7 @@
 """The rules of `like`: a training that repeats an earlier one with changes.
 
-The registry applies them to requests. The client applies them itself, because it signs the complete request, and
-runs trials.
+The registry applies these rules to requests. The client applies them too, because the client signs the complete
+request, and runs trials.
 """
 
 from __future__ import annotations
@@ -27,9 +27,9 @@ _CHOICE_OF_TABLE = ("files", "sheet")  # parameters
 def training_fields(
     earlier: Mapping[str, Any], chosen: Mapping[str, Any], has_test_folder: Callable[[str], bool]
 ) -> dict[str, Any]:
-    """The fields of api.RegisterModel: the `earlier` ones, unless `chosen` has others than None. Raises Invalid.
+    """Returns the fields of api.RegisterModel: the `earlier` fields, replaced by each `chosen` field that isn't None.
 
-    The earlier `inputs` have the dataset too. `has_test_folder` receives the reference of a dataset.
+    The earlier `inputs` have the dataset too. `has_test_folder` receives the reference of a dataset. Raises Invalid.
     """
     fields = {**earlier, **{name: value for name, value in chosen.items() if value is not None}}
     fields["inputs"] = _inputs(earlier.get("inputs", {}), chosen["dataset"], chosen["inputs"], has_test_folder)
@@ -47,7 +47,7 @@ def limit_fields(limits: Mapping[str, float]) -> dict[str, int]:
 
 
 def default_limits(training: TrainingRequest) -> dict[str, int]:
-    """The `limit_fields` that nobody chose, and that a repetition doesn't keep.
+    """Returns the training's limits that nobody chose, as `limit_fields`. A repetition doesn't keep these limits.
 
     Requests before format 10 don't mark the chosen limits, so any of their limits may be a choice.
     """
@@ -72,7 +72,10 @@ class Parameters(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class EarlierTraining:
-    """How a training read its data. A character set belongs to its files; the target and the task belong to its model.
+    """The training that is repeated, with the facts on how it read its data.
+
+    A repetition keeps the character set only for the same files. The target and the task belong to the model, so a
+    repetition can keep them for other files too.
 
     `inputs` has its inputs by role, and None for one that the user can't read. `files_of` returns the content root of
     a dataset, and None for a model or an erased dataset. `signature` returns the model's SIGNATURE, or no bytes.
@@ -86,7 +89,10 @@ class EarlierTraining:
     def completed(
         self, stated: Mapping[str, Any], dataset: str | None, inputs: Mapping[str, str], *, is_trainer: bool
     ) -> Parameters:
-        """Add to the `stated` parameters of a repetition. `is_trainer` says whether it runs a built-in trainer."""
+        """Returns the `stated` parameters of a repetition, plus the character set, target and task that it keeps.
+
+        `is_trainer` says whether the repetition runs a built-in trainer.
+        """
         data = {role: ref for role, ref in {"dataset": dataset, **inputs}.items() if ref and role != PACKAGES}
         charset = _charset_of(self.request)
         values = dict(stated)
@@ -107,7 +113,10 @@ class EarlierTraining:
         return not roots or roots <= set(map(self.files_of, known))
 
     def _kept_inferences(self, data: Mapping[str, str], stated: Mapping[str, Any]) -> dict[Inferred, Scalar]:
-        """The target and the task that nobody has stated. For the same table, the trainer infers the same again."""
+        """Returns the target and the task that the earlier training inferred, unless the repetition states them.
+
+        For the same table, the model's signature isn't read, because the trainer infers the same values again.
+        """
         before = self.request["parameters"]
         found: dict[Inferred, Scalar] = {name: before[name] for name in self.request.get("inferred", ())}
         if not self._is_same_table(data, stated):

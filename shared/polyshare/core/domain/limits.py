@@ -1,6 +1,6 @@
-"""A job's limits, as numbers or as people write them: 30min and 2G.
+"""Parses a job's limits on time, memory and disk, which are numbers or texts such as 30min and 2G.
 
-humanfriendly reads neither 1h30m nor 01:30:00.
+The library humanfriendly doesn't suit: it reads neither 1h30m nor 01:30:00.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The files of an asset as a list that can be longer than memory.
+"""Writes, reads and checks the list of an asset's files as a stream, because the list can be larger than memory.
 
 Small files of large datasets travel together in packs, which are ordinary tar files. The manifest of such an asset has
 the packs, the larger files, and the list `polyshare.files.gz`: one JSON line for each file, sorted by path, with its
@@ -67,7 +67,7 @@ class Dropped(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     size: Annotated[int, msgspec.Meta(ge=0, le=LARGEST_FILE)]
     etag: str
     digest: str = ""
-    is_unchanged: bool = False  # since the version that its ingest builds on
+    is_unchanged: bool = False  # since the version of the dataset that the new version builds on
     renamed: str = ""  # its path in the dataset, if that differs
 
     @property
@@ -88,7 +88,7 @@ class FileList:
 
     @classmethod
     def read(cls, file: IO[bytes]) -> FileList:
-        """A list in the form that `write` has, in a file that stays open."""
+        """Wraps a list that `write` has written. The file must stay open."""
 
         def files() -> Iterator[ListedFile]:
             file.seek(0)
@@ -118,7 +118,7 @@ def write(files: Iterable[ListedFile | Dropped], target: IO[bytes]) -> None:
 
 
 def read(file: IO[bytes], kind: type[T]) -> Iterator[T]:
-    """Read a list in the form that `write` has. Raises Invalid, or TooLarge above LARGEST_LIST."""
+    """Read a list that `write` has written. Raises Invalid, or TooLarge above LARGEST_LIST."""
     decode, total, rest = decoding.decoder(kind).decode_lines, 0, b""
     try:
         for chunk in _unzipped(file):

@@ -138,7 +138,10 @@ class Together:
                 raise TooLarge(f"the files are in over {_MOST_FOLDERS:,} folders")
 
     def check(self, paths: Iterable[str]) -> None:
-        """Raises Invalid for a conflict. `paths` are the same paths again, to name those."""
+        """Raises Invalid for a conflict.
+
+        `paths` are the added paths again, so that the error can name the conflicting ones.
+        """
         suspects: set[int] = set()
         for number, group in self._files.items():
             once = set(group)
@@ -264,7 +267,7 @@ class Manifest:
 
     @property
     def is_packed(self) -> bool:
-        """Whether it has the objects that contain the files, and not the files."""
+        """Whether the manifest lists packs (tar files of small files) instead of every file."""
         return any(entry.path == LIST for entry in self.entries)
 
     @property

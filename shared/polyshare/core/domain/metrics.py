@@ -1,4 +1,4 @@
-"""The numbers that a training reports, in metrics.json, in its log or to MLflow."""
+"""Parses the numbers that a training reports in metrics.json, in its log or to MLflow."""
 
 from __future__ import annotations
 
@@ -14,7 +14,10 @@ _LONGEST_PREFIX = 200  # characters; each member repeats the names of the object
 
 
 def flatten(document: Mapping[Any, object]) -> Iterator[tuple[str, int | float | None]]:
-    """Names and numbers, the outermost first: {"test": {"f1": "0.9"}} has test_f1, 0.9. Other values are None."""
+    """Yields the name and the number of each value in a nested object, the outermost first.
+
+    For example, {"test": {"f1": "0.9"}} gives ("test_f1", 0.9). A value that is not a number gives None.
+    """
     waiting = deque([("", document)])
     while waiting:
         prefix, members = waiting.popleft()

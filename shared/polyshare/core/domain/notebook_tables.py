@@ -15,7 +15,10 @@ _TABLE = '<table class="tex2jax_ignore mathjax_ignore">{}</table>'
 
 
 def table(found: Mapping[str, object] | Sequence[Mapping[str, object]]) -> str:
-    """A row for each field that isn't empty, or for each of several values."""
+    """Returns an HTML table.
+
+    One mapping gets a row for each field that isn't empty. A sequence gets a row for each mapping.
+    """
     if isinstance(found, Mapping):
         rows = [_cell("th", name) + _cell("td", value, name) for name, value in found.items() if not _is_empty(value)]
     else:

@@ -1,4 +1,6 @@
-"""Whose code a training runs. On a machine without namespaces, only the code of the machine's user may run.
+"""Records whose code a training runs, which is called the training's origin.
+
+A machine without Linux namespaces can't isolate a job, so only the code of the machine's user may run there.
 
 A training's request records the origin, so the journal and the ledger keep it, whatever happens to other assets. All
 readers of the model get that request. So the origin names no asset, and has only a digest of the author's name.

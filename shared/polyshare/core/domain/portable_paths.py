@@ -1,4 +1,7 @@
-"""Names for files that nobody is there to rename, such as a device's `12:30:00.csv`."""
+"""Escapes file names that some systems forbid, such as `12:30:00.csv`, when no person is there to rename the files.
+
+This happens, for example, when a device uploads them.
+"""
 
 from __future__ import annotations
 

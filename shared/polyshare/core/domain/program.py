@@ -1,4 +1,4 @@
-"""The program of a training: the file of its source that runs."""
+"""Validates a training's program (the file of its source that runs), and the program's arguments and seed."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The scores of a user's scoring program.
 
-Such a score is labelled with the beginning of its program's hash, as in `map@3fa9c1d2e4b5`. So it shows its program
-wherever it appears, and has the name of neither a built-in metric nor another program's score.
+Such a score is labelled with the beginning of its program's hash, as in `map@3fa9c1d2e4b5`. So the label identifies the
+program, and never equals the name of a built-in metric or the label of another program's score.
 """
 
 from __future__ import annotations
@@ -13,10 +13,10 @@ SCORE_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_.-]{0,63}")
 NAME_RULE = "a letter, and then up to 63 letters, digits, or _ . -"
 MOST_SCORES = 128
 # Fields of an evaluation's result.
-SCORE = "score_"  # with a label
+SCORE = "score_"  # the prefix of each score's field, followed by the score's label
 SCORER_HASH, SCORER_PROGRAM = "scorer_hash", "scorer_program"
 INPUT_FILES = "input_files"  # the number of files that the model has answered
-SEEN_FILES = "seen_files"  # the number of those that it was trained on. If there are any, the scores are void
+SEEN_FILES = "seen_files"  # how many of those files the model was trained on; any makes the scores void
 _HASH_DIGITS = 12
 _LABEL = re.compile(rf"({SCORE_NAME.pattern})@[0-9a-f]{{{_HASH_DIGITS}}}")
 

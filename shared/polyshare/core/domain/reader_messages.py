@@ -1,4 +1,8 @@
-"""How a failure's reason refers to the messages of the data's reader, which not all readers of the model may see."""
+"""Adds the data loader's errors to the reason of a failed job, for a user who can read the data.
+
+The loader's messages can quote the data, so not all readers of the model may see them. The stored reason therefore only
+says where to find the messages (ADVICE).
+"""
 
 from __future__ import annotations
 
@@ -7,7 +11,7 @@ _ERROR = "error: "  # starts a line, as polyshare.toolkit.data.report writes it
 
 
 def errors_in(messages: str) -> str:
-    """The errors among the reader's messages, in one line. Empty if there are none."""
+    """Returns the errors among the loader's messages, in one line. Empty if there are none."""
     return "; ".join(line.removeprefix(_ERROR) for line in messages.splitlines() if line.startswith(_ERROR))
 
 

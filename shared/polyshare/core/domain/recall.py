@@ -1,4 +1,8 @@
-"""The words in which the registry and the client refuse a recalled asset, or an incomplete withdrawal."""
+"""The error messages with which the registry and the client refuse a recalled asset, or an incomplete withdrawal.
+
+An asset is *recalled* if it is revoked, or was made from a revoked asset. A withdrawal, such as a revocation, is
+incomplete if other versions have the same files.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +20,11 @@ FETCH_ANYWAY = "get it for an audit with polyshare fetch --allow-revoked"
 
 
 def why_unusable(reference: str, reason: str | None, way_out: str) -> str:
-    """`reason` is that of the asset's own revocation, or None if only a source is revoked."""
+    """Returns the message that refuses a recalled asset.
+
+    `reason` is the reason of the asset's own revocation, or None if only a source is revoked. `way_out` says how to use
+    the asset anyway.
+    """
     if reason == REFUTED:
         return (
             f"examples of its owner have refuted the translation of {reference}: add the missing step with polyshare "
@@ -30,7 +38,7 @@ def why_unusable(reference: str, reason: str | None, way_out: str) -> str:
 
 
 def choice_needed(reference: str, twins: Sequence[str]) -> Conflict:
-    """The refusal to withdraw only a version's number, while the `twins` have its files."""
+    """Returns the error that asks whether to withdraw the `twins` too: the other versions that have the same files."""
     return Conflict(
         f"the files of {reference} are also those of {few(twins, 10)}, so they would stay available:"
         " add --same-files all to take these versions too, or --same-files this (same_files in Python and HTTP)",

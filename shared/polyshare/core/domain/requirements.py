@@ -1,4 +1,4 @@
-"""Requirements files in pip's format, and their lock. uv interprets the lines."""
+"""Reads requirements files in pip's format, and defines the lock of resolved requirements. uv interprets the lines."""
 
 from __future__ import annotations
 
@@ -39,9 +39,12 @@ class Requirements:
 
 
 def read(file: Path, *, inside: Path | None = None) -> Requirements:
-    """Raises Invalid if a file can't be read, or is not `inside` this folder."""
+    """Reads a requirements file, and the files that it includes.
+
+    Raises Invalid if a file can't be read, or is outside the folder `inside`.
+    """
     found = Requirements(files=[file.resolve()])
-    for path in found.files:  # which grows
+    for path in found.files:  # the loop appends the included files to this list
         if len(found.files) > _MAX_FILES:
             raise Invalid(f"{file} includes more than {_MAX_FILES} files")
         try:
@@ -65,12 +68,12 @@ def read(file: Path, *, inside: Path | None = None) -> Requirements:
 
 
 def text_of(data: bytes) -> str:
-    """Bytes that aren't Unicode usually stand in comments, so they are not refused."""
+    """Decodes a file. Bytes that aren't Unicode are usually in comments, so they are not refused."""
     return prose(data).replace("\0", "")
 
 
 def lines_of(data: bytes) -> list[str]:
-    """Joined lines without comments."""
+    """Returns the lines of a file without comments, and with continued lines joined."""
     text = "\n".join(re.sub(r"(^|\s)#.*", "", line) for line in text_of(data).splitlines())
     return [line.strip() for line in text.replace("\\\n", "").split("\n") if line.strip()]
 

@@ -23,7 +23,7 @@ def encode(item: Encodable) -> bytes:
 
 
 def decode(data: bytes) -> Item:
-    """Raises Invalid for anything that `encode` would not return."""
+    """Decodes one item. Raises Invalid for any bytes that `encode` would not return."""
     item, end = _decode(data, 0, len(data), _DEEPEST)
     if end != len(data):
         raise Invalid("RLP: bytes after the end")

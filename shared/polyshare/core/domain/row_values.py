@@ -1,4 +1,8 @@
-"""The values of its data's rows that a model is known to contain. More readers need the owner's confirmation."""
+"""Describes the values from the training data that a model's files are known to contain, such as whole rows.
+
+A *finding* names one kind of such values, and the files that have them. The model's owner must confirm each kind before
+the model gets more readers.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from polyshare.errors import printable
 
 FIELD = "row_values"  # of a training's result: one finding on each line
 CALIBRATED = "calibrated"  # of the result of a reduced translation: "yes" if real rows have set its scales, or "no"
-_MOST_OF_A_KIND = 5  # findings; with the next limit, all kinds fit a metadata field in any script
+_MOST_OF_A_KIND = 5  # findings; with _LONGEST_TEXT, all kinds fit one metadata field in any alphabet
 _LONGEST_TEXT = 250  # characters
 # .json, .txt, .dat and .data are left out, because models have such files too.
 _TABLE = re.compile(
@@ -45,12 +49,15 @@ def in_files(kind: Reveal, values: str, paths: Sequence[str]) -> list[RowValueFi
 
 
 def in_source(copies: Sequence[str]) -> list[RowValueFinding]:
-    """`copies` are the paths of the source files that have the bytes of an input's file."""
+    """Returns the finding for `copies`: the paths of source files that have the same bytes as a file of an input."""
     return in_files(Reveal.ROWS, "a copy of an input's file", [f"the source's {path}" for path in copies])
 
 
 def shown_by_paths(paths: Iterable[str], unrecognised: Sequence[str]) -> list[RowValueFinding]:
-    """The findings that need no file's content. `paths` are the model's, and `unrecognised` is of its run record."""
+    """Returns the findings that follow from file names alone.
+
+    `paths` are the model's files. `unrecognised` are the files that the training's run record lists as unrecognised.
+    """
     examples = [path for path in paths if f"/{EXAMPLES}" in f"/{path}"]
     return [
         *in_files(Reveal.ROWS, "the example rows", examples),
@@ -73,7 +80,7 @@ def in_unsearched_tables(paths: Iterable[str]) -> list[RowValueFinding]:
 
 
 def as_field(findings: Iterable[RowValueFinding]) -> str:
-    """The first findings of each kind, and the number of the others."""
+    """Returns the text for the field `row_values`: the first findings of each kind, and the number of the others."""
     distinct = dict.fromkeys(findings)
     kept = []
     for kind in Reveal:

@@ -1,4 +1,8 @@
-"""What a training saved besides a model. It is in the folder `saved` of its report, so it is never a usable model."""
+"""Names the files that a training saves besides a model, and selects the files that a resumed training gets back.
+
+Saved files are in the folder `saved` of the training's report, so they never count as a usable model. A *stage* is a
+step that a job's status shows. A *lost* attempt ended without a result.
+"""
 
 from __future__ import annotations
 
@@ -14,14 +18,14 @@ SAVED_CHECKPOINTS = SAVED + "checkpoints/"
 
 # The role of the model that supplies a training's checkpoints. No user's channel can have this name.
 RESUMED = "resumed from"
-RESUMED_WORK = "resumed work"  # the channel with its working folder, the oldest file first
+RESUMED_WORK = "resumed work"  # the input folder (channel) with that model's working folder, the oldest file first
 LOST_ATTEMPT = "a lost attempt"  # the other origin of checkpoints
 
 STOPPING = "stopping"  # the stage of a cancelled training that saves its work; its detail is the reason
 INTERRUPTED = "interrupted"  # the stage of a lost attempt that uploads its checkpoints
 
 WORK_PRUNED = "work files pruned"  # a stage
-OBSERVED = "polyshare-observed"  # the observer's folder in a model
+OBSERVED = "polyshare-observed"  # in a model, the folder with the descriptions that the observer of the training wrote
 SPARE_CHECKPOINTS = "spareCheckpoints"  # in a run record
 UNRECOGNISED_FILES = "unrecognisedFiles"  # likewise
 SEARCHED_FOR_ROW_VALUES = "searchedForRowValues"  # likewise
@@ -59,12 +63,15 @@ def unrecognised_files(run: Mapping[str, Any] | None) -> list[str]:
 
 
 def was_searched_for_row_values(run: Mapping[str, Any] | None) -> bool:
-    """If so, a result without the field `row_values` has no findings. Earlier releases did not search."""
+    """Whether the run searched its model for values of the training data.
+
+    If it did, a result without the field `row_values` has no findings. Earlier releases did not search.
+    """
     return bool(_own_details(run).get(SEARCHED_FOR_ROW_VALUES))
 
 
 def was_searched_for_tables(run: Mapping[str, Any] | None) -> bool:
-    """The search of format 9 ignored a table in a file of its own."""
+    """Whether the search for row values also covered tables in files of their own. The search of format 9 did not."""
     return bool(_own_details(run).get(SEARCHED_FOR_TABLES))
 
 
@@ -82,11 +89,11 @@ class ResumedFile(NamedTuple):
 
 
 def restored_files(run: Mapping[str, Any] | None, paths: Mapping[str, Collection[str]]) -> list[ResumedFile]:
-    """What a resumed training gets, given the earlier one's paths by part.
+    """Returns the files that a resumed training gets. `paths` has the earlier training's files by part.
 
-    Without the part `work`, it gets only checkpoints.
-    A program that keeps its state in the working folder gets its outputs back too, because its best model may be among
-    them. One that uses the folder of checkpoints expects empty outputs, as in SageMaker.
+    Without the part `work`, the resumed training gets only checkpoints. A program that keeps its state in the working
+    folder gets its outputs back too, because its best model may be among them. A program that uses the folder of
+    checkpoints expects empty outputs, as in SageMaker.
     """
     has_outputs = "work" in paths and not any(path.startswith(SAVED_CHECKPOINTS) for path in paths["report"])
     prefix = SAVED if has_outputs else SAVED_CHECKPOINTS

@@ -1,4 +1,7 @@
-"""How the scores of evaluations are compared, shown, and stored in a result's metadata."""
+"""How the scores of evaluations are compared, shown, and stored in a result's metadata.
+
+An evaluation's *champion* is a second model, with which the evaluated model is compared.
+"""
 
 from __future__ import annotations
 
@@ -37,8 +40,8 @@ OVERLAP, RELATED, SEEN_ROWS = "trained_on", "compared_with", "seen_rows"
 EQUAL_ROWS = "equal_rows"  # in the place of SEEN_ROWS, if they are so few that they may be equal by chance
 UNSEEN = "unseen_"  # begins the field of each metric on the other rows, if the model has seen some
 COMMON = "on_common_rows"  # the field with a `CommonScores` as JSON, if the evaluation has a champion
-KEPT_SCORES = "kept_scores"  # of an erased evaluation that has earned a move of an alias: its overall scores
-UNSCORED = "unscored_files"  # their number, if there are any
+KEPT_SCORES = "kept_scores"  # the overall scores that an erased evaluation keeps if they allowed an alias to move
+UNSCORED = "unscored_files"  # the number of files that were left out of the scoring, if there are any
 INHERITED = "inherited_"  # begins the field of each parameter of a training that changed the scored rows or labels
 _LOWEST_ROUNDED_R2 = -1.0
 
@@ -52,7 +55,7 @@ class CommonScores(msgspec.Struct, frozen=True):
 
 
 def split_metric(metric: str) -> tuple[str, str | None]:
-    """`recall:fault` has the name recall and the class fault."""
+    """Splits a metric into its name and its class, if it has one: `recall:fault` gives recall and fault."""
     name, colon, label = metric.partition(":")
     return name, label if colon else None
 
@@ -66,7 +69,11 @@ def check_metric(metric: str) -> None:
 
 
 def find_class(label: str, classes: Sequence[str]) -> int | None:
-    """The position of a class, or else of the only one that differs in letter case or in zeros after the point."""
+    """Returns the position of the class `label`, or None.
+
+    Without an exact match, accepts the only class that differs just in letter case, or in zeros after the decimal
+    point.
+    """
     if label in classes:
         return classes.index(label)
     similar = [at for at, name in enumerate(classes) if _folded(name) == _folded(label)]
@@ -93,7 +100,11 @@ def merit(metric: str, value: float, lower_is_better: Collection[str]) -> float:
 
 
 def rounded(metric: str, value: float) -> float:
-    """A score for somebody who can't read the data: two decimals, or two significant digits if it has any scale."""
+    """Rounds a score for a user who can't read the data.
+
+    Errors and the scores of a user's program can have any scale, so they keep two significant digits. Other scores keep
+    two decimals.
+    """
     if metric in ERRORS or is_label(metric):
         return float(f"{value:.2g}")
     return round(max(value, _LOWEST_ROUNDED_R2), 2)

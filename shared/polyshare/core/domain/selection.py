@@ -1,4 +1,4 @@
-"""Which files of a folder are registered. All clients and the inbox use these rules.
+"""Decides which files of a folder are registered. All clients and the inbox use these rules.
 
 Hidden files are often secrets or clutter, so they are left out, except those that data formats need. So are the files
 that a copy tool or an editor is still writing.
@@ -43,7 +43,9 @@ def is_hidden(path: str) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Selection:
-    """`exclude` leaves files out, and so does `ignores`. `include` takes precedence over both, and over `is_left_out`.
+    """The user's choice of files: the patterns of `--include` and `--exclude`, and the rules of .gitignore.
+
+    `exclude` leaves files out, and so does `ignores`. `include` takes precedence over both, and over `is_left_out`.
 
     A pattern without a slash matches a name at any depth, and one with a slash a path from the top. A matching folder
     counts for all its files. As in a shell, only a pattern that has the dot includes a hidden name.
@@ -51,7 +53,8 @@ class Selection:
 
     include: Sequence[str] = ()
     exclude: Sequence[str] = ()
-    known: frozenset[str] = frozenset()  # left-out files of the previous version, and their folders
+    # Hidden or half-written files that the previous version has, and their folders: they are registered again.
+    known: frozenset[str] = frozenset()
     ignores: Callable[[str], bool] = lambda path: False  # a source's .gitignore files; a folder ends with a slash
 
     def __post_init__(self) -> None:

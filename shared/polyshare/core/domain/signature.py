@@ -1,4 +1,6 @@
-"""Signatures of registrants: an operator who registers something else in their name can't make them.
+"""Checks the signature with which a user signs a registration.
+
+An operator who registers something else in the user's name can't forge this signature.
 
 A signature is a field of an asset's metadata: an SSH signature (OpenSSH's PROTOCOL.sshsig) by an Ed25519 key in the
 namespace `polyshare`, over the RFC 8785 form of kind, organisation, name, metadata and content root. For a training,
@@ -35,7 +37,7 @@ _TRAINING = ("environment", "inputs", "parameters", "program", "source")  # fiel
 
 
 def statement(kind: str, organisation: str, name: str | None, metadata: Mapping[str, Any], root: bytes) -> bytes:
-    """What a registrant signs. `metadata` can have the fields that the registry adds: they don't count."""
+    """Returns the bytes that a registrant signs. Fields of `metadata` that the registry adds are left out."""
     added = _FROM_SERVER | _MORE_FROM_SERVER.get(kind, set())
     chosen = {field: value for field, value in metadata.items() if field not in added}
     named = {"kind": kind, "organisation": organisation, "name": name}
@@ -43,7 +45,10 @@ def statement(kind: str, organisation: str, name: str | None, metadata: Mapping[
 
 
 def training_root(request: Mapping[str, Any]) -> bytes:
-    """What a registrant signs of a training's request: not its limits, which the registry may set."""
+    """Returns the hash of the signed fields of a training's request.
+
+    The limits are left out: the registry may set them.
+    """
     return hashlib.sha256(rfc8785.dumps({field: request.get(field) for field in _TRAINING})).digest()
 
 

@@ -1,6 +1,6 @@
 """Numbers of bytes, as people write and read them.
 
-humanfriendly is too lenient for limits: it reads any word that begins with m as megabytes.
+The library humanfriendly is too lenient for limits: it reads any word that begins with m as megabytes.
 """
 
 from __future__ import annotations

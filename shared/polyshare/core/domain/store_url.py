@@ -1,4 +1,4 @@
-"""The URL that selects a store in Azure or in Google Cloud."""
+"""Parses POLYSHARE_STORE_URL, which selects an object store in Azure or in Google Cloud."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class StoreUrl:
 
     @classmethod
     def parse(cls, url: str) -> StoreUrl:
-        """Raises Misconfigured. Its message doesn't repeat the URL, in which somebody may have put a secret."""
+        """Reads the URL. Raises Misconfigured without quoting the URL, because somebody may have put a secret in it."""
         if found := _AZURE.fullmatch(unquote(url)):
             endpoint = found["endpoint"] or f"https://{found['account']}.blob.core.windows.net"
             return cls("azure", found["name"], endpoint.rstrip("/"), found["account"])

@@ -52,7 +52,7 @@ def read_metrics(log: str) -> Iterator[dict[str, float]]:
 
 
 def progress_in(step: Mapping[str, float]) -> dict[str, float]:
-    """The part of a step's metrics that is no secret: its number, with its losses and scores.
+    """Returns the metrics of a step that reveal no data: the step's number, its losses and its scores.
 
     A printed row of the data looks like metrics too, but it lacks a step's number, or has other names.
     """

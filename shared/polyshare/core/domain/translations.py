@@ -1,4 +1,8 @@
-"""A translation's files for devices, and the marks which show that it doesn't give its program's answers."""
+"""Names of files and metadata fields of a translation, which is a model converted to ONNX.
+
+The standalone files are for devices. The fields mark a translation whose answers differ from the examples of the
+training program's answers.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +15,9 @@ REFUTED = "the examples of its owner refute it"  # the reason of a revocation
 
 
 def without_standalone(paths: Iterable[str]) -> list[str]:
-    """The files that polyshare's own predictions use. Those for devices are only a second copy of model.onnx."""
+    """Returns the files that polyshare's own predictions use.
+
+    The standalone files are only a second copy of model.onnx.
+    """
     found = list(paths)
     return [path for path in found if path not in STANDALONE] if "model.onnx" in found else found

@@ -13,7 +13,7 @@ def leaf_hash(leaf: bytes) -> bytes:
 
 
 def root(leaves: Iterable[bytes]) -> bytes:
-    """The root over these leaves, with memory for the logarithm of their number."""
+    """Returns the root over these leaves. The memory needed grows only with the logarithm of their number."""
     complete: list[tuple[int, bytes]] = []  # complete subtrees from left to right, with their height
     for leaf in leaves:
         height, node = 0, leaf_hash(leaf)
@@ -70,7 +70,7 @@ class Tree:
             self._levels[height + 1][last:] = [_node(*pair) if len(pair) == 2 else pair[0]]
 
     def prove_growth(self, old: int) -> list[bytes]:
-        """The consistency proof (RFC 6962): this tree has the `old` first leaves of a tree that somebody knows."""
+        """Returns the consistency proof (RFC 6962) that this tree extends the tree of its first `old` leaves."""
         return self._growth(old, 0, self.size, True) if old else []
 
     def _growth(self, old: int, start: int, size: int, is_known: bool) -> list[bytes]:

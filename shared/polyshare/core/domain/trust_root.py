@@ -1,4 +1,7 @@
-"""The trust root that a verifier pins, and the state of a contract that it checks."""
+"""The trust root, and the state of a contract that a verifier checks against it.
+
+A trust root identifies one ledger, and the keys that may sign its blocks. A verifier saves (pins) it in advance.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,10 @@ class Validators:
 
 @dataclass(frozen=True, slots=True)
 class Log:
-    """The log of a chain without seals: its verifier key, its witnesses' keys, and how many must have signed."""
+    """The transparency log of a chain whose blocks no validators sign.
+
+    It has the log's verifier key, the keys of its witnesses, and the number of witnesses that must have signed.
+    """
 
     key: str
     witnesses: tuple[str, ...] = ()

@@ -1,4 +1,4 @@
-"""Values that people type as text: metadata and parameters. Double quotes keep any value as text."""
+"""Parses the values that people type as text: metadata and parameters. Double quotes keep any value as text."""
 
 from __future__ import annotations
 
@@ -30,7 +30,9 @@ def read_metadata(text: str) -> Scalar:
 
 
 def read_parameter(text: str) -> Scalar:
-    """As `read_metadata`, but programs compute with it: 1e-3, 0.10, .5, None and False are values, not text.
+    """Reads a training's parameter.
+
+    Programs compute with parameters, so unlike in `read_metadata`, 1e-3, 0.10, .5, None and False are values, not text.
 
     Text keeps its spaces, which matter in a separator or a prompt.
     """

@@ -32,14 +32,21 @@ class ModelFile(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class WeightDigests:
-    """The digests of a model's files of weights, and of its `others` whose names would fit a booster too."""
+    """The digests of a model's weight files.
+
+    `others` has the digests of its files whose names could belong to a gradient-boosting model (a booster) too, such as
+    model.json.
+    """
 
     digests: frozenset[str]
     others: frozenset[str]
 
     @classmethod
     def of(cls, files: Iterable[ModelFile]) -> WeightDigests:
-        """If no name shows a format of weights, the files that could be weights count, or else the packs."""
+        """Collects the digests of the files whose names show a format of weights.
+
+        If there are none, takes the files that could be weights, or else the packs (tar files of small files).
+        """
         certain, possible, packs = set(), set(), set()
         for file in files:
             name = file.path.rpartition("/")[2].lower()
@@ -56,6 +63,9 @@ class WeightDigests:
         return cls(frozenset(possible or packs), frozenset())
 
     def equal(self, other: WeightDigests) -> bool:
-        """Two different boosters with the same scaler are not equal, but a model with an added note is."""
+        """Whether both models have the same weights.
+
+        Two different boosters with the same scaler are not equal, but a model stays equal if a note is added.
+        """
         has_replaced_file = bool(self.others - other.others and other.others - self.others)
         return bool(self.digests) and self.digests == other.digests and not has_replaced_file

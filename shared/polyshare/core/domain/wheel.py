@@ -1,4 +1,7 @@
-"""An installed wheel, as locks and run records list it. Cells contain this module, so it needs no other package."""
+"""An installed wheel, as locks and run records list it.
+
+A cluster's sandbox containers (runner/sandbox/isolation/cell.py) get this module, so it must need no other package.
+"""
 
 from __future__ import annotations
 

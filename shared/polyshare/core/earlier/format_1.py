@@ -1,4 +1,4 @@
-"""What an asset keeps of format 1 after `polyshare upgrade`: two metadata fields, and digests inside its files."""
+"""The remains of format 1 in an asset after `polyshare upgrade`: two metadata fields, and digests in its files."""
 
 from __future__ import annotations
 

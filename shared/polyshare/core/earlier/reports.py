@@ -1,4 +1,7 @@
-"""Up to release 0.9.0, only a sentence of a training's report said on which rows its scores were measured."""
+"""Derives the field `scored_on` from the report of an old training.
+
+Up to release 0.9.0, only a sentence of the report said on which rows the scores were measured.
+"""
 
 from __future__ import annotations
 

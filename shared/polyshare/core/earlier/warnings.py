@@ -1,4 +1,7 @@
-"""Up to release 0.8.0, a translation that lacked a step of its program only stored a warning. Today it fails."""
+"""Recognises an old translation that lacks a step of its training program, such as a scaler or a threshold.
+
+Up to release 0.8.0, such a translation only stored a warning. Today it fails.
+"""
 
 from __future__ import annotations
 
@@ -14,8 +17,11 @@ _CODES, _TRANSFORMER = "the program's own codes", "leaves out the fitted preproc
 
 
 def missing_step(warnings: Iterable[str], framework: str, *, takes_prepared: bool) -> str:
-    """The first stored warning that would fail a translation today; empty if none would."""
-    gives_scores = framework in ("pytorch", "keras", "tensorflow")  # they claim no label
+    """The first stored warning that would fail a translation today; empty if none would.
+
+    `takes_prepared` says whether the translation expects inputs that are already preprocessed.
+    """
+    gives_scores = framework in ("pytorch", "keras", "tensorflow")  # their networks return scores, not labels
     for warning in warnings:
         has_codes = _CODES in warning and not gives_scores
         lacks_transformer = _TRANSFORMER in warning and not takes_prepared

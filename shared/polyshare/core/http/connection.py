@@ -28,7 +28,7 @@ if not all(hasattr(HttpToolsProtocol, name) for name in _CALLBACKS):
 
 
 class LimitedProtocol(HttpToolsProtocol):
-    """Closes if headers are too long or late, or if the client stops sending the body.
+    """Closes a connection if the headers are too long or late, or if the client stops sending the body.
 
     There is no time limit while the server works on a response, or while it pauses reading. `UnsentAnswers` has the
     limits for a client that stops reading a response.
@@ -46,7 +46,7 @@ class LimitedProtocol(HttpToolsProtocol):
 
     parser: _Parser
     _timer: asyncio.TimerHandle
-    _deadline: float  # each request moves it twice, which is cheaper than a new timer
+    _deadline: float  # in the loop's time; each request moves this twice, which is cheaper than a new timer
     _headers: int | None = None  # size so far, until the headers are complete
     _plain_head = b""  # of a request that offered an upgrade, until it is parsed again
 
@@ -128,7 +128,7 @@ class LimitedProtocol(HttpToolsProtocol):
 
 @cache
 def _unsent_answers(loop: asyncio.AbstractEventLoop) -> UnsentAnswers:
-    """Each server has its own loop."""
+    """Returns the `UnsentAnswers` of a server. Each server has its own event loop."""
     return UnsentAnswers(loop)
 
 

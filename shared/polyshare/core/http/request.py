@@ -86,7 +86,9 @@ def route_path(scope: Scope) -> str:
 
 
 def restore_address(request: Request) -> None:
-    """Give a request the address that its client used. A client can change only its own links this way.
+    """Give a request the address that its client used, before any proxy changed it.
+
+    A client that forges these headers changes only the links in its own answer.
 
     A proxy names the prefix that it removed in X-Forwarded-Prefix. Knative's ingresses drop that header and route by
     Host, so a gateway before them names the function's whole URL in Polyshare-Address.

@@ -26,21 +26,26 @@ class RequestLog:
         self._span = telemetry.start_span(method, traceparent, SpanKind.SERVER) if telemetry.records_spans else None
         self._started = time.perf_counter()
         self.method = method
-        self.is_idle = False  # a wait without news, of which a fleet has too many for the log
+        # The server sets this for a long poll that ended without a change, and then writes no log line: many devices
+        # poll all the time, and would flood the log.
+        self.is_idle = False
         self.route = ""  # until a route matches
-        self.about: dict[str, str] = {}  # its subjects, such as the model: for the log line and the span
+        self.about: dict[str, str] = {}  # the request's subjects, such as the model: for the log line and the span
         self.fields: dict[str, object] = {}  # only for the log line, such as the problem of a refused request
 
     @property
     def span(self) -> Span:
-        """A span that nobody records is only its ids, so it starts when these are needed."""
+        """The request's span. If spans aren't recorded, only its ids matter, so it starts on first use."""
         if self._span is None:
             self._span = self._telemetry.start_span(self.method, self._traceparent, SpanKind.SERVER)
         return self._span
 
     @contextmanager
     def context(self) -> Iterator[None]:
-        """Give the request's function and trace to the log lines inside, and keep the fields that these add."""
+        """Add the function's name and the trace to the log lines in the block.
+
+        Fields that the block adds are kept in `about`, for the request's own line.
+        """
         with logs.about(function=self._function), tracing.within(self.span):
             yield
             self.about |= {name: value for name, value in logs.current().items() if name != "function"}
@@ -56,7 +61,8 @@ class RequestLog:
         if event.subject:
             logs.add(asset=event.subject[:100])
         parent = event.traceparent or self._traceparent
-        self._span = self._telemetry.start_span(self.method, parent, SpanKind.CONSUMER)  # the first is not exported
+        # The earlier span is not exported.
+        self._span = self._telemetry.start_span(self.method, parent, SpanKind.CONSUMER)
 
     def end(self, status: int) -> None:
         """Stop the clock, and export the span and the metric."""
@@ -88,7 +94,7 @@ class RequestLog:
 
 
 class LogBuffer:
-    """Writes the lines of ended requests together, shortly afterwards: one by one, they slow small requests down."""
+    """Writes the log lines of ended requests in batches, after _DELAY. Single writes would slow small requests down."""
 
     def __init__(self) -> None:
         self._ended: list[RequestLog] = []

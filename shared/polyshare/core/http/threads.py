@@ -1,4 +1,4 @@
-"""Operations run in threads, so that a slow one does not block others."""
+"""Runs a server's blocking operations in thread pools, so that a slow operation does not block others."""
 
 from __future__ import annotations
 
@@ -11,9 +11,10 @@ from typing import Any, Literal, TypeVar
 
 _T = TypeVar("_T")
 Pool = Literal["operation", "upload", "prediction", "waiting", "tokens"]
-# An upload holds a part of 16 MiB. The last two are for waiting requests, so that a fleet can't delay other requests.
+# The number of threads in each pool. An upload holds a part of 16 MiB in memory. The pools `waiting` and `tokens` serve
+# long polls, so that many polling devices can't delay other requests.
 _THREADS = {"operation": 32, "upload": 8, "prediction": 4, "waiting": 2, "tokens": 1}
-_turns: dict[Hashable, asyncio.Event] = {}  # set when the run before has ended and rested
+_turns: dict[Hashable, asyncio.Event] = {}  # by key: set when the current run and the pause after it have ended
 _next: dict[Hashable, asyncio.Task[Any]] = {}
 
 
@@ -23,7 +24,7 @@ async def in_thread(work: Callable[[], Any], pool: Pool = "operation") -> Any:
 
 
 async def together(key: Hashable, work: Callable[[], _T], pool: Pool = "operation", *, rest: float = 0) -> _T:
-    """As `in_thread`, but callers with an equal key share a result, which they must not change.
+    """As `in_thread`, but calls with an equal key are coalesced. The callers share one result, and must not change it.
 
     This is no cache: a caller joins the next run, which begins after its call. Between two runs are `rest` seconds.
     """

@@ -1,4 +1,7 @@
-"""Drops the clients that stop reading their answers. A transport would keep those answers for ever, even if closed."""
+"""Disconnects clients that stop reading their answers.
+
+Otherwise, asyncio's transport would keep those answers in memory for ever, even after it is closed.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,11 @@ class UnsentAnswers:
         self._answers[transport] = _Answer(size=size, unsent=size)
 
     def _check(self) -> None:
-        """Counts checks instead of reading the clock, so that no client is dropped because the server was blocked."""
+        """Updates each client's waiting time, and disconnects stalled clients.
+
+        This counts checks instead of reading the clock, so that no client is disconnected because the server was
+        blocked.
+        """
         for transport, answer in list(self._answers.items()):
             unsent = transport.get_write_buffer_size()
             has_progressed = unsent < answer.unsent
@@ -52,7 +59,10 @@ class UnsentAnswers:
             self._loop.call_later(self.check_seconds, self._check)
 
     def _drop_stalled(self) -> None:
-        """A single answer may exceed the limit of memory."""
+        """Disconnects the clients that have stalled for too long, or that exceed `most_stalled_bytes` together.
+
+        A single answer may exceed that limit.
+        """
         kept_bytes = 0
         for transport, answer in sorted(self._answers.items(), key=lambda item: item[1].waited):
             if answer.waited < self.stalled_seconds:
@@ -73,7 +83,10 @@ class _Answer:
 
 
 def limit_kernel_buffer(transport: asyncio.BaseTransport) -> None:
-    """Otherwise the kernel takes megabytes at a time, and a slow client seems stalled in between."""
+    """Limits the unsent bytes that the kernel buffers for a connection.
+
+    Otherwise, the kernel takes megabytes at a time, and a slow client seems stalled in between.
+    """
     if option := _TCP_NOTSENT_LOWAT.get(sys.platform):
         with suppress(OSError):  # a sandbox's kernel may lack it
             transport.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, option, _KERNEL_BYTES)

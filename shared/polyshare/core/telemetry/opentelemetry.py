@@ -1,6 +1,7 @@
 """Export traces and metrics over OTLP/HTTP if the standard OTEL_* variables set a collector.
 
-Without a collector, spans only give their ids to events, jobs and log lines. That needs no SDK, so it is imported late.
+Without a collector, spans only give their ids to events, jobs and log lines. That needs no SDK, so the SDK is imported
+late.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ class Telemetry:
         self.records_spans = False
         self.instruments: dict[str, Callable[[float, Mapping[str, str | float]], None]] = {}  # if metrics are exported
         self._closing: list[Callable[[], object]] = []
-        if "OTEL_TRACES_SAMPLER" in environ:  # its decision is passed on, also without an export
+        if "OTEL_TRACES_SAMPLER" in environ:  # the sampling decision is passed on, even without an export
             self._record_spans()
         try:
             if _is_exported(environ, "TRACES"):
@@ -113,7 +114,10 @@ def _is_exported(environ: Mapping[str, str], signal: str) -> bool:
 
 
 def _resource(environ: Mapping[str, str]) -> Resource:
-    """The service name is the function's, unless the variables set one."""
+    """Describes this process to the collector.
+
+    The service's name is the function's, unless the variables set a name.
+    """
     from opentelemetry.sdk.resources import Resource
 
     named = "service.name=" in environ.get("OTEL_RESOURCE_ATTRIBUTES", "") or "OTEL_SERVICE_NAME" in environ

@@ -1,6 +1,6 @@
 """W3C Trace Context: connects log lines, events and jobs of all functions to one request.
 
-Rows that cause later work store the current trace as text.
+A database row that causes later work stores the current trace as text, in the form of the header `traceparent`.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ def traceparent() -> str | None:
 
 
 def below(traceparent: str | None) -> context.Context:
-    """The context for a child of this span; for a new trace if the text is missing or malformed."""
+    """The context for a child of the span in `traceparent`, or for a new trace if that is missing or malformed."""
     return TraceContextTextMapPropagator().extract({"traceparent": traceparent or ""})
 
 

@@ -35,7 +35,10 @@ class CheckedTransport(httpx.AsyncBaseTransport):
         await self._transport.aclose()
 
     async def _send_to(self, address: str, request: httpx.Request) -> httpx.Response:
-        """The Host header and the check of the certificate keep the name."""
+        """Sends the request to one IP address.
+
+        The Host header and the certificate's check still use the host's name.
+        """
         extensions = {"sni_hostname": request.url.raw_host.decode(), "timeout": {"connect": _CONNECT_SECONDS}}
         url = request.url.copy_with(host=address)
         pinned = httpx.Request(

@@ -22,7 +22,11 @@ _UNICAST = ip_network("2000::/3")  # other IPv6 addresses are local, or stand fo
 
 
 class Destinations:
-    """The operator's list: `public`, address ranges, and hosts with an optional port. Raises Misconfigured."""
+    """The destinations that the operator permits.
+
+    The setting lists `public`, address ranges, and hosts with an optional port. Raises Misconfigured for any other
+    entry.
+    """
 
     def __init__(self, setting: str, resolve: Callable[[str], Sequence[str]]) -> None:
         entries = set(setting.lower().replace(",", " ").split())

@@ -203,7 +203,11 @@ class KubernetesApi:
                     yield from chunks
 
     def _open_log(self, pod: str, container: str, options: Mapping[str, int | str]) -> Any:
-        """A server error is often brief. If it lasts, the node is lost, and the job must go on without the log."""
+        """Opens the stream of a container's log, or returns None.
+
+        A server error is often brief, so this retries. If the error lasts, the node is lost, and the job must go on
+        without the log.
+        """
         for _ in polls(_LOG_PATIENCE, pause=1.0):
             try:
                 return self.dynamic.request(

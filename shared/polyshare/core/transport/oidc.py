@@ -1,7 +1,7 @@
 """Requests to an OpenID Connect issuer.
 
 Authlib 1.10 has no client for the device flow, with which the command line signs in. The other grants are one request
-each, so they don't justify two more packages in every client.
+each, so they don't justify installing Authlib, two more packages, with every client.
 """
 
 from __future__ import annotations

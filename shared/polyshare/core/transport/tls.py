@@ -10,7 +10,9 @@ LOCAL = re.compile(r"(.+\.)?localhost|127(\.\d+){3}|::1")  # the names of this m
 
 
 def trusting(authority: str = "") -> ssl.SSLContext:
-    """A context that trusts only this authority, in PEM. Without one, it trusts this machine's authorities.
+    """Returns a TLS context that trusts only `authority`, a certificate in PEM.
+
+    By default, it trusts this machine's authorities.
 
     Where OpenSSL has none, certifi's are added: python.org's Python for macOS comes without any, and Windows downloads
     some of its own only when one of its programs needs them.
