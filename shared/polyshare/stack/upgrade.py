@@ -1,4 +1,8 @@
-"""Upgrades a data folder: converts a copy inside it, then exchanges the two. The old one becomes `format-1`."""
+"""`polyshare upgrade`: converts a data folder of format 1 to this release's format.
+
+The upgrade converts a copy inside the data folder, and then exchanges the old files and the new files. The old files
+stay in the subfolder `format-1`.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +35,10 @@ _EXCHANGED = (*_COPIED, *_DATABASE, "runner", "trust_root.json", "settings.json"
 
 
 def upgrade_folder(layout: Layout, say: Say) -> dict[str, int] | None:
-    """Returns counts, or None if the folder needs no upgrade. Raises Conflict if it runs, and as `upgrade_registry`."""
+    """Converts the folder, and returns the counts of `upgrade_registry`, or None if the folder needs no upgrade.
+
+    Raises Conflict if the registry is running, and the errors of `upgrade_registry`.
+    """
     if format_of(layout) is None:
         raise Invalid(f"there is no registry in {layout.data}: set its folder with --data")
     draft, complete = Layout(layout.data / _DRAFT), layout.data / _COMPLETE
@@ -104,7 +111,10 @@ def _copy(source: Path, target: Path) -> None:
 
 
 def _deploy(draft: Layout, say: Say) -> None:
-    """Deploy beside the old contracts and with their owner's key, by which old profiles recognise the new ones."""
+    """Deploys the new contracts beside the old ones.
+
+    They have the same owner's key, by which old profiles recognise the new contracts.
+    """
     folder = NodeFolder.of(draft.data)
     supervisor = Supervisor(draft.log, on_change=lambda: None, say=say)
     try:
@@ -130,6 +140,6 @@ def _exchange(data: Path, complete: Path) -> None:
         sync(data)
     for name in _EXCHANGED:
         if (complete / name).exists():
-            shutil.rmtree(data / name, ignore_errors=True)  # the empty folders that `hold` creates
+            shutil.rmtree(data / name, ignore_errors=True)  # the empty folders that `hold_data_folder` creates
             (complete / name).rename(data / name)
     sync(data)

@@ -1,4 +1,4 @@
-"""The folder of a backup.
+"""Defines the layout of a backup's folder, and reads a backup. Its *state* is the ledger, the keys and the database.
 
     backup.json                       the index. Replacing it commits a backup; files that it doesn't name are leftovers
     backup.copy.json                  the same, written next: without an index, no object could be found
@@ -31,7 +31,7 @@ from polyshare.stack.folder.layout import Layout, read_json
 
 INDEX, INDEX_COPY, LOCK, OBJECTS = "backup.json", "backup.copy.json", "backup.lock", "objects"
 LAST = "backup.last"
-STATE = "registry"  # the name of the state's folder up to format 3, and its beginning since
+STATE = "registry"  # the name of the state's folder up to format 3, and the prefix of that name in later formats
 _LAST_CHARACTER = chr(0x10FFFF)
 
 
@@ -41,7 +41,7 @@ class BackupFile(msgspec.Struct, frozen=True, omit_defaults=True):
     path: str  # in the backup's folder
     size: int
     sha256: str = ""  # empty for blobs, whose digests are in the journal, and up to format 3
-    modified: float = 0.0  # this and the next: of the object in the store
+    modified: float = 0.0  # like `etag`, as the store reported it for the object
     etag: str = ""
     stamp: str = ""  # see `stamp_of`
 
@@ -53,7 +53,7 @@ class BackupFile(msgspec.Struct, frozen=True, omit_defaults=True):
 class Index(msgspec.Struct, frozen=True):
     """The content of a backup."""
 
-    registry: str  # the address of its contract
+    registry: str  # the address of the registry's contract
     time: float  # Unix seconds
     state: str  # the name of the folder with the ledger, the keys and the database
     files: list[BackupFile]  # in that folder
@@ -71,11 +71,14 @@ class Backup:
 
     folder: Path
     index: Index
-    index_name: str = INDEX  # of the file that it was read from
+    index_name: str = INDEX  # the file from which the index was read
 
     @classmethod
     def find(cls, folder: Path) -> Backup | None:
-        """None if the folder has no backup. Raises Invalid if both copies of its index are lost."""
+        """Returns the backup in a folder, or None if there is none.
+
+        Raises Invalid if neither copy of its index is intact.
+        """
         for name in (INDEX, INDEX_COPY):
             with suppress(FileNotFoundError, msgspec.MsgspecError, UnicodeError):
                 return cls(folder, decoding.decode((folder / name).read_bytes(), Index), name)
@@ -91,7 +94,7 @@ class Backup:
 
     @property
     def is_last(self) -> bool:
-        """Whether no later state of its registry exists."""
+        """Whether this backup has retired its registry, so that no later state of the registry exists."""
         return bool(read_json(self.folder / LAST) == self.index.state)
 
     def head(self, bucket: Bucket, key: str) -> Head | None:
@@ -128,7 +131,7 @@ class Backup:
 
 
 def copy_damage(folder: Path, copy: BackupFile) -> str | None:
-    """What is wrong with a file, according to the index."""
+    """Compares a file with its entry in the index. Returns the problem, or None if the file is intact."""
     try:
         size = (folder / copy.path).stat().st_size
         if size != copy.size:
@@ -143,7 +146,10 @@ def copy_damage(folder: Path, copy: BackupFile) -> str | None:
 
 
 def stamp_of(path: Path) -> str:
-    """Changes whenever a file is written, so a file with its old stamp need not be read. Empty if it is missing."""
+    """Returns a file's size and times as text, or "" if the file is missing.
+
+    This stamp changes with each write, so a file that still has its old stamp need not be read again.
+    """
     with suppress(FileNotFoundError):
         status = path.stat()
         return f"{status.st_size}-{status.st_mtime_ns}-{status.st_ctime_ns}"
@@ -160,13 +166,13 @@ def files_below(folder: Path) -> list[Path]:
 
 
 def state_folders(folder: Path) -> list[Path]:
-    """Those of the backup, of earlier ones, and of interrupted ones."""
+    """Returns the state folders of the current backup, of earlier backups, and of interrupted backups."""
     return [*folder.glob(STATE), *folder.glob(f"{STATE}-{'[0-9a-f]' * 8}")]
 
 
 @contextmanager
 def locked_backup(folder: Path, *, writing: bool) -> Iterator[None]:
-    """Lock the folder for one writer, or for several readers. Raises Conflict if it is in use."""
+    """Lock the folder for one writer, or for several processes that read. Raises Conflict if it is in use."""
     if not writing and not (folder / LOCK).exists():  # of format 3, or on a disk that is read-only
         yield
         return

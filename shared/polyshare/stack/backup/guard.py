@@ -1,4 +1,7 @@
-"""A backup replaces the one in its folder only if it has everything that this one has."""
+"""The checks that `polyshare backup` runs before it replaces the backup in a folder.
+
+The new backup must belong to the same registry, and must contain everything that the old backup contains.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ _SAME_AUDIT = "SELECT 1 FROM audit WHERE at = ? AND subject = ? AND action = ?"
 
 
 def check_folder(folder: Path) -> None:
-    """Raises Conflict if the folder has somebody else's files where a backup would put its own, and tidy up."""
+    """Raises Conflict if the folder has unrelated files under the names that a backup would overwrite or delete."""
     if (folder / LOCK).exists() or Backup.find(folder):
         return
     if taken := [path for path in (folder / INDEX, folder / OBJECTS, *state_folders(folder)) if path.exists()]:
@@ -40,7 +43,7 @@ def check_not_newer(old: Backup, new: Backup, entries: dict[str, AssetJournal]) 
 
 
 def lacks_audit_entries(database: Path, other: Path) -> bool:
-    """Whether a saved database lacks the newest entry of another one's audit log."""
+    """Whether the saved `database` lacks the newest entry of the audit log in the database `other`."""
     with suppress(sqlite3.Error):  # a damaged database has nothing that could be lost
         return any(not query(database, _SAME_AUDIT, *entry) for entry in query(other, _NEWEST_AUDIT))
     return False

@@ -28,7 +28,7 @@ from polyshare.stack.folder.formats import check_format
 from polyshare.stack.folder.layout import read_json
 from polyshare.stack.ledger import node
 
-LEDGER = "the ledger's copy"  # the subject of a damage that no restore can overcome
+LEDGER = "the ledger's copy"  # the subject of a `Damage` that makes a restore impossible
 _EFFECTS = {  # of restoring without a file
     "catalogue.sqlite": "the catalogue is rebuilt, but the audit log, machines' tokens and webhooks are lost",
     "ledger/journal": "records since the ledger's last checkpoint are written again",
@@ -42,7 +42,7 @@ _MOST_LINES = 20  # in a message
 
 
 def open_backup(folder: Path) -> Backup:
-    """Raises Invalid if the folder has no backup, Conflict if this release can't open it."""
+    """Returns the backup in a folder. Raises Invalid if there is none, and Conflict if this release can't open it."""
     backup = Backup.find(folder)
     if backup is None:
         cause = "its first backup did not finish, or it lost" if (folder / LOCK).exists() else "it has no"
@@ -54,7 +54,10 @@ def open_backup(folder: Path) -> Backup:
 def inspect_backup(
     backup: Backup, checked: CheckTally, progress: Progress, on_step: Callable[[], None] = lambda: None
 ) -> tuple[Backup, list[Damage]]:
-    """The intact part of a backup, and all damage. The other arguments are those of `check`. Changes nothing."""
+    """Returns the intact part of a backup, and all its damage.
+
+    The other arguments go to `check_registry`. Nothing in the backup changes.
+    """
     backup, damage = _check_files(backup)
     entries = read_entries(backup)
     if backup.state.database.exists():
@@ -109,14 +112,20 @@ def _check_files(backup: Backup) -> tuple[Backup, list[Damage]]:
 
 
 def _json_damage(backup: Backup, bucket: Bucket, key: str) -> str | None:
-    """Up to format 3, a backup had no digests of its journal."""
+    """Returns a problem if an object of the journal is not JSON.
+
+    Up to format 3, a backup had no digests of its journal.
+    """
     is_malformed = bucket == Bucket.JOURNAL and read_document(backup, key) is None
     return "is not valid JSON" if is_malformed else None
 
 
 @contextmanager
 def _temporary_registry(backup: Backup) -> Iterator[Ports]:
-    """Ports with an empty catalogue. They have no log, so no witness hears of them. Raises Misconfigured."""
+    """Yields the ports of a temporary registry: an empty catalogue, a copy of the ledger, and the backup as its store.
+
+    The ports have no transparency log, so no witness is contacted. Raises Misconfigured.
+    """
     with tempfile.TemporaryDirectory(prefix="polyshare-") as temporary:
         ledger, saved = NodeFolder.of(temporary), NodeFolder.of(backup.state.data)
         if not saved.path.is_dir():

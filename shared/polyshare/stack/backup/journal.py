@@ -1,4 +1,7 @@
-"""The journal in a backup: which assets it has, which blobs they need, and what it lacks."""
+"""Reads the registry's journal in a backup: its assets, the blobs that they need, and the entries that it lacks.
+
+The journal is the durable log of registrations and changes, from which a restore rebuilds the database.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +56,10 @@ class AssetJournal:
 
 
 def read_entries(backup: Backup) -> dict[str, AssetJournal]:
-    """By asset. Objects that can't be read are left out: `gaps` reports their assets."""
+    """Returns the journal of each asset, by id.
+
+    Objects that can't be read are left out: `gaps` reports their assets.
+    """
     entries: dict[str, AssetJournal] = defaultdict(AssetJournal)
     for key in sorted(backup.index.objects[Bucket.JOURNAL]):
         asset, _, name = key.partition("/")
@@ -72,14 +78,17 @@ def read_entries(backup: Backup) -> dict[str, AssetJournal]:
 
 
 def read_document(backup: Backup, key: str) -> dict[str, Any] | None:
-    """None if the object is missing, or no JSON."""
+    """Returns an object of the journal, or None if it is missing or not JSON."""
     with suppress(NotFound, msgspec.MsgspecError, UnicodeError):
         return decoding.decode(backup.get(Bucket.JOURNAL, key), dict[str, Any])
     return None
 
 
 def gaps(database: Path, entries: dict[str, AssetJournal]) -> Iterator[Damage]:
-    """What a database that was saved before the journal knows, and the journal lacks."""
+    """Yields a `Damage` for each asset whose registration or changes are in the database, but not in the journal.
+
+    The database must have been saved before the journal.
+    """
     try:
         rows = query(database, REGISTERED)
     except sqlite3.Error as error:

@@ -1,6 +1,10 @@
-"""The later state of a registry, from which a restore repeats withdrawals: its old data folder, or a newer backup.
+"""Keeps a restore from undoing the withdrawals that happened after the backup was made.
 
-Only its database and its keys are read, so its store and its ledger may be lost. Nothing in it changes.
+A *withdrawal* takes something away: for example, a revocation, an erasure or a revoked token. The restore finds the
+withdrawals in the registry's *later state*, which is its old data folder or a newer backup, and repeats them.
+
+Only the database and the keys of the later state are read, so its store and its ledger may be lost. Nothing in the
+later state changes.
 """
 
 from __future__ import annotations
@@ -55,13 +59,20 @@ def opened_later(folder: Path, earlier: Path) -> Iterator[Layout]:
 
 
 def adopt_credentials(later: Layout, draft: Layout) -> None:
-    """Before the rebuild, which takes the audit log, the tokens and the people from the database that it replaces."""
+    """Copies the later database and keys into the registry that is being restored (`draft`).
+
+    Call this before the rebuild, which takes the audit log, the tokens and the people from the database that it
+    replaces.
+    """
     shutil.copy2(later.database, draft.database)
     _copy_keys(later, draft)
 
 
 def repeat_withdrawals(later: Layout, ports: Ports) -> list[str]:
-    """After the rebuild. Returns the withdrawals of assets, as commands."""
+    """Repeats the later withdrawals in the restored registry.
+
+    Call this after the rebuild. Returns the withdrawals of assets, as commands.
+    """
     with _reading(later) as after:
         with ports.catalogue.reading() as before:
             found = list(withdrawals_of_assets(before, after))
@@ -75,7 +86,10 @@ def repeat_withdrawals(later: Layout, ports: Ports) -> list[str]:
 
 
 def as_commands(earlier: Path, folder: Path) -> list[str]:
-    """A script that repeats the withdrawals. An earlier release needs it, because it can't read the later state."""
+    """Returns the commands that repeat the withdrawals between the states in `earlier` and in `folder`.
+
+    An operator who goes back to an earlier release needs them, because that release can't read the later state.
+    """
     with (
         opened_later(folder, earlier) as later,
         _copied(earlier) as copy,
@@ -125,7 +139,7 @@ def _intact_state(folder: Path) -> Layout:
 
 
 def _copy_keys(source: Layout, target: Layout) -> None:
-    """So a key that was replaced stays replaced."""
+    """Copies the secrets and the inbox keys, so that a key that was replaced after the backup stays replaced."""
     target.make()
     shutil.copytree(source.secrets, target.secrets, dirs_exist_ok=True)
     identities_path(target).unlink(missing_ok=True)

@@ -36,7 +36,7 @@ class Copier:
     def copy_bucket(self, bucket: Bucket, prefix: str = "") -> dict[str, BackupFile]:
         """Copy objects of the journal or the inbox; returns their copies by key."""
         listing = list(self._store.list(bucket, prefix))
-        if bucket == Bucket.JOURNAL:  # a restore rebuilds the database, so it needs no marks
+        if bucket == Bucket.JOURNAL:  # the marks only detect an outdated database, and a restore rebuilds the database
             listing = [listed for listed in listing if not listed.key.startswith(MARKS)]
         with ThreadPoolExecutor(_THREADS) as threads:
             copies = threads.map(lambda listed: self._copy_object(bucket, listed), listing)
@@ -55,7 +55,10 @@ class Copier:
         return copies, problems
 
     def _copy_object(self, bucket: Bucket, listed: StoredObject) -> BackupFile | None:
-        """None if the object was deleted meanwhile."""
+        """Copies an object, unless the backup has an intact copy.
+
+        Returns the copy, or None if the object was deleted.
+        """
         known = self._known[bucket].get(listed.key)
         if known and (known.size, known.modified, known.etag) == (listed.size, listed.modified, listed.etag):
             stamp = stamp_of(self._folder / known.path)
@@ -87,7 +90,11 @@ class Copier:
         return None
 
     def _has_intact(self, blob: Blob) -> bool:
-        """Files that have changed are read, and so are those of an interrupted backup, and of one of format 3."""
+        """Whether the folder has an intact copy of a blob.
+
+        A file that is unchanged since the previous backup counts as intact. Other files are read: changed files, and
+        the files of an interrupted backup or of a backup of format 3.
+        """
         here = {key: self._stamped(key) for key in _keys_of(blob)}
         if all(copy == self._known[Bucket.BLOBS].get(key) for key, copy in here.items()):
             return True

@@ -49,9 +49,10 @@ def restore_backup(
 ) -> RestoredRegistry:
     """Make a registry in a data folder that is empty or new, or in which a restore has not finished.
 
-    Its files go to the store that the environment selects, which can be of another kind than that of the backup.
-    It repeats the withdrawals of the `later` data folder or backup. Raises Conflict if they are unknown, unless
-    `undo_later_changes` is set. Raises Mismatch for a damaged backup; with `allow_damaged`, it restores the rest.
+    Its files go to the store that the environment selects, which can be of another kind than that of the backup. The
+    restore repeats the withdrawals, such as revocations and erasures, that the `later` data folder or backup has.
+    Raises Conflict if the later withdrawals are unknown, unless `undo_later_changes` is set. Raises Mismatch for a
+    damaged backup; with `allow_damaged`, it restores the rest.
     """
     if "POLYSHARE_DATABASE" in os.environ:
         raise Misconfigured("a restore works only with the embedded database: unset POLYSHARE_DATABASE")
@@ -117,7 +118,7 @@ def _restore_objects(backup: Backup, draft: Layout, say: Callable[[str], None]) 
 
 
 def _rebuild(draft: Layout) -> dict[str, int]:
-    # Its messages are about a database that it replaces.
+    # The rebuild's messages are about the database that it replaces, so they aren't shown.
     counts = rebuild_database(draft, say=lambda text: None, is_restored=True)
     for path in draft.data.glob(f"{draft.database.name}.before-*"):  # the backup has it
         path.unlink()
@@ -125,7 +126,7 @@ def _rebuild(draft: Layout) -> dict[str, int]:
 
 
 def _end_move(folder: Path, say: Callable[[str], None]) -> None:
-    """The restored registry can change, so its backup is no longer the last state."""
+    """Deletes the file that marks the backup as its registry's last state, because the restored registry can change."""
     try:
         (folder / LAST).unlink()
     except OSError as error:

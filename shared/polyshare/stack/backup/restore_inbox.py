@@ -1,4 +1,7 @@
-"""Restores the inbox, so that no dataset is ingested a second time, and none that was incomplete.
+"""Restores the inbox, so that the registry ingests no dataset a second time, and no dataset that was incomplete.
+
+The inbox is the bucket whose uploads become datasets. A *marker* (dataset.json or _SUCCESS) says that the upload of a
+folder is complete.
 
 A store gives restored objects new times and ETags, and the inbox depends on both.
 """
@@ -19,7 +22,9 @@ _STORE_TICK = 1.0  # a store counts whole seconds
 def restore_inbox(store: Store, backup: Backup, pause: Callable[[float], None]) -> list[RestoredDrop]:
     """Put the objects back in the order of their times, which decides if a folder is complete.
 
-    SINCE is left out: all restored objects are then older, so none starts a dataset that it did not start before.
+    Returns the complete datasets. The object SINCE is left out. Its time decides from when single files and _SUCCESS
+    count, and the registry writes it anew. All restored objects are then older, so none starts a dataset that it did
+    not start before.
     """
     times = {key: copy.modified for key, copy in backup.index.objects[Bucket.INBOX].items() if key != SINCE}
     markers = _newest_markers(times)

@@ -15,8 +15,12 @@ _CLAIM = ".restoring"  # a blob that names the backup of an unfinished restore
 
 
 def claim_store(ports: Ports, backup: Backup) -> None:
-    """Raises Conflict unless the store is unused, or has only what an interrupted restore of this backup has left."""
-    if ports.settings.s3_folder:  # the embedded store is a part of the draft
+    """Marks the store as claimed by the restore of this backup.
+
+    Raises Conflict unless the store is unused, or has only the objects that an interrupted restore of this backup has
+    left.
+    """
+    if ports.settings.s3_folder:  # the embedded store is new: the restore creates it in the data folder
         return
     store, claim = ports.store(), f"{backup.index.registry} {backup.index.time}".encode()
     check_store(ports.settings)

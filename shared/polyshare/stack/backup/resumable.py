@@ -21,7 +21,10 @@ _SAVE_SECONDS = 1.0
 def resumable_check(
     target: str, restart: bool, say: Callable[[str], None]
 ) -> Iterator[tuple[CheckTally, Callable[[], None]]]:
-    """The progress of checking `target`, and a function that saves it now and then. It is deleted at a normal end."""
+    """Yields the progress of checking `target`, and a function that saves the progress at most once a second.
+
+    The saved progress is deleted when the block ends without an error.
+    """
     folder = state_folder() / "checks"
     path = folder / sha256(target.encode()).hexdigest()
     checked, due = CheckTally(), 0.0

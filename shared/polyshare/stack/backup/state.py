@@ -1,4 +1,4 @@
-"""Copies the files of a data folder that a backup needs: ledger, keys and database."""
+"""Copies the files of a data folder that a backup needs: ledger, keys and database. The registry may be running."""
 
 from __future__ import annotations
 
@@ -23,7 +23,12 @@ _SECONDS = 30.0
 
 
 def copy_state(ports: Ports, source: Layout, target: Layout) -> None:
-    """The ledger comes first: a restore writes to it again what only the journal has."""
+    """Copies the ledger, secrets, certificates, definitions of environments and database from `source` to `target`.
+
+    The ledger is copied first. The caller copies the registry's journal (the log of registrations in the object store)
+    afterwards. So that journal can have records that the copied ledger lacks, and a restore writes these records to the
+    ledger again.
+    """
     target.make()
     _log_newest_block(ports, source)
     _copy_ledger(NodeFolder.of(source.data), NodeFolder.of(target.data))
@@ -43,14 +48,21 @@ def copy_state(ports: Ports, source: Layout, target: Layout) -> None:
 
 
 def ledger_position(layout: Layout) -> int | None:
-    """A number that grows with each transaction; None while records are waiting to be written."""
+    """Returns the size of the chain's write-ahead log, which grows with each transaction.
+
+    Returns None while records are waiting to be written.
+    """
     with closing(sqlite3.connect(layout.database)) as connection:
         waiting = connection.execute("SELECT 1 FROM writes WHERE state IN ('pending', 'sent') LIMIT 1").fetchone()
     return None if waiting else NodeFolder.of(layout.data).journal.path.stat().st_size
 
 
 def _log_newest_block(ports: Ports, layout: Layout) -> None:
-    """Else the log would get an entry after the backup, and a restore would lose that without losing a record."""
+    """Adds the chain's newest block to the ledger's transparency log, as a side effect of requesting a proof.
+
+    Otherwise, the log could get that entry after the backup. A restore would then lose the entry without losing any
+    record, and clients and witnesses that had seen the entry would reject the shorter log.
+    """
     registry = ports.settings.trust_root["registry"]
     if locking_process(layout) == os.getpid():  # the registry is stopped
         ports.ledger().prove(bytes.fromhex(registry[2:]))
@@ -61,7 +73,10 @@ def _log_newest_block(ports: Ports, layout: Layout) -> None:
 
 
 def _copy_ledger(source: NodeFolder, target: NodeFolder) -> None:
-    """While nothing is written to the ledger, in the order of the names: a checkpoint needs what was written before."""
+    """Copies the chain's files, while a lock keeps new transactions out.
+
+    The files are copied in the order of their names, because a checkpoint needs the data that were written before it.
+    """
     with source.journal.locked():
         for path in sorted(source.path.rglob("*")):
             if path.is_file() and source.home not in path.parents and not path.name.startswith("."):

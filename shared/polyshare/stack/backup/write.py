@@ -66,7 +66,8 @@ def back_up(
     Raises Conflict if the folder has a backup that this one would not contain, unless `force` is set. Raises Mismatch
     if the backup would be incomplete, unless `allow_damaged` is set. The old backup stays after any error.
 
-    With `retire`, the registry must be stopped, and never starts again. So this backup has all its withdrawals.
+    With `retire`, the registry must be stopped, and never starts again. So no revocation, erasure or other withdrawal
+    can be missing from this backup.
     """
     check_format(layout)
     if not layout.trust_root.exists():
@@ -112,7 +113,11 @@ class _Writer:
         self.copier = Copier(ports.store(), folder, old.index.objects if old else {})
 
     def write(self, force: bool, say: Say) -> tuple[Backup, list[Damage]]:
-        """An asset that is erased or repaired meanwhile looks damaged, so that case is repeated."""
+        """Copies the registry, and returns the new backup and its damage.
+
+        An asset that is erased or repaired meanwhile looks damaged. So if there is damage and the journal has changed,
+        the copy is repeated.
+        """
         for _ in range(_ATTEMPTS):
             new, entries = self._quiet_snapshot()
             if self._old is not None:
@@ -126,7 +131,10 @@ class _Writer:
 
     @contextmanager
     def discarded_after_error(self) -> Iterator[None]:
-        """Remove the new state. Objects stay, so that the next backup need not copy them again."""
+        """Remove the new state folder if the block fails.
+
+        Objects stay, so that the next backup need not copy them again.
+        """
         try:
             yield
         except BaseException as error:
@@ -137,7 +145,10 @@ class _Writer:
             raise
 
     def _quiet_snapshot(self) -> tuple[Backup, dict[str, AssetJournal]]:
-        """If possible, one whose ledger has all records of its journal. A restore then writes no record again."""
+        """Takes a snapshot, if possible while nothing is written to the ledger.
+
+        The copied ledger then has all records of the copied journal, so a restore writes no record again.
+        """
         for _ in range(_ATTEMPTS - 1):
             position = ledger_position(self._layout)
             if position is not None:
@@ -148,7 +159,7 @@ class _Writer:
         return self._snapshot()
 
     def _snapshot(self) -> tuple[Backup, dict[str, AssetJournal]]:
-        """Copy the state and then the journal, which decides what the backup has."""
+        """Copy the ledger, keys and database, and then the journal, which decides which assets the backup has."""
         began = time.time()
         shutil.rmtree(self._state.data, ignore_errors=True)  # of an earlier attempt
         copy_state(self._ports, self._layout, self._state)
@@ -206,7 +217,10 @@ def _overruled(force: bool, say: Say) -> Iterator[None]:
 
 
 def _commit(new: Backup) -> None:
-    """Objects are on the disk already, but not their names, nor the state."""
+    """Syncs the new backup to the disk, and then writes its index.
+
+    The objects' contents are synced already, but their names and the state folder are not.
+    """
     folders = [Path(path) for top in (new.state.data, new.folder / OBJECTS) for path, _, _ in os.walk(top)]
     for path in (*files_below(new.state.data), *folders, new.folder):
         sync(path)
@@ -216,7 +230,10 @@ def _commit(new: Backup) -> None:
 
 
 def _note_backup(layout: Layout, began: float, say: Say) -> None:
-    """For the metric of the backup's age. Root may own the file, since the registry reads only its time."""
+    """Records the backup's time in the data folder, for the metric of the backup's age.
+
+    Root may own the file, since the registry reads only its time.
+    """
     marker = layout.data / BACKUP_MARKER
     try:
         write_private(marker, "")

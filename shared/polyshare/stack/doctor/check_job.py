@@ -23,14 +23,17 @@ class NoPod(Unavailable):
 
 
 class CheckJob:
-    """The Job with this name. Methods raise NoPod, and Unavailable if the API server does not answer."""
+    """A Kubernetes Job that runs one program.
+
+    Methods raise NoPod, and Unavailable if the API server does not answer.
+    """
 
     def __init__(self, cluster: KubernetesApi, name: str) -> None:
         self._cluster = cluster
         self.name = name
 
     def start(self, arguments: Sequence[str]) -> None:
-        """`arguments` are those of `python -m`. Raises Conflict if the Job exists."""
+        """Creates the Job, which runs `python -m` with these arguments. Raises Conflict if the Job exists."""
         try:
             self._cluster.create(JOBS, self._manifest(arguments))
         except Unavailable as error:
@@ -78,7 +81,7 @@ class CheckJob:
         return job
 
     def _pod(self) -> Object | None:
-        """By the Job's uid, because the pod of an earlier Job with this name may still be ending."""
+        """Finds the pod by the Job's uid, because the pod of an earlier Job with this name may still be ending."""
         pods = self._cluster.list(PODS, f"batch.kubernetes.io/controller-uid={self._job()['metadata']['uid']}")
         return pods[0] if pods else None
 

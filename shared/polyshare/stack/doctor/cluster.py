@@ -1,4 +1,4 @@
-"""`polyshare doctor --cluster` after the first apply: finds the parts that are not ready, and how to fix them.
+"""`polyshare doctor --cluster` after `terraform apply`: finds the parts that are not ready, and how to fix them.
 
 It runs on the operator's machine, and changes nothing but a temporary Job, which checks database, store and ledger.
 """
@@ -201,7 +201,7 @@ def _volumes(seen: EarlierResults) -> Iterator[Finding]:
 
 
 def _skipped(what: str, error: AccountRefused) -> Finding:
-    """An account that lacks the rights for one check still gets the findings of the others."""
+    """Returns the warning for a check that the account has no right to run. The other checks still run."""
     return Finding(what, True, f"not checked: {error.message}", "give the account this right", warning=True)
 
 

@@ -73,7 +73,7 @@ class ForwardedServers:
 
     @contextmanager
     def database_url(self) -> Iterator[str]:
-        """With the password."""
+        """Yields a URL at which this machine reaches the database. The URL includes the password."""
         url = parse_url(self.settings.database)
         named = str(url.query.get("password_file") or "")
         password = _secret(self.seen, named).strip() if named else None

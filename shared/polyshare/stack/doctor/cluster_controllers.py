@@ -81,7 +81,10 @@ def argo_controllers(cluster: KubernetesApi) -> list[Object]:
 
 
 def _role(deployment: Object) -> str:
-    """Its name. Argo's Helm chart adds a prefix to that, but keeps the label of the pods."""
+    """Returns the deployment's standard name.
+
+    Argo's Helm chart adds a prefix to the name, but keeps the standard name in the label of the pods.
+    """
     labels = (deployment["spec"]["template"].get("metadata") or {}).get("labels") or {}
     return _ARGO if labels.get("app") == _ARGO else str(deployment["metadata"]["name"])
 

@@ -15,7 +15,10 @@ from polyshare.stack.doctor.check_job import CheckJob, NoPod
 def check_in_a_pod(
     cluster: KubernetesApi, restart: bool, say: Callable[[str], None]
 ) -> tuple[CheckTally, list[Damage]]:
-    """Raises NoPod, and Unavailable if the check can't end."""
+    """Runs `polyshare check` in a Job, or joins a running check, and returns its counts and the damage.
+
+    Raises NoPod, and Unavailable if the check can't end.
+    """
     job = CheckJob(cluster, "check-cluster")
     if restart:
         job.delete()

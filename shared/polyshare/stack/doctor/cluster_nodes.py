@@ -13,7 +13,7 @@ _MOST_NODES = 10  # each costs a request to its kubelet
 
 
 def check_process_limit(cluster: KubernetesApi) -> Iterator[Finding]:
-    """One finding for the first nodes. It needs the right to get `nodes/proxy`, which is optional."""
+    """Yields one finding for the first _MOST_NODES nodes. This needs the optional right to get `nodes/proxy`."""
     what = "podPidsLimit"
     try:
         names = [node["metadata"]["name"] for node in cluster.list(NODES, metadata=True)[:_MOST_NODES]]

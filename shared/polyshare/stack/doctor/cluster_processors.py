@@ -1,7 +1,7 @@
-"""Compares the processor of the images with that of the nodes.
+"""Compares the CPU architecture (the processor) of polyshare's images with the architecture of the nodes.
 
 Kubernetes doesn't show an image's processor, and doctor may lack access to the image registry. So the evidence is the
-nodes on which the images run or fail, and before the first apply, the processor of this machine.
+nodes on which the images run or fail, and before the first `terraform apply`, the processor of this machine.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ _WRONG_PROCESSOR = "exec format error"
 
 
 def compare_with_this_machine(nodes: list[Object], machine: str) -> Iterator[Finding]:
-    """The images that are built here have the processor of this machine."""
+    """Yields a warning if some nodes can't run the images that this machine builds for its own processor."""
     own = _NAMES.get(machine, machine)
     others = _nodes_without(nodes, {own})
     if others:
@@ -75,7 +75,7 @@ def _is_ours(pod: Object) -> bool:
 
 
 def _containers(pod: Object) -> list[Object]:
-    """Their statuses, without Knative's sidecar, whose image is for all processors."""
+    """Returns the statuses of a pod's containers, without Knative's sidecar, whose image is for all processors."""
     statuses = [*pod["status"].get("initContainerStatuses", ()), *pod["status"].get("containerStatuses", ())]
     return [status for status in statuses if status["name"] != "queue-proxy"]
 
@@ -85,7 +85,7 @@ def _has_run(container: Object) -> bool:
 
 
 def _has_wrong_processor(cluster: KubernetesApi, pod: Object, container: Object) -> bool:
-    """Container runtimes put this error in the status or in the log."""
+    """Whether a container has failed with "exec format error". Runtimes put this error in the status or in the log."""
     end = container["state"].get("terminated") or container.get("lastState", {}).get("terminated")
     if not end:
         return False

@@ -22,7 +22,10 @@ _MOST_CORES = 8  # that a training gets by default
 
 
 def check_limits(jobs: KubernetesApi, nodes: list[Object], settings: Mapping[str, str]) -> Iterator[Finding]:
-    """`settings` are the variables of the function run_job."""
+    """Checks that each queue has a limit, and that the limits suit the nodes' cores and GPUs.
+
+    `settings` are the environment variables of the function run_job.
+    """
     what = "limits of the queues"
     limits = (jobs.get(_CONFIG_MAPS, QUEUE_LIMITS) or {}).get("data")
     if limits is None:
@@ -55,7 +58,7 @@ def _compare_with_cores(trainings: int, nodes: list[Object]) -> Iterator[Finding
 
 
 def check_argo(cluster: KubernetesApi, settings: Mapping[str, str]) -> Iterator[Finding]:
-    """Whether a controller takes our workflows, and whether those that wait could block it."""
+    """Checks that an Argo controller runs polyshare's workflows, and that waiting workflows can't block it."""
     found = [_configuration(cluster, deployment) for deployment in argo_controllers(cluster)]
     by_instance = {str(one.get("instanceID") or ""): one for one in found if one is not None}
     instance = settings.get("POLYSHARE_RUNNER_INSTANCE", "")
@@ -71,7 +74,10 @@ def check_argo(cluster: KubernetesApi, settings: Mapping[str, str]) -> Iterator[
 
 
 def check_namespace(jobs: KubernetesApi) -> Iterator[Finding]:
-    """Before the queues had limits, the manual advised this label."""
+    """Warns if the jobs' namespace has Argo's label that limits parallelism.
+
+    The manual of earlier releases advised it.
+    """
     namespace = jobs.read(f"/api/v1/namespaces/{jobs.namespace}")
     if namespace and _PARALLELISM in (namespace["metadata"].get("labels") or {}):
         problem = "waiting jobs count towards it, so a backlog of trainings blocks all other jobs"
@@ -80,7 +86,10 @@ def check_namespace(jobs: KubernetesApi) -> Iterator[Finding]:
 
 
 def _configuration(cluster: KubernetesApi, deployment: Object) -> Mapping[str, Any] | None:
-    """Argo's Helm chart puts all settings under the key `config`."""
+    """Returns the settings of an Argo controller, or None if its ConfigMap is missing.
+
+    Argo's Helm chart puts all settings under the key `config`.
+    """
     arguments = " ".join(deployment["spec"]["template"]["spec"]["containers"][0].get("args") or ())
     named = arguments.replace("=", " ").partition("--configmap ")[2].split()
     name = named[0] if named else "workflow-controller-configmap"

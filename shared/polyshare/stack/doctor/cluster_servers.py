@@ -1,4 +1,7 @@
-"""Checks database, store and ledger from a pod, as the functions see them. Without a pod, from this machine."""
+"""Checks the database, the store and the ledger from a pod, as the functions see them.
+
+If no pod can run, the checks run from this machine.
+"""
 
 from __future__ import annotations
 

@@ -90,7 +90,7 @@ def buckets(servers: Servers) -> Iterator[Finding]:
 
 
 def journal(servers: Servers) -> Iterator[Finding]:
-    """Reports only an outdated database. The other checks report one that can't be read."""
+    """Reports a database that is older than the journal. The other checks report a database that can't be read."""
     with suppress(PolyshareError), servers.database_url() as url, servers.store() as store:
         near = replace(servers.settings, database=url, background=False)
         with closing(replace(build(near), store=lambda: as_store(store))) as ports:

@@ -40,7 +40,10 @@ class _Volume:
 
 
 def check_volumes(cluster: KubernetesApi, pods: list[Object]) -> Iterator[Finding]:
-    """Raises AccountRefused without the rights to read StatefulSets and claims."""
+    """Checks each volume's size and free space.
+
+    Raises AccountRefused without the rights to read StatefulSets and claims.
+    """
     nodes = {pod["metadata"]["name"]: pod.get("spec", {}).get("nodeName") for pod in pods}
     for volume in _volumes(cluster):
         yield from _check_size(cluster, volume)

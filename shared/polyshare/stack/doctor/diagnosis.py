@@ -1,4 +1,4 @@
-"""`polyshare doctor --cluster`: chooses the checks for a cluster, before or after the first apply."""
+"""`polyshare doctor --cluster`: chooses the checks for a cluster, before or after the first `terraform apply`."""
 
 from __future__ import annotations
 
@@ -24,7 +24,10 @@ _OLDEST_KUBERNETES = (1, 32)
 
 @dataclass(frozen=True, slots=True)
 class Diagnosis:
-    """`variables` are those for Terraform; there are none after the first apply."""
+    """The findings for a cluster.
+
+    `variables` are suggested values for Terraform, and are empty once polyshare is deployed.
+    """
 
     findings: list[Finding]
     variables: Variables = field(default_factory=dict)
@@ -33,7 +36,10 @@ class Diagnosis:
 def examine_cluster(
     connect: Callable[[], KubernetesApi], *, probe_image: str, end_to_end: bool, say: Callable[[str], None]
 ) -> Diagnosis:
-    """`say` shows progress. Raises nothing: a check that fails is a finding."""
+    """Runs the checks that suit the cluster's state.
+
+    `say` shows progress. Raises nothing: a check that fails is a finding.
+    """
     try:
         cluster = connect()
         version = (cluster.read("/version/") or {}).get("gitVersion", "")
@@ -60,7 +66,7 @@ def examine_cluster(
 
 
 def check_version(server: str, version: str) -> Finding:
-    """`version` is the API server's, such as `v1.33.5-eks-113cf36`."""
+    """Checks that Kubernetes is new enough. `version` is the API server's, such as `v1.33.5-eks-113cf36`."""
     numbers = tuple(int(number) for number in re.findall(r"\d+", version)[:2])
     advice = "upgrade Kubernetes to {}.{} or newer".format(*_OLDEST_KUBERNETES)
     return Finding("cluster", numbers >= _OLDEST_KUBERNETES, f"{server}, Kubernetes {version}", advice)

@@ -22,7 +22,7 @@ _PROGRAM = 'import os, pathlib\npathlib.Path(os.environ["SM_MODEL_DIR"], "model.
 
 
 def run_jobs(client: Client, say: Callable[[str], None], *, gpu: bool) -> Iterator[Finding]:
-    """Register a dataset, train a model and translate it, and run a program, which has other pods.
+    """Register a dataset, train a model and translate it. Also run a user's program, which gets another kind of pod.
 
     With `gpu`, also train on a GPU. `say` shows progress.
     """

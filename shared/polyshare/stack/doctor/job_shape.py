@@ -1,4 +1,8 @@
-"""Says in which pods a cluster's jobs run. It runs in a pod, whose node stands for all."""
+"""Reports how a cluster isolates its jobs: in cells, or only in closed pods.
+
+A *cell* is a sidecar container whose seccomp filter blocks the network. A *closed pod* is a separate pod without
+network access, which starts more slowly. This check runs in a pod, and assumes that all nodes are like that pod's node.
+"""
 
 from __future__ import annotations
 

@@ -109,7 +109,10 @@ def _machine(layout: Layout) -> Iterator[Finding]:
 
 
 def _gpus(layout: Layout) -> Iterator[Finding]:
-    """An old GPU is not a problem of the registry: jobs on the CPU and in other images still work."""
+    """Reports GPUs that are too old for `uv:` environments.
+
+    This is no problem: jobs on the CPU and in other images still work.
+    """
     old = [card for card in gpu_cards() if is_old_gpu(card)]
     if old:
         yield Finding("GPUs", True, f"{old_gpu_problem(old)}, so uv: environments can't use it: {OLD_GPU_ADVICE}")
@@ -141,7 +144,10 @@ def _sandbox(layout: Layout) -> Iterator[Finding]:
 
 
 def _has_open_port(layout: Layout) -> bool:
-    """Whether the running node lacks a network of its own. It may have started before namespaces worked."""
+    """Whether the ledger's running node lacks its own network namespace.
+
+    It may have started before namespaces worked.
+    """
     import psutil
 
     with suppress(psutil.NoSuchProcess, KeyError):  # another check reports a node that doesn't run
@@ -230,7 +236,10 @@ def _chain(layout: Layout) -> Iterator[Finding]:
 
 
 def _clock(layout: Layout) -> Iterator[Finding]:
-    """After a clock is set back, new tokens and presigned URLs are not valid yet."""
+    """Checks that the clock was not set back since the stack started.
+
+    Otherwise, new tokens and signed URLs would not be valid yet.
+    """
     ahead = layout.stack.stat().st_mtime - time.time()
     advice = "correct this machine's clock, then restart: polyshare down, polyshare up"
     yield Finding("clock", ahead <= _MAX_SKEW, time.strftime("%Y-%m-%d %H:%M:%S %Z"), advice)
@@ -266,21 +275,27 @@ def _database(layout: Layout) -> Iterator[Finding]:
 
 
 def _comparison(connection: sa.Connection, layout: Layout) -> Iterator[Finding]:
-    """Each start and each sweep compares the database with the journal, and notes only a success."""
+    """Reports a database that has not passed its comparison with the journal.
+
+    Each start and each sweep runs that comparison, and records only a success.
+    """
     if layout.trust_root.exists() and revision_of(connection) == REVISION and not has_any_comparison(connection):
         advice = f"if it is empty or old, stop the registry and run polyshare rebuild --data {layout.data}"
         yield Finding("journal", False, "the database has not passed its comparison with the journal", advice)
 
 
 def older_translations(connection: sa.Connection) -> Iterator[Finding]:
-    """Translations for which an upgrade would have had to add readers or delete files."""
+    """Reports old translations whose access differs from their model's, or whose model is erased.
+
+    To align them, an upgrade would have had to add readers or delete files.
+    """
     if revision_of(connection) == REVISION:
         for case, command in undecided_translations(connection, time.time()):
             yield Finding("translation", False, case, f"if its owner agrees: {command}")
 
 
 def _backlog(connection: sa.Connection, layout: Layout) -> Iterator[Finding]:
-    """Overdue work."""
+    """Reports overdue events, ledger writes and jobs, and records that the ledger has refused."""
     old = {"old": time.time() - _OVERDUE}
     checks = {
         "undelivered events": ("SELECT count(*) FROM outbox WHERE at < :old", "functions.log"),

@@ -1,4 +1,7 @@
-"""The versions of other projects' parts, and the ends of their support, from `parts.toml`."""
+"""Warns if third-party software in a cluster, such as Kubernetes, no longer gets security fixes.
+
+`parts.toml` lists these parts, with their versions and the ends of their support.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,11 @@ _LEDGER_CLIENTS = {
 
 
 class ClusterPart(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """See `parts.toml`."""
+    """An entry of `parts.toml`.
+
+    `installed` is the version that this release installs. `ends` has the last day of security fixes for each series of
+    versions.
+    """
 
     installed: str = ""
     image: str = ""

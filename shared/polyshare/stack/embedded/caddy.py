@@ -69,7 +69,7 @@ def authority_path(layout: Layout) -> Path:
 
 
 def _configuration(address: SiteAddress, ports: Mapping[str, int], functions_port: int) -> dict[str, object]:
-    """Source: caddyserver.com/docs/json."""
+    """Returns Caddy's configuration, in the format of caddyserver.com/docs/json."""
 
     def proxy(port: int) -> list[dict[str, object]]:
         return [{"handler": "reverse_proxy", "upstreams": [{"dial": f"{listening.HOST}:{port}"}]}]
@@ -118,7 +118,7 @@ def _configuration(address: SiteAddress, ports: Mapping[str, int], functions_por
 
 
 def _answers(address: SiteAddress) -> bool:
-    """Whether Caddy has a certificate for the address. Clients check it, not this machine."""
+    """Whether Caddy has a certificate for the address. This doesn't verify the certificate: the clients do that."""
     context = ssl.create_default_context()
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     try:

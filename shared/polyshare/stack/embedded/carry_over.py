@@ -1,4 +1,4 @@
-"""Copies the tables that the journal lacks from an old database into a rebuilt one."""
+"""During a rebuild, copies the tables that the journal can't restore, such as tokens, from the old database."""
 
 from __future__ import annotations
 

@@ -6,13 +6,13 @@ from polyshare.errors import Misconfigured
 from polyshare.stack.folder.layout import Layout, read_json
 
 OWN_STORES = ("s3_endpoint", "store_url")
-OWN = ("database", *OWN_STORES)  # instead of the embedded ones
+OWN = ("database", *OWN_STORES)  # the settings that replace the embedded database or store with the operator's own
 _SETTINGS_OF = {
     "database": ("database",),
     "s3_endpoint": ("s3_", "bucket_"),
     "store_url": ("store_",),
-}  # their prefixes
-CHOICES = (  # settings of the environment
+}  # for each name in OWN, the prefixes of its settings
+CHOICES = (  # the settings that the stack reads from POLYSHARE_* variables
     *OWN,
     "database_pool",
     "store_key_file",

@@ -57,13 +57,16 @@ def wait_until_free(layout: Layout, seconds: float) -> bool:
 
 
 def release_reserve(layout: Layout) -> None:
-    """Make room for a start or a stop, if the disk is full."""
+    """Gives up the reserve file's disk space if the disk is full, so that the stack can start or stop."""
     with suppress(OSError):
         Reserve(layout.volumes).release()
 
 
 def check_space(layout: Layout) -> None:
-    """An existing registry starts on a full disk too, since only a running one can prune."""
+    """Raises Unavailable if the disk has too little free space for a start.
+
+    An existing registry needs very little, because only a running registry can prune old versions.
+    """
     free = shutil.disk_usage(layout.data).free
     is_new = not layout.trust_root.exists()
     least = _LEAST_SPACE if is_new else _LEAST_SPACE_AGAIN

@@ -1,7 +1,7 @@
 """Deploys the contracts to a new embedded chain: `python -m polyshare.stack.embedded.deploy DATA`.
 
-Begins at a line on its standard input, so that it can import web3 while the chain starts. Prints the trust root.
-Runs as a separate process, so that the supervisor does not load these libraries.
+The process waits for a line on its standard input before it deploys, so that it can import web3 while the chain starts.
+Prints the trust root. Runs as a separate process, so that the supervisor does not load these libraries.
 """
 
 from __future__ import annotations

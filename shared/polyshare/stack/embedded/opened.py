@@ -1,4 +1,4 @@
-"""The ports of an embedded registry, for the commands of its operator."""
+"""Opens an embedded registry's catalogue, store and ledger (its `Ports`) for operator commands such as `backup`."""
 
 from __future__ import annotations
 
@@ -19,7 +19,10 @@ from polyshare.stack.supervision import listening
 
 @contextmanager
 def opened_registry(layout: Layout, say: Callable[[str], None]) -> Iterator[Ports]:
-    """If the registry is stopped, its store and its chain run during the block. Raises Misconfigured, Conflict."""
+    """Yields the registry's ports.
+
+    If the registry is stopped, its store and its chain run during the block. Raises Misconfigured or Conflict.
+    """
     check_format(layout)
     if not layout.trust_root.exists():
         raise Misconfigured(f"there is no registry in {layout.data}: set its folder with --data")

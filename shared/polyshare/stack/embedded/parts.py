@@ -54,7 +54,10 @@ _DEPLOY_SECONDS = 120.0
 
 @dataclass
 class Stack:
-    """The stack of one data folder. Lock the folder with `hold` first, and use this class only in the main thread."""
+    """The stack of one data folder.
+
+    Lock the folder with `hold_data_folder` first, and use this class only in the main thread.
+    """
 
     layout: Layout
     functions_port: int = 0
@@ -102,7 +105,10 @@ class Stack:
             _forget_comparison(database)
 
     def leave_earlier_format(self) -> None:
-        """For a rebuild, which replaces the database instead of migrating it. Call this before `start_servers`."""
+        """Saves a data folder of an earlier format, and marks it as current, without migrating the database.
+
+        A rebuild uses this, because it replaces the database. Call this before `start_servers`.
+        """
         self._chosen = own_parts(self.layout) | self._chosen
         database = self._chosen.get("database", f"sqlite:///{self.layout.database}")
         leave_earlier_format(self.layout, database, has_own_store=not self.has_embedded_store, say=self.say)
@@ -252,7 +258,8 @@ class Stack:
                 settings["s3_public_endpoint"] = ""
         settings |= self._chosen
         write_json(self.layout.settings, {**settings, "own": [name for name in OWN if name in self._chosen]})
-        Settings.read({"POLYSHARE_SETTINGS": str(self.layout.settings)})  # a wrong one is named here, not in a log
+        # Reports a wrong setting to the operator now, instead of in a log.
+        Settings.read({"POLYSHARE_SETTINGS": str(self.layout.settings)})
 
     def _chain(self) -> Service:
         self._node.path.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -346,13 +353,20 @@ class Stack:
 
 
 def _forget_comparison(database: str) -> None:
-    """The database may have been replaced since the last start, so the functions must compare it again."""
+    """Makes the functions compare the database with the journal again.
+
+    The database may have been replaced since the last start.
+    """
     with closing(SqlCatalogue(database)) as catalogue, catalogue.transaction() as connection:
         set_compared(connection, None)
 
 
 def _prepare_registry(settings: Settings, *, has_own_store: bool) -> None:
-    """Raises OutdatedDatabase. During an outage of the store, the functions wait for the comparison instead."""
+    """Compares the database with the journal, and initialises the inbox of an operator's own store.
+
+    Raises OutdatedDatabase. If the store is unavailable, the start continues, and the functions wait for the comparison
+    instead.
+    """
     with closing(build(settings)) as ports:
         try:
             check_database(ports)

@@ -55,7 +55,10 @@ def _settings_and_key(layout: Layout) -> tuple[dict[str, Any], dict[str, str]]:
 
 
 def save_as_current(profile: dict[str, Any]) -> Path | None:
-    """Save it as the CLI's profile and return its path; None, without saving, if the CLI uses a remote platform."""
+    """Save `profile` as the CLI's profile, and return its path.
+
+    If the CLI uses a remote registry, save nothing and return None.
+    """
     path = profile_path(os.environ)
     known = read_json(path)
     is_other = isinstance(known, dict) and known.get("data") != profile["data"]
@@ -66,7 +69,7 @@ def save_as_current(profile: dict[str, Any]) -> Path | None:
 
 
 def keep_signers(profile: dict[str, Any], known: Any) -> dict[str, Any]:
-    """The profile with the signers that the user trusts according to an earlier one of the same ledger."""
+    """Returns `profile` with the trusted signers of the earlier profile `known`, if both are for the same ledger."""
     ledger = known.get("ledger") if isinstance(known, dict) else None
     if isinstance(ledger, dict) and ledger.get("signers") and ledger.get("registry") == profile["ledger"]["registry"]:
         return {**profile, "ledger": {**profile["ledger"], "signers": ledger["signers"]}}

@@ -1,6 +1,7 @@
 """Completes erasures on the embedded stack: removes their deleted bytes from the files of the data folder.
 
-A purge pauses the store and empties the logs, so pruned versions get none. `store.vacuum` frees their space.
+This work is called a purge. It pauses the store and empties the logs, so pruning a version doesn't start a purge.
+`registry.store.vacuum` frees the space of pruned versions.
 """
 
 from __future__ import annotations
@@ -41,7 +42,8 @@ from polyshare.stack.supervision import listening
 from polyshare.stack.supervision.processes import Supervisor
 
 _BUSY_SECONDS = 30
-_KEPT = ("saved/*", "format-1", "catalogue.sqlite.before-*", ".catalogue.sqlite.new*")  # by upgrades and rebuilds
+# The copies that upgrades and rebuilds keep in the data folder.
+_KEPT = ("saved/*", "format-1", "catalogue.sqlite.before-*", ".catalogue.sqlite.new*")
 
 
 class Purge:
@@ -57,7 +59,10 @@ class Purge:
             return bool(awaiting_purge(connection, is_stopped=True) or awaiting_completion(connection))
 
     def while_running(self, supervisor: Supervisor, store_ports: Mapping[str, int]) -> None:
-        """Purge if an erasure has settled. Waiting for that limits how often the store pauses."""
+        """Purge once an erasure is so old that earlier requests and signed URLs can no longer write.
+
+        Waiting that long limits how often the store pauses.
+        """
         pending = self._pending(is_stopped=False)
         settled = self._ports.clock.now() - settling_seconds(self._ports)
         if any((asset.erased or 0.0) <= settled for asset in pending):
@@ -152,7 +157,7 @@ def _vacuum(database: str) -> None:
 
 
 def _empty_logs(layout: Layout) -> None:
-    """Logs can quote file names and values, except for that of the chain."""
+    """Empties the services' logs, which can quote file names and values. The chain's log can't, so it stays."""
     for path in layout.log.glob("*.log*"):
         if not path.name.startswith("chain."):
             os.truncate(path, 0)  # its service keeps it open

@@ -38,7 +38,8 @@ Say = Callable[[str], None]
 def rebuild_database(layout: Layout, *, say: Say, is_restored: bool = False) -> dict[str, int]:
     """Rebuild the database and return the number of restored items of each type. The old database is kept as a backup.
 
-    The database of a backup that `is_restored` keeps its credentials in any case. Raises Conflict if the stack runs.
+    `is_restored` says that the old database comes from a backup. Its credentials are then kept even if it is outdated.
+    Raises Conflict if the stack runs.
     """
     check_format(layout)
     with hold_data_folder(layout):
@@ -56,7 +57,7 @@ def rebuild_database(layout: Layout, *, say: Say, is_restored: bool = False) -> 
 
 
 def _replace_file(layout: Layout, settings: Settings, is_restored: bool, say: Say) -> Rebuilt:
-    """The embedded database may be damaged, so the new one is another file."""
+    """Rebuilds the embedded database in a new file, because the old file may be damaged, and then swaps the files."""
     draft = layout.database.with_name(f".{layout.database.name}.new")
     try:
         found = _patiently(lambda: _rebuilt(settings, draft), say)
@@ -102,7 +103,11 @@ def _save_copy(layout: Layout, ports: Ports, say: Say) -> None:
 
 
 def _are_credentials_current(settings: Settings, say: Say) -> bool:
-    """False if the old database is known to be outdated. A damaged one, or one of an older format, can't show that."""
+    """Whether the old database's tokens, sessions and webhooks can be kept.
+
+    Returns False only if that database is known to be outdated. For a damaged database, or one of an older format, this
+    can't be known.
+    """
     with suppress(Unavailable, DBAPIError), closing(build(settings)) as ports:
         if is_outdated(ports):
             say(_WITHOUT_CREDENTIALS)

@@ -1,4 +1,7 @@
-"""/ledger of the embedded stack: the same as /prove/ledger, but without a token."""
+"""Serves /ledger on the embedded stack, which forwards JSON-RPC requests to the ledger's node.
+
+The route does the same as /prove/ledger, but needs no token.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """`polyshare service`: the registry as a service of systemd, which starts with the machine.
 
-For root it is a service of the system, with a user and a data folder of its own; for others, a service of theirs.
+For root, this installs a system service with its own user and data folder. For other users, it installs a user service.
 """
 
 from __future__ import annotations
@@ -122,7 +122,7 @@ def log_command() -> str:
 
 
 def _make_user(data: Path) -> None:
-    """The user of the service, who must be able to run this installation."""
+    """Creates the service's user and data folder. Raises Misconfigured if that user can't run this installation."""
     try:
         pwd.getpwnam(_USER)
     except KeyError:

@@ -1,4 +1,4 @@
-"""`polyshare up` and `polyshare down`."""
+"""`polyshare up` and `polyshare down`: runs the embedded stack in the foreground or the background, and stops it."""
 
 from __future__ import annotations
 
@@ -140,7 +140,10 @@ def stop_stack(layout: Layout, say: Callable[[str], None] = lambda text: None) -
 
 
 def running_trainings(layout: Layout) -> list[str]:
-    """The references of the models whose programs run. A broken database must not prevent `down`, so it gives none."""
+    """Returns the references of the models that are being trained.
+
+    If the database is broken, the list is empty, so that `polyshare down` still works.
+    """
     if locking_process(layout) is not None and any(layout.runner.glob("running/*")):
         with suppress(PolyshareError, DBAPIError):
             ports = build(Settings.read({"POLYSHARE_SETTINGS": str(layout.settings)}))

@@ -17,7 +17,7 @@ _DUMP_SECONDS = 3600.0
 
 
 def dump_postgresql(database: sa.URL, path: Path) -> None:
-    """Raises Misconfigured, OSError, or TimeoutExpired."""
+    """Runs pg_dump, and writes its output to `path`. Raises Misconfigured, OSError or TimeoutExpired."""
     if shutil.which("pg_dump") is None:
         raise Misconfigured("pg_dump is needed to save the database first: install PostgreSQL's client")
     options = dict(database.query)

@@ -1,8 +1,9 @@
 """Makes sure that an upgrade can be undone, before anything in the data folder changes.
 
 No release opens the data of a later format. So the stopped registry is copied to `saved/format-N`, which is a data
-folder of the earlier release. If that is impossible, the operator must have a backup. The earlier
-release can't read later withdrawals, so `backup.later.as_commands` lists them for the operator to repeat.
+folder of the earlier release. If that is impossible, the operator must have a backup. The earlier release can't read
+the revocations, erasures and other withdrawals that follow the upgrade, so `backup.later.as_commands` lists them for
+the operator to repeat.
 """
 
 from __future__ import annotations
@@ -34,7 +35,7 @@ _RECENT_SECONDS = 86_400.0
 
 
 def leave_earlier_format(layout: Layout, database: str, *, has_own_store: bool, say: Callable[[str], None]) -> None:
-    """Save a locked data folder of an earlier format, and then give it the marker of this release's format.
+    """Save a locked data folder of an earlier format, and then write this release's format to its marker, format.json.
 
     This order survives a kill at any point. With the old marker, nothing has changed, and the next start saves again.
     With the new one, the copy is complete and stays.
@@ -99,7 +100,10 @@ def _state(layout: Layout) -> Iterator[Path]:
 
 
 def _walk(path: Path) -> Iterator[Path]:
-    """Sockets are left out. Raises OSError for a folder that can't be read, which `Path.rglob` would skip."""
+    """Yields a path and everything below it, except sockets.
+
+    Raises OSError for a folder that can't be read, which `Path.rglob` would skip.
+    """
     if path.is_dir():
         yield path
         for entry in path.iterdir():
@@ -109,7 +113,7 @@ def _walk(path: Path) -> Iterator[Path]:
 
 
 def _save(layout: Layout, database: sa.URL, saved: Layout, number: int) -> None:
-    """The marker is written last, and shows that the copy is complete."""
+    """Copies the registry to `saved`. The copy's format.json is written last, and shows that the copy is complete."""
     try:
         saved.data.mkdir(mode=0o700, parents=True)
         _copy_state(layout, saved)
@@ -137,7 +141,10 @@ def _copy_state(layout: Layout, saved: Layout) -> None:
 
 
 def _copy_own_database(layout: Layout, database: sa.URL, saved: Layout) -> None:
-    """The embedded database is copied as files, because a rebuild must also save a damaged one."""
+    """Saves the operator's own database, if there is one.
+
+    `_copy_state` copies the embedded database as files instead, because a rebuild must also save a damaged database.
+    """
     if database.get_backend_name() != "sqlite":
         dump_postgresql(database, saved.data / "catalogue.dump")
     elif database.database != str(layout.database):

@@ -1,4 +1,4 @@
-"""The format of a data folder, which its `format.json` states."""
+"""Reads and checks the version of a data folder's format, which the marker file `format.json` states."""
 
 from __future__ import annotations
 

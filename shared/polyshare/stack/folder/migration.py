@@ -1,4 +1,4 @@
-"""Migrates a data folder to this release's format: save the registry, write the marker, migrate the database.
+"""Migrates a data folder to this release's format: save the registry, write format.json, migrate the database.
 
 After a kill, the next start continues from the database's revision.
 """

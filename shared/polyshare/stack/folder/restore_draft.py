@@ -1,7 +1,9 @@
-"""The draft of a restore: a folder inside the data folder, which marks it until the restore has finished.
+"""Lets a restore build its registry in a *draft*: the folder `.restoring` inside the data folder.
 
-It is inside, because the data folder can be a disk of its own. Its plan names the backup, and the entries that are
-moved out of the draft at the end. Deleting the plan completes the restore.
+While the draft exists, it marks the data folder as unfinished, and no registry starts there.
+
+The draft is inside, because the data folder can be a disk of its own. The draft's *plan* (plan.json) names the backup,
+and the entries that are moved out of the draft at the end. Deleting the plan completes the restore.
 """
 
 from __future__ import annotations

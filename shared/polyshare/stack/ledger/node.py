@@ -1,13 +1,15 @@
 """The embedded chain: an anvil process that mines each transaction at once, with state that survives crashes.
 
-Every transaction is written to a journal before it is sent (journal.py). The state is saved periodically in a
-checkpoint, whose name has the length of the journal that it covers. A start loads the newest intact checkpoint and
-sends the rest of the journal again, in order. Block numbers and times then differ, so nothing relies on them.
+Every transaction is written to a journal before it is sent (registry/ledger/journal.py). The state is saved
+periodically in a checkpoint, whose name has the length of the journal that it covers. A start loads the newest intact
+checkpoint and sends the rest of the journal again, in order. Block numbers and times then differ, so nothing relies on
+them.
 
 Only the owner's and the writer's keys can sign: anvil has no accounts of its own. But anvil lets anyone who can connect
 rewrite its state, and always opens a TCP port, even to web pages. So it runs in its own network namespace, and is
 reached by a Unix socket in a private folder. Where the machine refuses namespaces, the port is at a random address of
-127.0.0.0/8: web pages can't guess it, but other users of the machine can find it. So a team's node refuses that.
+127.0.0.0/8: web pages can't guess it, but other users of the machine can find it. So a node that a team shares refuses
+to start without namespaces.
 """
 
 from __future__ import annotations

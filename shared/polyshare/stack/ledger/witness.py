@@ -1,6 +1,7 @@
 """A small witness of transparency logs, for partners who have none (https://c2sp.org/tlog-witness).
 
-It signs a log's checkpoint if the tree in it extends the one that it signed before.
+The witness signs a log's checkpoint only if the checkpoint's tree extends the tree that the witness signed before. So
+the log's operator can't rewrite the log unnoticed.
 """
 
 from __future__ import annotations

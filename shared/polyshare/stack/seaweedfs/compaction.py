@@ -40,7 +40,10 @@ class Compaction:
     supervisor: Supervisor
 
     def run(self) -> None:
-        """Clients can't reach the store while its index is copied. Raises Unavailable."""
+        """Removes all deleted objects from the store's index and volumes.
+
+        Clients can't reach the store while its index is copied. Raises Unavailable.
+        """
         with self.supervisor.paused("store"):
             self._rewrite_index()
             dirty = {one: one.revision() for one in list_volumes(self.layout.volumes) if not one.is_clean()}
@@ -72,12 +75,15 @@ class Compaction:
         weed.replace_index(self.layout)
 
     def _copy_index(self) -> None:
-        """The tool copies all entries, then follows changes until it is killed."""
+        """Copies the live entries of the filer's index into a new index.
+
+        SeaweedFS's tool filer.meta.backup copies all entries, and then follows changes until it is killed.
+        """
         draft, config = weed.index_draft(self.layout), self.layout.store / "conf" / "index-copy.toml"
         write_private(config, f"[leveldb2]\nenabled = true\ndir = {json.dumps(str(draft), ensure_ascii=False)}\n")
         copy = "filer.meta.backup", self._address("filer"), f"-config={config}"
         self._weed(*copy, until=_FOLLOWS.search)
-        # It prints keys, which can look like its messages. On a complete copy, a second run prints none.
+        # The tool prints keys, which can look like its messages. On a complete copy, a second run prints none.
         if re.search(r"^\+ /", self._weed(*copy, until=_FOLLOWS.search), re.MULTILINE):
             raise Unavailable("the copy of the store's index is incomplete: the next purge repeats it")
 

@@ -1,4 +1,9 @@
-"""S3 keys for the inbox. An organisation's key can write, read and list below its prefix; an uploader's only writes."""
+"""Issues and withdraws the embedded store's S3 keys for the inbox, the bucket whose uploads become datasets.
+
+An organisation's key can write, read and list below the organisation's prefix. Each such key belongs to a *principal*:
+a person or a machine's token. An *uploader* is a machine's token without a role, whose key can only write to one
+folder.
+"""
 
 from __future__ import annotations
 
@@ -26,8 +31,8 @@ if TYPE_CHECKING:
     from polyshare.registry.settings import Settings
 
 _PATIENCE = 15.0  # time limit for the store to load a new key, in seconds
-_UPLOADER = "upload/"  # begins the names of their identities and policies
-_ORGANISATION = "inbox-"  # likewise
+_UPLOADER = "upload/"  # the prefix of the names of uploaders' identities and policies
+_ORGANISATION = "inbox-"  # the same for organisations
 
 
 def inbox_credentials(
@@ -61,14 +66,20 @@ def limit_keys(layout: Layout, settings: Settings, readable: Callable[[], dict[s
 
 
 class InboxKeys:
-    """Derives a key from the stack's seed, and its principal or its token. So the key never changes."""
+    """Manages the inbox keys in SeaweedFS's configuration.
+
+    Each key is derived from the stack's seed, and from the key's principal or token. So a key never changes.
+    """
 
     def __init__(self, layout: Layout, bucket: str) -> None:
         self._layout, self._bucket = layout, bucket
         self._arn = f"arn:aws:s3:::{bucket}"
 
     def issue(self, organisation: str, principal: str = "") -> tuple[str, str]:
-        """The access key and the secret key. The supervisor makes the store reload its keys. Raises Invalid."""
+        """Adds the principal's key to the store, and returns the access key and the secret key.
+
+        The supervisor makes the store reload its keys. Raises Invalid.
+        """
         check_name(organisation, "organisation")
         access_key, secret_key = self._principals_key(organisation, principal)
         with self._changing() as (identities, policies):
@@ -78,9 +89,13 @@ class InboxKeys:
         return access_key, secret_key
 
     def limit(self, readable: Callable[[], dict[str, list[str]]]) -> tuple[str, str] | None:
-        """Let these organisations' keys read only these sources, and the other organisations' keys all of theirs.
+        """Limits what the organisations' keys can read.
 
-        If there are limits, returns a key without any rights, which the store knows when it has loaded them.
+        `readable` returns the inbox paths that each limited organisation may read. The keys of any other organisation
+        can read everything below its prefix.
+
+        If there are limits, returns a test key without any rights. Once the store recognises that key, it has loaded
+        the limits.
         """
         with self._changing() as (identities, policies):
             limits = readable()
@@ -135,7 +150,11 @@ class InboxKeys:
         return {"name": name, "credentials": credentials, "actions": actions}
 
     def _limited_statements(self, organisation: str, readable: list[str]) -> list[dict[str, Any]]:
-        """rclone and pyarrow send HEAD for the files that they upload. It shows no more than a listing."""
+        """Returns the policy statements for an organisation that may read only the paths in `readable`.
+
+        HEAD is allowed for all its files, because rclone and pyarrow send HEAD for the files that they upload. HEAD
+        reveals no more than a listing.
+        """
         only_head = {"StringEquals": {"s3:RequestMethod": ["HEAD"]}}
         below = [f"{self._arn}/{organisation}/*"]
         may_head = {"Effect": "Allow", "Action": ["s3:GetObject"], "Resource": below, "Condition": only_head}

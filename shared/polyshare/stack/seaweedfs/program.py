@@ -31,12 +31,15 @@ def find_weed(layout: Layout) -> str:
 
 
 def remember_build(layout: Layout) -> None:
-    """SeaweedFS has two builds, 30GB and 8000GB, and neither can read the other's volumes. Raises Misconfigured."""
+    """Records which build of SeaweedFS this store uses. Raises Misconfigured.
+
+    There are two builds, 30GB and 8000GB, and neither can read the other's volumes.
+    """
     write_private(_build_file(layout), _find(_build_of(layout))[1])
 
 
 def _find(build: str | None) -> tuple[str, str]:
-    """A program of this build, or of any, and its build."""
+    """Returns the path and the build of a suitable program. If `build` is None, any build suits."""
     packaged = _packaged()
     for folder in (*os.get_exec_path(), os.path.dirname(sys.executable)):
         found = shutil.which("weed", path=folder)

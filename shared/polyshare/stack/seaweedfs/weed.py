@@ -4,8 +4,9 @@ One process runs master, volume server, filer and S3, and listens only on this m
 key, internal HTTP ports are closed or require signed tokens, and gRPC ports require a client certificate. S3 keys are
 in a file that SeaweedFS reloads on SIGHUP.
 
-The process is `weed mini`, which has no option to write with less than 1% of its disk free. Recalls need the journal,
-so `weed server` replaces it on such a disk. That takes 2 seconds longer to start, and 14 seconds longer to stop.
+The process is `weed mini`, which has no option to write with less than 1% of its disk free. Revocations and erasures
+must still write to the journal, so `weed server` runs instead on such a disk. `weed server` takes 2 seconds longer to
+start, and 14 seconds longer to stop.
 """
 
 from __future__ import annotations
@@ -81,13 +82,19 @@ def configured_service(layout: Layout, ports: Mapping[str, int]) -> Service:
 
 
 def _space(layout: Layout) -> Space:
-    """Without the sizes of files, which take too long for each tick."""
+    """Returns the disk's total and free space.
+
+    The sizes of files are left out: they take too long for each frequent check.
+    """
     disk = shutil.disk_usage(layout.volumes)
     return Space(disk.total, disk.free)
 
 
 def _needs_other_command(space: Space, *, is_mini: bool) -> bool:
-    """The two limits differ, so that a disk near one of them causes only one restart."""
+    """Whether the free space calls for a switch between `weed mini` and `weed server`.
+
+    The thresholds of the two directions differ, so that a disk near one threshold causes only one restart.
+    """
     if space.is_starved:  # the other command could not start, and this one still serves reads
         return False
     return space.free < space.store_minimum if is_mini else not space.is_tight

@@ -1,7 +1,9 @@
-"""`python -m polyshare.stack.supervision.start_part MODULE ARGUMENT…` runs a module as `python -m` does, but starts it
-faster.
+"""Runs a module as `python -m` does, but starts it faster.
 
-The parts of a stack import large libraries, whose objects the garbage collector would search again and again.
+Usage: `python -m polyshare.stack.supervision.start_part MODULE ARGUMENT…`
+
+The stack's processes import large libraries, whose objects the garbage collector would search again and again. So this
+module makes the collector run less often.
 """
 
 import atexit

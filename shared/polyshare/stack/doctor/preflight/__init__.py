@@ -1,1 +1,1 @@
-"""`polyshare doctor --cluster` before the first apply: tests the requirements, and derives Terraform's variables."""
+"""`polyshare doctor --cluster` before `terraform apply`: tests the requirements, and derives Terraform's variables."""

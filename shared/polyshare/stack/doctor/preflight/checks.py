@@ -1,4 +1,4 @@
-"""Runs all checks of the requirements."""
+"""Checks whether a cluster meets polyshare's requirements, before Terraform installs polyshare on it."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ _RUNTIME_CLASS = "nvidia"  # the name that k3s and NVIDIA's GPU Operator use
 def examine_requirements(
     cluster: KubernetesApi, image: str, say: Callable[[str], None]
 ) -> tuple[list[Finding], Variables]:
-    """The findings, and the variables that follow from them. `image` has the program busybox."""
+    """Returns the findings, and the Terraform variables that follow from them.
+
+    `image` must contain the program busybox.
+    """
     variables: Variables = {"kubeconfig": _kubeconfig(), "address": {"host": "models.example.org"}, "network": {}}
     probes = Probes(cluster, image)
     checks = {
@@ -72,6 +75,6 @@ def _check_processors(cluster: KubernetesApi) -> Iterator[Finding]:
 
 
 def _kubeconfig() -> str:
-    """Terraform takes one file, and runs in another folder."""
+    """Returns the path of the first kubeconfig, for Terraform, which takes only one file and runs in another folder."""
     first = os.environ.get("KUBECONFIG", "").split(os.pathsep)[0]
     return os.path.abspath(os.path.expanduser(first)) if first else "~/.kube/config"

@@ -23,7 +23,10 @@ _PROXIES = {  # Knative's ingress → the end of the name of its proxies' worklo
 
 
 def check_controllers(cluster: KubernetesApi, variables: Variables) -> Iterator[Finding]:
-    """Sets `controllers` or `network.callers`."""
+    """Checks Knative and Argo.
+
+    Sets the variable `controllers` if Terraform must install them, or else `network.callers`.
+    """
     installed = installed_products(cluster)
     is_terraforms = cluster.at("knative-ingress").get(DEPLOYMENTS, "traefik") is not None
     if installed == PRODUCTS and not is_terraforms:

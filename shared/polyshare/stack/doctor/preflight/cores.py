@@ -18,7 +18,7 @@ _UNFINISHED = "status.phase!=Succeeded,status.phase!=Failed"
 
 
 def check_cores(cluster: KubernetesApi) -> Iterator[Finding]:
-    """Too few cores are only a warning, because an autoscaler may add a node."""
+    """Checks the nodes' free cores. Too few cores are only a warning, because an autoscaler may add a node."""
     try:
         pods = cluster.at("").list(PODS, fields=_UNFINISHED)
     except AccountRefused as error:

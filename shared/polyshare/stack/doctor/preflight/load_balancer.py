@@ -19,7 +19,7 @@ _HTTPS = 443
 
 
 def check_load_balancer(cluster: KubernetesApi, probes: Probes, variables: Variables) -> Iterator[Finding]:
-    """Sets `address.service.type`."""
+    """Checks for a load balancer, and sets the Terraform variable `address.service.type`."""
     finding = judge_without_probe(cluster.at("").list(SERVICES), cluster.list(NODES))
     if finding is not None:
         assign(variables, "address.service.type", "LoadBalancer")
@@ -34,7 +34,7 @@ def check_load_balancer(cluster: KubernetesApi, probes: Probes, variables: Varia
 
 
 def judge_without_probe(services: list[Object], nodes: list[Object]) -> Finding | None:
-    """The finding that follows from existing objects; None if a test is needed, and free."""
+    """Returns the finding that follows from existing objects, or None if a test is needed and costs no money."""
     balanced = [service for service in services if _addresses(service)]
     node_addresses = {one["address"] for node in nodes for one in node["status"].get("addresses", ())}
     for service in balanced:

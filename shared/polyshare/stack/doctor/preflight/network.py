@@ -55,7 +55,10 @@ report api connects "$API_IP" "$API_PORT"
 
 
 def check_network(cluster: KubernetesApi, probes: Probes, variables: Variables) -> Iterator[Finding]:
-    """Sets `network.cilium`."""
+    """Runs the test pods, and judges their results.
+
+    Sets the Terraform variable `network.cilium` if Cilium is installed.
+    """
     service, endpoints = api_server.cluster_ip(cluster), api_server.endpoints(cluster)
     has_cilium = CILIUM_POLICIES.name in cluster.served(CILIUM_POLICIES.group_version)
     if has_cilium:
@@ -82,7 +85,10 @@ def judge_policies(unlimited: Results, limited: Results) -> Finding:
 
 
 def check_closed_pod(probes: Probes, service: SocketAddress) -> Finding:
-    """Whether the guard in `jobs.argo.offline` would let a job start."""
+    """Checks that a pod whose policy denies all traffic can't reach the API server.
+
+    Otherwise, `runner.jobs.argo.offline` would let no job start.
+    """
     what = "network of jobs"
     spec = {"podSelector": {"matchLabels": {"probe": "closed"}}, "policyTypes": ["Ingress", "Egress"]}
     probes.create(POLICIES, "NetworkPolicy", "closed", spec)

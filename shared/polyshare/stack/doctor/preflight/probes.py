@@ -27,7 +27,10 @@ _RESOURCES = {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"memory":
 
 
 class Probes:
-    """The first object creates the namespace, and `clean_up` deletes it. Methods raise ProbeFailed."""
+    """Creates test pods and other objects in a temporary namespace.
+
+    The namespace is created with the first object, and `clean_up` deletes it. Methods raise ProbeFailed.
+    """
 
     def __init__(self, cluster: KubernetesApi, image: str) -> None:
         self.api = cluster.at(f"polyshare-doctor-{secrets.token_hex(4)}")

@@ -21,7 +21,11 @@ if busybox mkdir /data/probe; then echo writable=yes; busybox rmdir /data/probe;
 
 
 def check_storage(cluster: KubernetesApi, probes: Probes, variables: Variables) -> Iterator[Finding]:
-    """Sets `storage.class`, `settings.runner_volumes`, and `chown_volumes` with `address.certificate`."""
+    """Chooses a StorageClass, and tests a volume of it.
+
+    Sets the Terraform variable `storage.class`. Where needed, also sets `settings.runner_volumes`, and `chown_volumes`
+    with `address.certificate`.
+    """
     zones = {node["metadata"].get("labels", {}).get(_ZONE) for node in cluster.list(NODES)} - {None}
     chosen = choose_class(cluster.list(_CLASSES), len(zones))
     if chosen is None:
