@@ -30,8 +30,9 @@ from polyshare.registry.settings import Settings
 _THREADS = 8
 _UUID_VERSION, _UUID_VARIANT = 7, 0b10
 
-# The key of an organisation, or of its uploader. The list has the only sources that it may read; None means all.
-# The last argument names the key's principal, see `inbox.credentials`.
+# Issues an access key for the inbox. The arguments are: the organisation; the upload-only machine that gets the key, if
+# any; the only folders and files that the key may read, or None for all; and the name of the key's holder (its
+# principal: see `operations.inbox.credentials`).
 IssueInboxKey = Callable[[str, Uploader | None, list[str] | None, str], InboxCredentials]
 
 
@@ -52,12 +53,12 @@ class Ports:
     random: Random = field(default_factory=SystemRandom)
     # Owner of this process's leases.
     holder: str = field(default_factory=lambda: f"{os.getpid()}-{uuid.uuid4().hex[:8]}")
-    wake: Callable[[], None] = lambda: None  # wakes the relay after a commit
-    detach: Callable[[Callable[[], None]], None] = lambda work: work()  # run it in the background, if there is one
+    wake: Callable[[], None] = lambda: None  # wakes the sender of events (`catalogue.relay`) after a commit
+    detach: Callable[[Callable[[], None]], None] = lambda work: work()  # runs work in the background, if possible
     threads: Callable[[], Executor] = lambda: ThreadPoolExecutor(_THREADS)  # for many calls to the store at once
     resolve: Callable[[str], Sequence[str]] = resolve
-    gather: Callable[[float, int], None] = lambda began, count: None  # wait to fill the next batch
-    free_bytes: Callable[[], int | None] = lambda: None  # what uploads can still take, if that is known
+    gather: Callable[[float, int], None] = lambda began, count: None  # waits until the next batch is due
+    free_bytes: Callable[[], int | None] = lambda: None  # the free space for uploads, if it is known
     count_request: Callable[[str, int, str, int], int] = lambda *_: 0  # see auth.request_counter
     telemetry: Telemetry = field(default_factory=Telemetry)
     ending: Callable[[], bool] = lambda: False  # whether this process is shutting down: start no long work
@@ -65,9 +66,10 @@ class Ports:
     # These sign URLs for jobs, if jobs reach the store at another address than users do.
     job_store: Callable[[], Store] | None = None
     job_inbox: Callable[[], Inbox] | None = None
-    # Only the embedded store keeps keys. It lists the uploaders and principals under its lock, so the newest lists win.
+    # Only the embedded store keeps inbox keys. These two pass it callbacks that list the valid keys, and what the keys
+    # may read (see `operations.inbox.privacy`). The store calls them under its lock, so the newest lists win.
     keep_inbox_keys: Callable[[Callable[[], list[Uploader]], Callable[[str], list[str]]], None] = lambda *_: None
-    limit_inbox_keys: Callable[[Callable[[], dict[str, list[str]]]], bool] = lambda _: False  # see inbox.privacy
+    limit_inbox_keys: Callable[[Callable[[], dict[str, list[str]]]], bool] = lambda _: False
 
     @property
     def for_jobs(self) -> Ports:

@@ -110,9 +110,10 @@ class Store(Protocol):
         ...
 
     def take_uploads(self, bucket: Bucket, prefix: str, *, seconds: float) -> Intake:
-        """Check and store what signed PUTs have sent for keys with this prefix, unless the store did that itself.
+        """Check the bytes that signed PUTs have sent for keys with this prefix, and move them to their final keys.
 
-        It stops after about `seconds`: call it again if the intake is not complete.
+        A store that checks digests itself has nothing to do. The call stops after about `seconds`: repeat it until the
+        result `is_complete`.
         """
         ...
 
@@ -234,9 +235,9 @@ class Bus(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Register:
-    """A registration. `record` is packed by ledger.record."""
+    """A registration. `record` is packed by `verify.ledger.record`."""
 
-    id: bytes  # 16
+    id: bytes  # 16 bytes
     kind: int
     record: bytes
 
@@ -262,7 +263,7 @@ class RevocationEntry:
 
 @dataclass(frozen=True, slots=True)
 class AttestationEntry:
-    """The 32-byte digest of somebody's statement about an asset (see verify.attestations)."""
+    """The 32-byte digest of somebody's statement about an asset (see `verify.checks.attestations`)."""
 
     id: bytes
     digest: bytes
@@ -277,7 +278,7 @@ class SignedTransaction:
     hash: bytes
     raw: bytes = field(repr=False)
     nonce: int
-    sender: bytes  # 20
+    sender: bytes  # an address of 20 bytes
 
 
 @dataclass(frozen=True, slots=True)
@@ -325,7 +326,7 @@ class Ledger(Protocol):
     def asset(self, address: bytes) -> AssetState: ...
 
     def revoked_in_lineage(self, address: bytes) -> list[bytes]:
-        """Those of a contract and its ancestors that are revoked. Empty if the ledger lacks the contract."""
+        """Return the revoked contracts among a contract and its ancestors. Empty if the ledger lacks the contract."""
         ...
 
     def record_count(self) -> int:
@@ -341,15 +342,14 @@ class Ledger(Protocol):
         ...
 
     def finality(self) -> Validators | Log | None:
-        """Who vouches for new blocks."""
+        """Return the signers that vouch for new blocks: the chain's validators, or its log. None if there are none."""
         ...
 
     def prove(self, address: bytes, since: int = 0, logged: int = 0, move: bytes | None = None) -> LedgerProof:
-        """Prove the state of an asset and its ancestors, or that of the registry.
+        """Prove the state of an asset and its ancestors, or the state of the registry.
 
-        To verifiers who know the validators of block `since`, or the log when it had `logged` entries. With the
-        address of an alias's `move`, the proof also shows whether that is the newest one.
-
-        Raises NotFound if it isn't on the ledger yet.
+        The proof is for a verifier that knows the validators of block `since`, or that saw the log when it had `logged`
+        entries. `move` is the address of an alias's move: the proof then also shows whether that move is the newest.
+        Raises NotFound if the asset isn't on the ledger yet.
         """
         ...

@@ -20,7 +20,7 @@ from polyshare.core.domain.sizes import read_bytes
 from polyshare.core.domain.store_url import StoreUrl
 from polyshare.errors import Misconfigured
 
-# It names a format, so that a setting that was forgotten doesn't count for the next upgrade.
+# The variable's value is a format's number, so that a value left over from one upgrade doesn't count for the next.
 BACKED_UP = "POLYSHARE_BACKED_UP_FORMAT"
 
 

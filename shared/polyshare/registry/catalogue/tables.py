@@ -88,14 +88,16 @@ assets = sa.Table(
     sa.Column("erased", sa.Double),
     sa.Column("erase_again", sa.Double),  # when `sweep` deletes its files again
     sa.Column("journalled", sa.Integer, nullable=False, server_default="0"),  # journal objects written for it
-    sa.Column("access", _word(8)),  # see domain.assets.Access
-    sa.Column("is_visibility_set", sa.Boolean),  # after its registration; the inbox doesn't undo that
-    sa.Column("revealed", _Json),  # the kinds of row values that its owner has confirmed: see domain.row_values
+    sa.Column("access", _word(8)),  # see core.domain.assets.Access
+    # Somebody set the visibility after the registration; the inbox doesn't undo that.
+    sa.Column("is_visibility_set", sa.Boolean),
+    sa.Column("revealed", _Json),  # the kinds of row values that its owner agreed to reveal: see core.domain.row_values
     sa.Column("source_copies", _Json),  # paths of source files that equal an input's file; null before format 9
-    sa.Column("erases_reports", sa.Boolean),  # of the trainings that read it; erasures before format 9 left them
+    # Whether its erasure also deletes the reports of the trainings that read it; erasures before format 9 left them.
+    sa.Column("erases_reports", sa.Boolean),
     sa.Column("retrained_for", _word(64)),  # the alias whose retraining rule registered this model
     sa.Column("is_linked_by_weights", sa.Boolean),  # of an import; null before format 10, see operations.originals
-    sa.Column("origin_contracts", _Json),  # of an asset from a delivery: see domain.delivery
+    sa.Column("origin_contracts", _Json),  # of an asset from a delivery: see core.domain.delivery
     sa.Column("origin_proofs", _Json),  # likewise: see catalogue.assets
     sa.Column("is_cancelled", sa.Boolean),  # true if somebody asked to cancel it; null otherwise
     sa.UniqueConstraint("organisation", "name", "version"),
@@ -130,7 +132,7 @@ def _index_names(_table: sa.Table, connection: sa.Connection, **_: object) -> No
         connection.exec_driver_sql(statement)
 
 
-_LARGE = {  # rows in all, and for each prefix of the index's columns
+_LARGE = {  # index statistics for SQLite: the total rows, then the rows that share each prefix of the index's columns
     "assets_by_organisation": "1000000 100000 1 1",
     "assets_public": "1000000 300000 1 1",
     "assets_erased": "1000 1",
@@ -140,12 +142,13 @@ _LARGE = {  # rows in all, and for each prefix of the index's columns
 
 @sa.event.listens_for(assets, "after_create")
 def _describe(_table: sa.Table, connection: sa.Connection, **_: object) -> None:
-    """Have SQLite plan for a large catalogue from the start. PostgreSQL measures its tables itself."""
+    """Give SQLite the statistics of a large catalogue, so that it plans for one. PostgreSQL measures its own tables."""
     if connection.dialect.name == "sqlite":
         connection.exec_driver_sql("ANALYZE assets")  # creates sqlite_stat1
         rows = [("assets", index, numbers) for index, numbers in _LARGE.items()]
         connection.exec_driver_sql("INSERT INTO sqlite_stat1 VALUES (?, ?, ?)", rows)
-        connection.exec_driver_sql("ANALYZE sqlite_schema")  # this connection, which stays open, reads them only now
+        # Makes this connection, which stays open, load the statistics.
+        connection.exec_driver_sql("ANALYZE sqlite_schema")
 
 
 parents = sa.Table(
@@ -154,7 +157,7 @@ parents = sa.Table(
     sa.Column("asset", Id, primary_key=True),
     sa.Column("position", sa.SmallInteger, primary_key=True),
     sa.Column("parent", Id, nullable=False),
-    sa.Column("role", _word(16), nullable=False),  # dataset | model | a channel of a training
+    sa.Column("role", _word(16), nullable=False),  # dataset | model | the name of an input channel of a training
     sa.Index("parents_by_parent", "parent"),
 )
 
@@ -226,7 +229,7 @@ jobs = sa.Table(
     sa.Column("last_report", sa.Double),  # last report from the job
     sa.Column("created", sa.Double, nullable=False),
     sa.Column("organisations", _Json),  # of the caller who registered it; the job has their read access
-    sa.Column("inbox", _Json),  # of an ingest: see catalogue.jobs.Inbox
+    sa.Column("inbox", _Json),  # of an ingest: see catalogue.jobs.IngestFiles
     sa.Column("log_tail", sa.Text, nullable=False, server_default=""),
     sa.Column("completion", sa.LargeBinary(32)),  # digest of the completion that was accepted
     _trace(),
@@ -239,7 +242,7 @@ log_pieces = sa.Table(
     metadata,
     sa.Column("asset", Id, primary_key=True),
     sa.Column("size", sa.BigInteger, primary_key=True),  # of the log, up to the end of this piece
-    sa.Column("mark", sa.Text, nullable=False),  # see jobs.growing_log
+    sa.Column("mark", sa.Text, nullable=False),  # the job's note on how far it has read: see runner.jobs.growing_log
     sa.Column("data", sa.LargeBinary, nullable=False),
 )
 
@@ -283,7 +286,7 @@ transactions = sa.Table(
     sa.Column("sender", sa.LargeBinary(20), nullable=False),
     sa.Column("raw", sa.LargeBinary, nullable=False),
     sa.Column("state", _word(8), nullable=False),  # signed | mined | failed | lost (its nonce was used by another)
-    sa.Column("fence", sa.BigInteger, nullable=False),
+    sa.Column("fence", sa.BigInteger, nullable=False),  # the fencing token of the signer's lease: see catalogue.lease
     sa.Column("created", sa.Double, nullable=False),
     sa.Index("transactions_by_state", "state", "nonce"),
 )
@@ -320,12 +323,12 @@ grants = sa.Table(
     sa.Column("by", _word(255), nullable=False),
     sa.Column("at", sa.Double, nullable=False),
     sa.Column("expires", sa.Double),
-    sa.Column("aliases", _Json),  # the next version of each of these gets the grant too
+    sa.Column("aliases", _Json),  # aliases of the asset; the next version that each one points to gets the grant too
     sa.Index("grants_by_organisation", "organisation"),
 )
 
 evaluation_grants = sa.Table(
-    "evaluation_grants",  # apart from `grants`, because they give no read access
+    "evaluation_grants",  # separate from `grants`, because these give no read access
     metadata,
     sa.Column("asset", Id, primary_key=True),
     sa.Column("organisation", _word(64), primary_key=True),
@@ -478,13 +481,15 @@ tokens = sa.Table(
     sa.Column("by", _word(255), nullable=False),
     sa.Column("at", sa.Double, nullable=False),
     sa.Column("expires", sa.Double, nullable=False),
-    sa.Column("inbox", sa.Text),  # with this folder, the role is only what the token's creator must keep
-    sa.Column("for_organisation", sa.Boolean),  # it doesn't follow the role of its creator
+    # The one inbox folder to which the token may upload; if set, `role` is only the role that the token's creator must
+    # keep.
+    sa.Column("inbox", sa.Text),
+    sa.Column("for_organisation", sa.Boolean),  # if true, the token doesn't depend on the role of its creator
     sa.UniqueConstraint("organisation", "name"),
 )
 
 roles = sa.Table(
-    "roles",  # of people; each row is a catalogue.roles.Statement
+    "roles",  # of people; each row is a catalogue.roles.RoleStatement
     metadata,
     sa.Column("subject", _word(255), primary_key=True),
     sa.Column("organisation", _word(64), primary_key=True),
@@ -513,7 +518,7 @@ webhooks = sa.Table(
     sa.Column("failed", sa.Double),
     sa.Column("failure", sa.Text),
     sa.Column("disabled", sa.Text),
-    sa.Column("expires", sa.Double),  # with its creator's login; NULL for a machine, and from format 3
+    sa.Column("expires", sa.Double),  # when its creator's login ends; NULL for a machine, and in rows from format 3
 )
 
 deliveries = sa.Table(
@@ -524,7 +529,8 @@ deliveries = sa.Table(
     sa.Column("webhook", Id, nullable=False),
     sa.Column("event", _word(16), nullable=False),
     sa.Column("asset", Id, nullable=False),
-    sa.Column("detail", _Json, nullable=False),  # of an alias; all other data are read for each attempt
+    # The details of an alias's event; all other data are read for each attempt.
+    sa.Column("detail", _Json, nullable=False),
     sa.Column("at", sa.Double, nullable=False),
     sa.Column("due", sa.Double, nullable=False),
     sa.Column("attempts", sa.Integer, nullable=False, server_default="0"),

@@ -22,7 +22,7 @@ def open_upload(
     reused: Mapping[str, str],
     expires: float,
 ) -> None:
-    """Store the declared files, and the blobs that some of them reuse. A reservation has neither."""
+    """Store the declared files, and the existing blobs that some of them reuse. A reserved id has neither yet."""
     values = {"id": upload, "organisation": organisation, "files": files, "reused": reused, "expires": expires}
     connection.execute(uploads.insert(), values)
 
@@ -44,7 +44,10 @@ def close_upload(connection: sa.Connection, upload: str) -> None:
 
 
 def abandon_upload(connection: sa.Connection, upload: str, settled: float) -> None:
-    """Let an upload expire when no more files can arrive. It is not closed, so `sweep` then deletes the late ones."""
+    """Let an upload expire at the time `settled`, after which no more files can arrive.
+
+    The upload is not closed, so `sweep` then deletes the files that arrived late.
+    """
     connection.execute(uploads.update().where(uploads.c.id == upload).values(expires=settled))
 
 

@@ -1,4 +1,4 @@
-"""The URL of a database. SQLAlchemy reads several hosts only in the query, while libpq also takes `a:5432,b:5432`."""
+"""Parses database URLs with several hosts. SQLAlchemy accepts these only in the query; libpq also as `a:1,b:2`."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class Server(NamedTuple):
 
 
 def parse_url(text: str) -> sa.URL:
-    """Raises Misconfigured. The message doesn't quote the URL, which can contain a password."""
+    """Parse a database's URL. Raises Misconfigured, without quoting the URL, which can contain a password."""
     several = _SEVERAL_HOSTS.fullmatch(text)
     try:
         if several is None:
@@ -65,7 +65,10 @@ def _listed(url: sa.URL, name: str) -> list[str]:
 
 
 def _with_ports(hosts: list[str], ports: list[str]) -> list[Server]:
-    """`ports` are for the hosts that have none: one for each host, or one for all. Raises ValueError."""
+    """Pair each host with a port. Raises ValueError.
+
+    `ports` apply to the hosts that name no port themselves. The list has one port for each host, or one for all.
+    """
     if len(ports) < 2:
         ports = (ports or [""]) * len(hosts)
     return [_server(host, port) for host, port in zip(hosts, ports, strict=True)]

@@ -1,9 +1,10 @@
-"""The queue of writes to the ledger. Only this module changes its table.
+"""The queue of writes to the ledger. Only this module changes the table `writes`.
 
     pending → sent → done | rejected
 
-A sent write is pending again if its transaction is lost or split. A pending write is rejected if the ledger rejected
-its prerequisite. After a write is queued, only the signer moves it, in a transaction that checks the signer's lease.
+A sent write becomes pending again if its transaction is lost or split. A pending write is rejected if the ledger
+rejected its prerequisite. After a write is queued, only the *signer* changes its state: the one process that signs
+ledger transactions. It does so in a database transaction that checks its lease.
 """
 
 from __future__ import annotations

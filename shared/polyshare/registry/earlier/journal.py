@@ -1,4 +1,4 @@
-"""Adds the fields that the journal's changes lacked before format 10, when only their sentences had these facts."""
+"""Adds the fields that changes in the journal lacked before format 10. It derives them from the changes' texts."""
 
 from __future__ import annotations
 

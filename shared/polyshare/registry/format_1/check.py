@@ -24,7 +24,7 @@ _THREADS = 4
 
 
 def check_record(former: Former, asset: Asset, root: TrustRoot, state: AssetState) -> None:
-    """Raises Mismatch unless the old catalogue agrees with the record, and the record with the old ledger."""
+    """Compare an asset in the old catalogue with its record, and the record with the old ledger. Raises Mismatch."""
     packed, address = asset.on_ledger
     record = Record.decode(asset.kind, packed)
     linked = [asset.supersedes, *(row["parent"] for row in former.rows("parents", asset=asset.id))]

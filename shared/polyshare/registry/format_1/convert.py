@@ -42,10 +42,13 @@ class AssetConverter:
         self._former, self._ports = former, ports
         self._root = read_trust_root(ports.settings.trust_root)
         self._addresses: dict[str, bytes] = {}
-        self._commitments: dict[str, bytes] = {}  # by which requests name their inputs
+        self._commitments: dict[str, bytes] = {}  # by asset id; job requests refer to their inputs by these hashes
 
     def convert(self, asset: Asset) -> None:
-        """Raises Mismatch if a file differs from its old digest."""
+        """Give an asset its new record, and write it to the new journal.
+
+        Raises Mismatch if one of its files changed.
+        """
         links = [_only(row, "parent", "role") for row in self._former.rows("parents", asset=asset.id)]
         drops = [_only(row, "prefix", "etag", "listing") for row in self._former.rows("inbox_drops", asset=asset.id)]
         files = self._former.rows("files", asset=asset.id)
@@ -102,7 +105,10 @@ class AssetConverter:
         return request
 
     def _readers(self, links: list[Row]) -> list[str]:
-        """The organisations with whose access an unfinished job reads. Format 1 checked that at its registration."""
+        """Return the organisations whose read access an unfinished job gets.
+
+        Format 1 checked the job's access to its inputs when the job was registered.
+        """
         inputs = [link["parent"] for link in links]
         granted = {row["organisation"] for id in inputs for row in self._former.rows("grants", asset=id)}
         return sorted(granted | {self._former.asset(id).organisation for id in inputs})

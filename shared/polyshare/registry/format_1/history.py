@@ -1,4 +1,4 @@
-"""Copies the rows that no journal has: the audit log, stages, the ends of logs, and ids without a record."""
+"""Copies the old catalogue's rows that no journal has: the audit log, stages, log tails, and unregistered assets."""
 
 from __future__ import annotations
 
@@ -35,7 +35,10 @@ def copy_history(former: Former, ports: Ports) -> None:
 
 
 def _copy_unregistered(connection: sa.Connection, former: Former, row: Row) -> None:
-    """A reserved id stays reserved, an unfinished upload fails, and `sweep` finds a folder in the inbox again."""
+    """Copy an asset that has no record.
+
+    A reserved id stays reserved. An unfinished upload fails; if it came from the inbox, `sweep` finds its folder again.
+    """
     if row["state"] == State.UPLOADING:
         details = (row["request"] or {}).get("asked")
         ingests = former.rows("jobs", asset=row["id"], action="ingest")

@@ -1,5 +1,5 @@
-"""The Hugging Face Hub.
+"""The registry's emulation of the Hugging Face Hub.
 
 The function `hf` offers the Hub's API to the Hub's own clients: see `function`, `handlers`, `bodies` and `operations`.
-`origin` downloads a repository from the real Hub, for a registration of hf://ORG/NAME.
+The support for registering hf://ORG/NAME from the real Hub is in `polyshare.client.integrations.huggingface`.
 """

@@ -30,7 +30,10 @@ class Create(Struct):
 
     @property
     def wanted_visibility(self) -> Visibility | None:
-        """None if the client has no wish. As on the Hub, an organisation's members read its private repositories."""
+        """The visibility that the client requests, or None if it requests none.
+
+        "Private" becomes `organisation`, because on the Hub, an organisation's members read its private repositories.
+        """
         if self.private or self.visibility not in (None, "public"):
             return Visibility.ORGANISATION
         if self.private is False or self.visibility == "public":

@@ -72,7 +72,10 @@ class HubFunction(ApiFunction):
         limit_requests(ports_of(request), request, route, caller, is_download="/resolve/" in route.path)
 
     def query(self, request: Request, route: Route) -> Query:
-        """Clients repeat a parameter for each item of a list. The items are joined with commas."""
+        """Parse the query string.
+
+        Clients repeat a parameter for each item of a list; this joins the items with commas.
+        """
         lists: dict[str, list[str]] = {}
         for name, item in request.query_params.multi_items():
             lists.setdefault(name, []).append(item)

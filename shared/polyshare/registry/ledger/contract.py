@@ -1,6 +1,7 @@
-"""The registry's contract through web3, for its writer and its administrators.
+"""Calls the registry's contract through web3, for the ledger's writer and its administrators.
 
-web3 takes a second to import, so readers and verifiers don't import this module: they use `read`.
+web3 takes a second to import, so code that only reads or verifies doesn't import this module. It uses
+`polyshare.verify.ledger` instead.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Deploys the registry and its definitions with the owner's key. Idempotent.
+"""Deploys the registry's contract, and the contract that defines each kind of asset. Idempotent.
 
-The steps are planned from the state of the chain, so running an interrupted deployment again completes it. Without a
-trust root, the registry is searched among the contracts that the key created.
+The owner's key signs the transactions. The steps are planned from the state of the chain, so running an interrupted
+deployment again completes it. Without a trust root, the registry is searched among the contracts that the key created.
 """
 
 from __future__ import annotations
@@ -109,7 +109,10 @@ def deploy_contracts(
     say: Callable[[str], None] = lambda what: None,
     patience: float = 60.0,
 ) -> TrustRoot:
-    """Send the missing steps, check the deployed code, and return the trust root. Raises as `plan` and `send` do."""
+    """Send the missing steps, check the deployed code, and return the trust root.
+
+    Raises as `plan_deployment` and `send_deployment` do.
+    """
     before = None
     while (left := plan_deployment(rpc, owner.address, writers, known=known)).steps:
         if before is not None and len(left.steps) >= before:

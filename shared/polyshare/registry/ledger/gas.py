@@ -9,7 +9,8 @@ from polyshare.registry.ports import AttestationEntry, Entries, Entry, Register,
 
 TRANSACTION = 21_000 + 2 * 22_100 + 15_000  # intrinsic cost; first write of head and count; call and allow-list
 
-# Of one transaction. With the fork Osaka, nodes refuse more than 16.7M gas. GoQuorum's smallest txnSizeLimit is 32 KiB.
+# The limits of one transaction. With the fork Osaka, nodes refuse more than 16.7M gas. GoQuorum's smallest txnSizeLimit
+# is 32 KiB.
 MOST_GAS = 12_000_000
 MOST_BYTES = 30 * 1024
 
@@ -31,6 +32,7 @@ def gas_of(entry: Entry) -> int:
         words = -(-(length + 200) // 32)
         # ABI: offset, kind, offset and length of the record, each a word with few non-zero bytes
         calldata = _BYTE * (length + 32) + 4 * 128
+        # The top bit of the record's byte 81 says that it supersedes an earlier version.
         supersedes = _SUCCESSOR if length > 81 and entry.record[81] & 0x80 else 0
         return _CREATE + _CODE * (length + 45) + calldata + _MEMORY * words + _REGISTER + supersedes
     if isinstance(entry, Result):

@@ -1,4 +1,7 @@
-"""JSON-RPC for verifiers and auditors. A node obeys anyone who reaches it, so only bounded reads are passed on."""
+"""Forwards JSON-RPC requests of verifiers and auditors to the ledger's node.
+
+A node obeys anyone who reaches it, so only reads of bounded cost are forwarded.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ METHODS = frozenset(
         *("eth_getBlockByNumber", "eth_getBlockByHash", "eth_getTransactionByHash", "eth_getTransactionReceipt"),
     }
 )
-MAX_BLOCKS = 1000  # that the eth_getLogs of a batch search together
+MAX_BLOCKS = 1000  # the most blocks that all eth_getLogs requests of a batch may search together
 _NO_METHOD, _UNAVAILABLE, _LIMIT = -32601, -32002, -32005  # error codes of EIP-1474
 
 _Text = Annotated[str, msgspec.Meta(max_length=10_000)]
@@ -69,7 +72,8 @@ def forward(rpc: Rpc, body: object) -> Any:
     if sum(max(0, last - first + 1) for first, last in ranges) > MAX_BLOCKS:
         return refuse(_LIMIT, f"eth_getLogs searches at most {MAX_BLOCKS} blocks: narrow fromBlock and toBlock")
     response = rpc.post(msgspec.to_builtins(requests if isinstance(body, list) else requests[0]))
-    if ranges and not has_logs(rpc, first := min(ranges)[0]):  # afterwards, because a new block can remove them
+    # Checked after the request, because a new block can remove old logs.
+    if ranges and not has_logs(rpc, first := min(ranges)[0]):
         how = "raise fromBlock, or list all contracts with /prove/records"
         return refuse(_UNAVAILABLE, f"the node no longer has all logs since block {first}: {how}")
     return response

@@ -35,7 +35,10 @@ class Journal:
 
     @contextmanager
     def noting(self, sender: bytes, nonce: int, raw: bytes) -> Iterator[None]:
-        """Write a transaction to disk, and keep the lock while the body sends it, so that both have the same order."""
+        """Write a transaction to disk, and hold the lock while the `with` block sends it.
+
+        So transactions are sent in the order in which the journal has them.
+        """
         digest = keccak256(raw)
         with unavailable_if_full("the ledger"), self.locked() as descriptor:
             if digest not in self._noted:

@@ -56,9 +56,9 @@ def address_of(public_key: bytes) -> bytes:
 
 
 def load_key(path: str | Path) -> Key:
-    """Read a key file: 64 hexadecimal digits. Raises Misconfigured, also where other users can read our file.
+    """Read a key file of 64 hexadecimal digits. Raises Misconfigured, also if other users can read this user's file.
 
-    A file of another owner is a mounted secret: it is readable by everyone in this container, and by no one outside.
+    A file of another owner may be readable by all, because it is taken to be a secret that is mounted into a container.
     """
     path = Path(path)
     try:

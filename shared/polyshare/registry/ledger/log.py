@@ -1,8 +1,12 @@
-"""The log of a chain without seals: the operator signs each block header that a proof uses, and witnesses cosign.
+"""A transparency log of block headers, for the embedded chain, whose blocks have no signatures of validators.
 
-Headers are the leaves of a Merkle tree that only grows. Each names its parent, so the newest covers all before it. A
-witness signs only trees that extend the one it signed before: a rewritten history would need other witnesses.
-Formats and protocol are those of public transparency logs, so their witnesses work here: https://c2sp.org/tlog-witness
+The operator signs each header that a proof uses, and independent *witnesses* sign too. Headers are the leaves of a
+Merkle tree that only grows. A *checkpoint* is the tree's signed size and root hash. Each header contains its parent's
+hash, so the newest covers all blocks before it. A witness signs only trees that extend the tree it signed before, so a
+rewritten history would need other witnesses.
+
+The formats and the protocol are those of public transparency logs, so their witnesses work here:
+https://c2sp.org/tlog-witness
 """
 
 from __future__ import annotations
@@ -30,9 +34,9 @@ from polyshare.core.domain.trust_root import Log
 from polyshare.errors import Invalid, Misconfigured
 from polyshare.verify.ledger import Checkpoint, Header, Note, VerifierKey, sign_note, verifier_key
 
-_WITNESS_SECONDS = 3.0  # for its whole answer
-_SILENT_SECONDS = 10.0  # in which a witness that gave no answer is not asked again
-_RENEW_SECONDS = 10.0  # after which a proof gets newly dated signatures of the witnesses
+_WITNESS_SECONDS = 3.0  # the time limit for a witness's whole answer
+_SILENT_SECONDS = 10.0  # a witness that gave no valid signature is not asked again for this time
+_RENEW_SECONDS = 10.0  # when a checkpoint is this old, witnesses are asked for signatures with a new date
 _LARGEST_ANSWER = 64 * 1024
 _LENGTH = 4  # bytes before each header in the file
 _SIZE = re.compile(r"\s*[0-9]{1,16}\s*")
@@ -76,21 +80,22 @@ class HeaderLog:
     def __init__(self, folder: Path) -> None:
         self._folder, self._tree, self._read = folder, Tree(()), 0
         self._newest = b""
-        self._sizes: dict[str, int] = {}  # that witnesses signed last
-        self._silent: dict[str, float] = {}  # until when they are not asked
+        self._sizes: dict[str, int] = {}  # by witness URL: the size of the tree that the witness signed last
+        self._silent: dict[str, float] = {}  # by witness URL: the monotonic time until which it is not asked
 
     @property
     def key(self) -> VerifierKey:
-        """The public key, which verifiers pin. The first call creates the log."""
+        """The log's public key, which verifiers save in their trust root. The first call creates the log."""
         from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
         public = Ed25519PrivateKey.from_private_bytes(self._secret()).public_key().public_bytes_raw()
         return verifier_key(f"polyshare/{public.hex()[:16]}", public).log_since(self._since())
 
     def header_for(self, newest: bytes) -> bytes:
-        """The header to prove for the chain's newest one: the log's last, if that has the same state.
+        """Choose the header for a proof: the log's last header if it has the same state as `newest`, or else `newest`.
 
-        A restart makes new blocks. If they were logged, a backup would lack entries although it lacks no record.
+        A restart of the node makes new blocks without new records. If these blocks were logged, an earlier backup would
+        lack log entries although it lacks no record.
         """
         with self._locked():
             self._load()
@@ -113,7 +118,7 @@ class HeaderLog:
             return [(witness, self._ask(witness, note).standing) for witness in self.witnesses()]
 
     def trust(self) -> Log:
-        """What verifiers pin. More than half of the witnesses must have signed."""
+        """Return the log's part of a trust root: its key, and the witnesses, of which more than half must sign."""
         witnesses = self.witnesses()
         return Log(self.key.text, tuple(one.key.text for one in witnesses), len(witnesses) // 2 + 1 if witnesses else 0)
 
@@ -194,7 +199,11 @@ class HeaderLog:
         return any(not note.signed_by(witness.key) for witness in self._asked())
 
     def _has_old_signatures(self, now: int) -> bool:
-        """By the time of the checkpoint's file: a witness whose clock is late must not be asked for every proof."""
+        """Whether the witnesses' signatures are due for renewal.
+
+        The age is that of the checkpoint's file, not of the signatures. Otherwise a witness with a slow clock would be
+        asked for every proof.
+        """
         age = now - (self._folder / "checkpoint").stat().st_mtime
         return abs(age) >= _RENEW_SECONDS and bool(self._asked())
 
@@ -215,7 +224,11 @@ class HeaderLog:
         return Ed25519PrivateKey.from_private_bytes(self._secret()).sign(message)
 
     def _sign(self, before: Note | None) -> Note:
-        """A witness that gives no signature now keeps the one that it gave `before`, if the log has not grown."""
+        """Sign and save a checkpoint of the current tree, with the signatures of the witnesses.
+
+        If the log has not grown since the checkpoint `before`, a witness that doesn't sign now keeps its earlier
+        signature.
+        """
         note = self._own_note()
         signatures = list(note.signatures)
         if witnesses := self._asked():
@@ -242,7 +255,8 @@ class HeaderLog:
             signed = Note.parse(f"{note.text}\n{answer}")
         except (httpx.HTTPError, httpx.InvalidURL, Invalid):
             return _Answer(Standing.SILENT)
-        for one in signed.signatures:  # others that it sends would count towards the limit of a note
+        # Keep only the witness's own, because a note can have only a limited number of signatures.
+        for one in signed.signatures:
             if Note(note.text, (one,)).signed_by(witness.key):
                 self._sizes[witness.url] = self._tree.size
                 self._silent.pop(witness.url)

@@ -20,7 +20,7 @@ class NodeFolder:
 
     @classmethod
     def of(cls, data: str | Path) -> NodeFolder:
-        """In the data folder of an embedded stack."""
+        """Return the node's folder inside the data folder of an embedded stack."""
         return cls(Path(data) / "ledger")
 
     @property
@@ -51,6 +51,6 @@ class NodeFolder:
         return self.path / "writer.key"
 
     def checkpoints(self) -> list[tuple[int, Path]]:
-        """Complete checkpoints, newest first, each with the length of the journal that it covers."""
+        """List the node's complete snapshots, newest first, each with the length of the journal that it covers."""
         found = [(int(p.stem.partition("-")[2]), p) for p in self.path.glob("checkpoint-*.json")]
         return sorted(found, reverse=True)

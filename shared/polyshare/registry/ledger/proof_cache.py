@@ -1,4 +1,7 @@
-"""Keeps what a fleet asks the ledger for again and again. Nothing in it can become outdated."""
+"""Caches proofs and lineages, because a fleet of devices that follow one model requests the same ones repeatedly.
+
+No entry can become outdated: proofs are cached for each block, and a contract's ancestors never change.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +15,7 @@ from polyshare.core.domain.trust_root import TrustRoot
 from polyshare.errors import NotFound
 from polyshare.verify.ledger import REVOCATION, Rpc, hexadecimal, lineage_codes, prove_on_node
 
+# The numbers of cached proofs and lineages, and of calls in one JSON-RPC batch.
 _PROOFS, _LINEAGES, _BATCH = 32, 4096, 100
 
 
@@ -30,7 +34,10 @@ class CachingProver:
         self._lineage_of = lru_cache(_LINEAGES)(lambda address: list(lineage_codes(rpc, trust_root, address)))
 
     def prove(self, address: bytes, since: int, move: bytes | None) -> LedgerProof:
-        """As `prover.prove`. The caller may change the result."""
+        """Return the proof of `prove_on_node`, from the cache if possible.
+
+        The caller gets a copy that it may change.
+        """
         block = self._rpc.call("eth_getBlockByNumber", "latest", False)
         slot = self._slot_of(block["hash"], address, since, move)
         with slot.lock:

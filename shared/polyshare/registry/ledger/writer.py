@@ -45,8 +45,8 @@ _ENTRIES = (4).to_bytes(32, "big")  # the registry's slot of the map from ids to
 class ChainLedger:
     """A registry on a chain. Writing needs the key of an allowed writer.
 
-    With a journal, each transaction is written to disk before it is sent; the embedded chain recovers from it. With a
-    log, proofs have its signature, for chains whose blocks have no seals.
+    With a `journal`, each transaction is written to disk before it is sent; the embedded chain recovers from that file.
+    With a `log`, proofs carry the log's signature, for chains whose blocks are not signed by validators.
     """
 
     def __init__(
@@ -151,6 +151,7 @@ class ChainLedger:
         registry = hexadecimal(self._trust_root.registry)
         slots = [hexadecimal(keccak256(one + bytes(16) + _ENTRIES)) for one in ids]
         entries = self._rpc.batch([("eth_getStorageAt", (registry, slot, "latest")) for slot in slots]) if ids else []
+        # The asset's number is stored above the lowest 168 bits of its entry.
         return [int(entry, 16) >> 168 for entry in entries]
 
     def record_count(self) -> int:

@@ -1,1 +1,1 @@
-"""The REST API of the original platform. Its handlers are in `functions/mlaas`."""
+"""The REST API of the original MLaaS platform, for its clients. The handlers are in `functions/mlaas`."""

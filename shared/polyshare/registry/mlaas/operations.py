@@ -1,4 +1,7 @@
-"""The original platform's operations, implemented with ours: one call reserves an id, a later one registers it."""
+"""The operations of the original platform's REST API (docs/mlaas.md), built on the registry's own operations.
+
+In this API, one call reserves an id, and a later call registers the asset with that id.
+"""
 
 from __future__ import annotations
 
@@ -42,12 +45,12 @@ KINDS: dict[bodies.Type, Kind] = {
     "model": Kind.MODEL,
     "model_unverified": Kind.IMPORTED_MODEL,
 }
-_NEWEST = 200  # assets that are compared with the body of a registration
+_NEWEST = 200  # how many of the caller's newest assets are compared with the body of a registration
 _HASH = re.compile(r"(?:sha256:)?([0-9a-fA-F]{64})")
 
 
 def reserve_dataset(ports: Ports, caller: Caller, body: bodies.ReserveDataset) -> bodies.DatasetReserved:
-    """Raises Invalid, Forbidden, TooLarge."""
+    """Reserve an id for a dataset that will be uploaded to the inbox. Raises Invalid, Forbidden, TooLarge."""
     organisation = str(body.organization_id)
     details: dict[str, Any] = {}
     if body.size_bytes is not None:
@@ -62,7 +65,10 @@ def reserve_dataset(ports: Ports, caller: Caller, body: bodies.ReserveDataset) -
 
 
 def reserve_model(ports: Ports, caller: Caller, body: bodies.ReserveModel) -> bodies.ModelReserved:
-    """Raises NotFound for its dataset, Invalid for an image that can't be pinned, Forbidden."""
+    """Reserve an id for a model that will be trained here.
+
+    Raises NotFound for its dataset, Invalid for an image that can't be pinned to a digest, and Forbidden.
+    """
     parameters, dataset = body.model_params, body.data_params.dataset_id
     organisation_of(caller, str(parameters.organization_id))  # check the role before anything else
     with ports.catalogue.reading() as connection:
@@ -82,7 +88,7 @@ def _image(ports: Ports, text: str) -> str:
 
 
 def reserve_unverified(ports: Ports, caller: Caller, body: bodies.ReserveUnverified) -> bodies.ModelReserved:
-    """Raises Invalid, Forbidden."""
+    """Reserve an id for a model that was trained elsewhere. Raises Invalid, Forbidden."""
     details = {} if body.hash is None else {"hash": hash_of(body.hash)}
     fields = {"developer_id": body.developer_id}
     return bodies.ModelReserved(reserve(ports, caller, Kind.IMPORTED_MODEL, str(body.organization_id), details, fields))
@@ -236,7 +242,7 @@ def _flat_fields(registration: Any) -> dict[str, Any]:
 
 
 def read_contract(ports: Ports, caller: Caller, type: str, address: str) -> bodies.ContractDescription:
-    """Raises NotFound, Erased, and Unavailable when the node does not answer."""
+    """Describe the contract at an address. Raises NotFound, Erased, and Unavailable if the node does not answer."""
     row = at_address(ports, caller, address, type)
     registration = _registration(row, _document(ports, caller, row))
     state = contract(ports, caller, row.id)
@@ -254,9 +260,9 @@ def at_address(ports: Ports, caller: Caller, address: str, type: str | None = No
 
 
 def verify(ports: Ports, caller: Caller, address: str, res_hash: str, type: str | None) -> bodies.ContractVerified:
-    """Whether the asset at an address is a single file with this hash, or has this content root, as on the ledger.
+    """Check that the asset at an address has this hash, agrees with the ledger, and is usable.
 
-    Raises NotFound, Erased, Invalid.
+    The hash must be that of the asset's only file, or its content root. Raises NotFound, Erased, Invalid.
     """
     wanted = hash_of(res_hash)
     row = at_address(ports, caller, address, type)

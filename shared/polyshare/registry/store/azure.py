@@ -82,7 +82,10 @@ class AzureStore(CloudStore):
                     self._service.create_container(name)
 
     def check_soft_delete(self, deleted_blob: str) -> None:
-        """The role for blobs can't read the account's policy, so this looks at its effect."""
+        """Raise Misconfigured if a deleted blob is still recoverable.
+
+        The registry's role can't read the policy itself.
+        """
         if self.recoverable_until(Bucket.BLOBS, deleted_blob):
             raise Misconfigured(
                 "soft delete keeps erased files. Turn it off: az storage account blob-service-properties update"
@@ -195,7 +198,10 @@ class AzureStore(CloudStore):
         return False
 
     def _discard_parts(self, bucket: Bucket, key: str, upload: str) -> None:
-        """Only a commit discards blocks. The conditions protect a blob that somebody completes meanwhile."""
+        """Discard an upload's blocks by committing an empty blob and deleting it: Azure has no other way.
+
+        The conditions protect a blob that somebody completes in the meantime.
+        """
         if self._part_sizes(bucket, key, upload):
             with self._translating("BlobNotFound", *_EXISTS):
                 empty = self._blob(bucket, key).commit_block_list([], **_if_unchanged(None))
@@ -210,7 +216,7 @@ class AzureStore(CloudStore):
 
     @contextmanager
     def _translating(self, *expected: str) -> Iterator[None]:
-        """Translate the SDK's errors. An `expected` error code only ends the block."""
+        """Translate the SDK's errors. An `expected` error code is suppressed, and ends the `with` block."""
         try:
             yield
         except (ServiceRequestError, ServiceResponseError, IncompleteReadError) as error:
@@ -240,7 +246,8 @@ class AzureStore(CloudStore):
                 "Azure gives this process no token: give it a workload identity or a managed identity, or set"
                 f" POLYSHARE_STORE_KEY_FILE (see docs/stores.md). {str(error).splitlines()[0]}"
             )
-        if status >= 500 or status in (408, 429) or code == "ConditionNotMet":  # the last: replaced while it was read
+        # ConditionNotMet: the blob was replaced while it was read.
+        if status >= 500 or status in (408, 429) or code == "ConditionNotMet":
             return self._unavailable(f"answered {status} {code}")
         return Misconfigured(f"{store} answered {status} {code}".rstrip() + _CHECK_ADDRESS)
 

@@ -1,7 +1,7 @@
-"""What the adapters for Azure and Google Cloud share: deletion of all copies, and uploads in parts.
+"""What the adapters for Azure and Google Cloud share: deletion of all versions, and uploads in parts.
 
-Neither service has S3's uploads with an id. Here, an upload is open while the empty object `.parts/<key>/<id>` exists.
-The joined object has the id in its metadata, so that a repeated completion recognises it.
+Neither service has S3's multipart uploads with an id. Here, an upload is open while the empty object
+`.parts/<key>/<id>` exists. The joined object has the id in its metadata, so that a repeated completion recognises it.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ class Current:
 
     size: int
     etag: str
-    upload: str  # "" unless it was joined from parts
+    upload: str  # the id of the upload whose parts were joined to this object, or ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +63,7 @@ class CloudStore(ABC):
         return True
 
     def describe(self, bucket: Bucket) -> str:
-        """Raises Misconfigured if the bucket can't be listed."""
+        """Describe a bucket for its operator. Raises Misconfigured if the bucket can't be listed."""
         next(self.list(bucket, PARTS), None)
         return f"exists at {self.endpoint}"
 
@@ -188,11 +188,11 @@ class CloudStore(ABC):
 
     @abstractmethod
     def _remove(self, bucket: Bucket, copy: ObjectVersion, *, keep_current: bool) -> bool:
-        """Returns False if the copy is under retention."""
+        """Delete a version, unless it is current and `keep_current` is set. Returns False if it is under retention."""
 
     @abstractmethod
     def _ends_of_soft_delete(self, bucket: Bucket, prefix: str) -> Iterator[float]:
-        """For each deleted object that the service keeps, the time until which it does."""
+        """For each soft-deleted object with this prefix, yield the time at which the service deletes it for good."""
 
     @abstractmethod
     def _put_part(self, bucket: Bucket, key: str, upload: str, part: int, data: bytes | IO[bytes]) -> None: ...
@@ -202,7 +202,7 @@ class CloudStore(ABC):
 
     @abstractmethod
     def _join(self, bucket: Bucket, key: str, upload: str, count: int, replaced: Current | None) -> bool:
-        """Returns False if a part is missing, or if the key no longer has the object that is to be replaced."""
+        """Join the parts to one object. Returns False if a part is missing, or if the key no longer has `replaced`."""
 
     @abstractmethod
     def _discard_parts(self, bucket: Bucket, key: str, upload: str) -> None: ...

@@ -19,7 +19,7 @@ DISK_IS_FULL = (
     "the registry's disk is full, so it refuses uploads: prune or erase old versions (see polyshare usage), or free"
     " other space on that disk"
 )
-FREE_PATH = "/free_bytes"  # of store.sync
+FREE_PATH = "/free_bytes"  # the route at which `store.sync` reports the free space
 _COARSE = 1.0  # seconds by which a file's time can lag behind
 _SECONDS = 60.0  # a sync can write gigabytes
 _FREE_SECONDS = 0.5  # a readiness probe waits for this answer
@@ -28,7 +28,7 @@ _Version = tuple[int, int, int]  # of a file: inode, size, and time of modificat
 
 
 def free_bytes(folder: str) -> int:
-    """The bytes that uploads to a store in this folder can still take. The reserve does not count."""
+    """The free space for uploads to a store in this folder, without the space that `store.reserve` keeps back."""
     return Space.of(Path(folder)).for_uploads
 
 
@@ -49,7 +49,7 @@ def remote_free_bytes(url: str) -> int | None:
 
 
 class Disk:
-    """The files of a bucket: its volumes, and the store's index.
+    """Syncs the files of one bucket to disk: the bucket's volumes, and the store's index.
 
     Only these are synced, because other programs can write gigabytes to the same disk.
     """
@@ -60,12 +60,12 @@ class Disk:
         self._threads = ThreadPoolExecutor(_SYNCS_AT_ONCE, thread_name_prefix="sync")
 
     def flush(self) -> None:
-        """Earlier writes survive a power failure after this."""
+        """Sync the files that have changed, so that earlier writes survive a power failure."""
         with self._lock:
             began = time.time()
             recent, due = {}, []
             for path in self._paths():
-                with suppress(FileNotFoundError):  # the store tidies up
+                with suppress(FileNotFoundError):  # the store may have deleted the file since it was listed
                     status = os.stat(path)
                     if status.st_mtime < self._flushed:
                         continue

@@ -69,7 +69,7 @@ class GoogleStore(CloudStore):
         return not self._is_emulator
 
     def create_buckets(self) -> None:
-        """A real bucket needs a project and a location, which only its operator can choose."""
+        """Create the buckets, but only in an emulator. An operator must choose a real bucket's project and location."""
         for name in self._buckets.values() if self._is_emulator else ():
             with self._translating(exceptions.Conflict):
                 self._client.create_bucket(name, project="emulator", **_PATIENTLY)
@@ -117,7 +117,7 @@ class GoogleStore(CloudStore):
 
     @cached_property
     def _signer(self) -> Signing:
-        """A workload identity has no private key, so the service IAM signs for it."""
+        """The credentials that sign URLs. A workload identity has no private key, so Google's IAM signs for it."""
         if isinstance(self._credentials, Signing):
             return self._credentials
         if self._is_emulator:
@@ -208,7 +208,7 @@ class GoogleStore(CloudStore):
 
     @contextmanager
     def _translating(self, *expected: type[Exception]) -> Iterator[None]:
-        """Translate the SDK's errors. An `expected` error only ends the block."""
+        """Translate the SDK's errors. An `expected` error is suppressed, and ends the `with` block."""
         try:
             yield
         except expected:

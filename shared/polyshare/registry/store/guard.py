@@ -1,4 +1,8 @@
-"""Watches SeaweedFS's disk: adjusts the reserve, and closes the inbox while the disk is full."""
+"""Watches the free space on SeaweedFS's disk.
+
+The guard resizes the *reserve*, a file that keeps space back for a full disk (see `reserve`). While the disk is too
+full for uploads, it closes the inbox bucket (see `inbox_gate`).
+"""
 
 from __future__ import annotations
 
@@ -15,12 +19,12 @@ from polyshare.registry.store.reserve import Reserve, Space
 LOOK_SECONDS = 0.1
 _LONGEST_PAUSE = 2.0  # seconds between looks at a disk with much room
 _FASTEST_WRITER = 2 * 1024**3  # bytes a second
-_CALM_BYTES = 1024 * 1024  # a disk that loses less than this while the guard waits is not being filled
+_CALM_BYTES = 1024 * 1024  # if the free space shrinks by less than this during a wait, no program is filling the disk
 _FIRST_WAIT, _LONGEST_WAIT, _WAIT_FACTOR = 0.5, 120.0, 4  # seconds before a part of the reserve is released
 
 
 class Guard:
-    """Call `look` every LOOK_SECONDS, from one thread."""
+    """Guards one disk. Call `look` every LOOK_SECONDS, from one thread. `say` reports messages to the operator."""
 
     def __init__(
         self, reserve: Reserve, gate: InboxGate, say: Callable[[str], None], now: Callable[[], float] = time.monotonic
@@ -32,11 +36,12 @@ class Guard:
         self._is_closed: bool | None = None
         self._due = 0.0
         self._wait = _FIRST_WAIT
-        self._calm: tuple[float, int] | None = None  # since when a tight disk has had how much free space
+        # While space is tight: when the current wait began, and the free space at that time.
+        self._calm: tuple[float, int] | None = None
         self._said = ""
 
     def look(self) -> None:
-        """Failures are reported, and the next look repeats the work."""
+        """Measure the disk, and adjust the reserve and the inbox. A failure is reported; the next call tries again."""
         if self._now() < self._due:
             return
         try:
@@ -54,9 +59,10 @@ class Guard:
             self._report(f"can't protect the disk's reserve at the moment: {error}")
 
     def _adjust_reserve(self, space: Space) -> None:
-        """A program that is still filling the disk would take the released space too, so the guard waits for calm.
+        """Refill the reserve if there is room, or release a part of it if space is tight.
 
-        The wait grows with each release, in case that program tries again.
+        A program that is still filling the disk would take the released space too, so the guard first waits until the
+        free space stops shrinking. The wait grows with each release, in case that program tries again.
         """
         if not space.is_tight:
             self._calm = None
@@ -73,7 +79,7 @@ class Guard:
     def _adjust_gate(self, *, is_full: bool) -> None:
         if is_full == self._is_closed:
             return
-        was_closed, self._is_closed = self._is_closed, None  # unknown, if the answer is lost
+        was_closed, self._is_closed = self._is_closed, None  # the state stays unknown if the next call fails
         self._gate.set_closed(is_full)
         self._is_closed = is_full
         if is_full:

@@ -119,7 +119,10 @@ class CloudInbox:
                 yield item
 
     def _is_upper_folder(self, key: str) -> bool:
-        """The files of an organisation or a dataset need not follow their folder in a listing."""
+        """Whether a key is the folder of an organisation or a dataset, and has objects below it.
+
+        This needs a request of its own, because these objects need not follow their folder in a listing.
+        """
         if key.count("/") > 1:
             return False
         with self._translated(key):
@@ -194,7 +197,8 @@ class CloudInbox:
 
 def _listed(found: Any) -> StoredObject:
     key, modified = found["path"], found["last_modified"].timestamp()
-    if key.count("/") < 2:  # a single file has the same time in `find`, which gets whole seconds
+    # `find` gets only whole seconds, and a file outside a dataset's folder must have the same time in `list`.
+    if key.count("/") < 2:
         modified //= 1
     return StoredObject(key, found["size"], (found["e_tag"] or "").strip('"'), modified)
 

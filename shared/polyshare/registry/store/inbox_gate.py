@@ -1,4 +1,8 @@
-"""The bucket policy of SeaweedFS's inbox. It can close the inbox: devices write there without asking the registry."""
+"""Opens and closes SeaweedFS's inbox bucket for uploads, by changing its bucket policy.
+
+The inbox is closed while the disk is full. Only the policy can do that, because devices write to the inbox without
+asking the registry.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +14,8 @@ from polyshare.errors import Unavailable
 from polyshare.registry.store.sign import UrlSigner
 
 _OURS = "Polyshare"  # begins the ids of our statements
-_OWN_FILES = ("*polyshare.status.json", "_polyshare/*")  # the registry's: a status says why its source waits
+# The registry's own files stay writable, because a status file explains why an upload waits.
+_OWN_FILES = ("*polyshare.status.json", "_polyshare/*")
 _NO_POLICY: dict[str, Any] = {"Version": "2012-10-17", "Statement": []}
 _SECONDS = 5
 
@@ -22,7 +27,7 @@ class InboxGate:
         self._signer, self._bucket = signer, bucket
 
     def set_closed(self, closed: bool) -> None:
-        """Other statements of the bucket's policy are kept. Raises Unavailable."""
+        """Close or open the inbox. Other statements of the bucket's policy are kept. Raises Unavailable."""
         answer = self._send("GET")
         policy = answer.json() if answer.is_success else _NO_POLICY
         others = [statement for statement in policy["Statement"] if not statement.get("Sid", "").startswith(_OURS)]
@@ -33,9 +38,11 @@ class InboxGate:
             self._send("PUT", {**policy, "Statement": statements})
 
     def _bucket_checks(self) -> list[dict[str, Any]]:
-        """Before an upload, pyarrow checks the bucket, rclone tries to create it, and MinIO's clients ask its region.
+        """Return the statements that allow the requests about the bucket that clients send before an upload.
 
-        These requests reveal no object. SeaweedFS counts the first as a listing, unless its method is tested.
+        pyarrow checks the bucket, rclone tries to create it, and MinIO's clients ask for its region. These requests
+        reveal no object. SeaweedFS treats pyarrow's check as a listing, so that statement is limited to the method
+        HEAD.
         """
         allowed = {"Effect": "Allow", "Principal": "*", "Resource": [f"arn:aws:s3:::{self._bucket}"]}
         only_head = {"StringEquals": {"s3:RequestMethod": ["HEAD"]}}

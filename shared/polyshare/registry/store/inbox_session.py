@@ -38,7 +38,10 @@ def inbox_session(
     uploader: Uploader | None = None,
     readable: Sequence[str] | None = None,
 ) -> InboxCredentials:
-    """`readable` is explained in `may_use`. Raises Invalid, Unavailable, Misconfigured."""
+    """Request temporary credentials for an organisation's folder of the inbox, or for an uploader's folder.
+
+    `may_use` explains `readable`. Raises Invalid, Unavailable, Misconfigured.
+    """
     import boto3
     from botocore.config import Config
     from botocore.exceptions import BotoCoreError, ClientError, ConnectionError, HTTPClientError
@@ -89,7 +92,10 @@ def inbox_session(
 def policy(
     settings: Settings, organisation: str, uploader: Uploader | None = None, readable: Sequence[str] | None = None
 ) -> dict[str, Any]:
-    """The session policy: one prefix, the bucket's region, and on AWS the role's KMS keys. MinIO refuses those."""
+    """Return the session policy. It allows one prefix, and the request for the bucket's region.
+
+    On AWS, it also allows the role's KMS keys. MinIO refuses that statement.
+    """
     is_aws = not settings.sts_endpoint or ".amazonaws." in settings.sts_endpoint
     bucket = f"arn:{settings.inbox_role.split(':')[1] if is_aws else 'aws'}:s3:::{settings.bucket_inbox}"
     statements = [may_upload(bucket, uploader.prefix)] if uploader else may_use(bucket, f"{organisation}/", readable)
@@ -100,14 +106,16 @@ def policy(
 
 
 def may_upload(bucket_arn: str, prefix: str) -> dict[str, Any]:
-    """A policy's statement."""
+    """Return the policy statement that allows only uploads below a prefix."""
     return {"Effect": "Allow", "Action": list(_UPLOADING), "Resource": [f"{bucket_arn}/{prefix}*"]}
 
 
 def may_use(bucket_arn: str, prefix: str, readable: Sequence[str] | None) -> list[dict[str, Any]]:
-    """The statements for an organisation's key. It reads all its uploads, or only the `readable` folders and files.
+    """Return the policy statements for an organisation's key, which can list, upload and delete below `prefix`.
 
-    They name the readable objects instead of denying the others: SeaweedFS copies a/b if a policy allows only a//b.
+    If `readable` is None, the key reads all objects below `prefix`. Otherwise it reads only these folders and files,
+    and `_ALWAYS_READABLE`. The statements allow these objects instead of denying the others, because SeaweedFS copies
+    a/b if a policy allows only a//b.
     """
     patterns = [f"{prefix}*"]
     if readable is not None:
@@ -127,7 +135,10 @@ def _compact(document: dict[str, Any]) -> str:
 
 
 def _in_either_form(client: Any, assume: Callable[[], Any]) -> Any:
-    """MinIO accepts only a form. SeaweedFS verifies forms only with its IAM API, which could create keys."""
+    """Call AssumeRole with its parameters in a form body and, if that is refused, in the query string.
+
+    MinIO accepts only a form. SeaweedFS verifies a form only if its IAM API is enabled, which could create keys.
+    """
     from botocore.exceptions import ClientError
 
     try:

@@ -1,6 +1,7 @@
-"""Tries the features that the registry relies on. Some stores lack them, and some ignore them silently.
+"""Tests whether an object store has the features that the registry needs. Some stores ignore them silently.
 
-An S3 store that can't check digests gets a staging area. The probe notes that choice in the store, for the functions.
+An S3 store that can't check the digests of uploads gets a staging area, in which the registry checks them (see
+`staging`). The probe saves that decision as a note in the store, where the functions read it.
 """
 
 from __future__ import annotations
@@ -24,14 +25,15 @@ _Check = Callable[[Service, str], None]  # gets a key that it may use
 
 _RIGHT, _WRONG = b"right bytes", b"wrong bytes"
 _SIGNED: dict[str, Any] = {"sha256": sha256(_RIGHT).digest(), "size": len(_RIGHT), "seconds": 60}
-_NOTE = ".probed"  # a blob with the endpoint at which the store checked digests, or else with the word below
+_NOTE = ".probed"  # the key of the note; it contains the endpoint at which the store checked digests, or else _STAGED
 _STAGED = b"staged"
 
 
 def probe_store(service: Service) -> str:
-    """Write, read and delete a few small blobs. Returns who checks uploads, as a sentence for the operator.
+    """Write, read and delete a few small blobs.
 
-    Raises Misconfigured with all reasons, or Unavailable.
+    Returns a sentence for the operator, which says whether the store or the registry checks uploads. Raises
+    Misconfigured with all reasons, or Unavailable.
     """
     for bucket in Bucket:
         next(service.list(bucket, ".probe/"), None)
@@ -51,7 +53,7 @@ def probe_store(service: Service) -> str:
 
 
 def as_store(service: Service) -> Store:
-    """The port on a service."""
+    """Return the port `Store` for a service's adapter, with a staging area if the service needs one."""
     if isinstance(service, CloudStore):
         return StagingStore(service)
     if service.is_own:
@@ -79,7 +81,10 @@ class _ProbedStore:
 
 
 def _choose(service: S3Store, checks: Mapping[str, _Check]) -> bool:
-    """Whether the store checks the uploads. A store stays staged, since its blobs then lack the store's checksums."""
+    """Decide whether the store can check uploads itself, run the other `checks`, and save and return the decision.
+
+    A store that once had a staging area keeps it, because its blobs lack the store's own checksums.
+    """
     earlier = _read_note(service)
     is_direct = earlier != _STAGED and not _failures(service, _DIRECT_UPLOADS)
     if is_direct:

@@ -1,7 +1,10 @@
-"""The reserve on SeaweedFS's disk, which keeps reads, recalls and vacuums working when the disk is full.
+"""The reserve on SeaweedFS's disk, which keeps reads, revocations, erasures and vacuums working on a full disk.
 
-The reserve is a file, so that neither uploads nor other programs can take it. It shrinks when the registry needs the
-space, and grows again when space is free. Uploads must leave room for the whole file, and for the working space.
+The reserve is a file, so that neither uploads nor other programs can take its space. It shrinks when the registry needs
+the space, and grows again when space is free. Uploads must leave room for the whole file, and for the *working space*
+of the database, the journal, the ledger and the logs.
+
+A *vacuum* frees the space of deleted objects by copying one of SeaweedFS's volume files without them.
 """
 
 from __future__ import annotations
@@ -28,8 +31,9 @@ _VACUUM_COPY = ".cpd"
 _STORE_SHARE = 0.01  # `weed mini` refuses all writes, also to the journal, when less of its disk is free
 _VOLUME_SHARE, _VOLUME_SIZES = 0.01, [size * _MIB for size in (64, 128, 256, 512, 1024)]  # as `weed mini` chooses
 _WORKING_SHARE, _LEAST_WORKING, _MOST_WORKING = 0.05, 16 * _MIB, 256 * _MIB
-# With more room for uploads than a writer fills between two looks of the guard, the file only has to last for recalls
-# after a program has claimed all space at once. That keeps copies small, and leaves the disk to other registries.
+# If the room for uploads exceeds _ROOMY, no writer can fill it between two checks of `guard`. The file then shrinks to
+# _FOR_RECALLS, which is enough for revocations and erasures after a program has claimed all space at once. That keeps
+# copies of the folder small, and leaves the disk to other registries.
 _ROOMY = 4 * 1024 * _MIB
 _FOR_RECALLS = 32 * _MIB
 _STARVED = 2 * _MIB  # with less free space, writes may have failed
@@ -41,15 +45,16 @@ class Space:
 
     total: int
     free: int
-    held: int = 0  # by the reserve's file
-    copied: int = 0  # by a running vacuum
+    held: int = 0  # the bytes of the reserve's file
+    copied: int = 0  # the bytes that a running vacuum has copied
     largest_volume: int = 0
 
     @classmethod
     def of(cls, folder: Path) -> Space:
-        """Raises OSError."""
+        """Measure the disk of the store's folder. Raises OSError."""
         largest = max((volume.size for volume in list_volumes(folder)), default=0)
-        # While the file or a copy changes, its bytes could count twice or not at all. So measure until they rest.
+        # While the reserve or a vacuum's copy changes, its bytes could count twice or not at all. So repeat the
+        # measurement until their sizes are stable.
         for _ in polls(_MEASURING_SECONDS, pause=0.01):
             held, copied = _taken(folder)
             disk = shutil.disk_usage(folder)
@@ -73,7 +78,7 @@ class Space:
 
     @property
     def whole_reserve(self) -> int:
-        """Enough to work on, and to copy a volume, after another program has taken all free space."""
+        """The reserve's full size: enough to keep working, and to vacuum a volume, on an otherwise full disk."""
         fitting = (size for size in _VOLUME_SIZES if size >= self.total * _VOLUME_SHARE)
         volume_limit = next(fitting, _VOLUME_SIZES[-1])
         return self.kept_free + max(volume_limit, self.largest_volume) + self.working
@@ -102,7 +107,7 @@ class Reserve:
         self._is_lent = False
 
     def refill(self) -> None:
-        """Bring the file to its whole size, as far as the working space stays free."""
+        """Grow or shrink the file to the size that it should have, as far as the working space stays free."""
         with self._lock:
             if self._is_lent:
                 return
@@ -126,7 +131,7 @@ class Reserve:
 
     @contextmanager
     def lend(self, size: int) -> Iterator[None]:
-        """Keep up to `size` bytes free for the work in the block."""
+        """Shrink the reserve so that up to `size` more bytes are free, and don't refill it during the `with` block."""
         had_file = self.file.exists()
         self._is_lent = True
         try:

@@ -39,7 +39,7 @@ _REFUSED = {
     "403",
     "Forbidden",
 }
-_LISTED_PER_KEY = 4  # versions, up to which one listing replaces a listing for each key
+_LISTED_PER_KEY = 4  # `_versions_of` uses one listing for all keys if that has fewer versions than this for each key
 _THIS_MACHINE = {"127.0.0.1", "localhost", "::1"}  # never reached through a proxy
 
 
@@ -58,7 +58,11 @@ class S3Store:
         sync_url: str = "",
         verify: bool = True,
     ) -> None:
-        """SeaweedFS needs the `folder` of its files, or the `sync_url` of store.sync. `verify`: its certificate."""
+        """Only SeaweedFS needs `folder` or `sync_url`, to sync its files to disk.
+
+        `folder` contains these files, and `sync_url` is the address of `store.sync` beside them. `verify` says whether
+        the endpoint's TLS certificate is checked.
+        """
         self.endpoint = endpoint
         self._region, self._buckets, self._folder = region, dict(buckets), folder
         self._checks_digests = True
@@ -77,18 +81,18 @@ class S3Store:
 
     @property
     def is_own(self) -> bool:
-        """Whether it is the SeaweedFS that polyshare runs."""
+        """Whether this store is the SeaweedFS that polyshare runs."""
         return bool(self._disks)
 
     def without_digests(self) -> S3Store:
-        """The same store for `StagingStore`. It sends no SHA-256, which such a service may refuse."""
+        """Return a copy for `StagingStore` that sends no SHA-256, because a store that can't check it may refuse it."""
         self._client()  # so that both share it
         plain = copy.copy(self)
         plain._checks_digests = False
         return plain
 
     def nearby(self) -> S3Store:
-        """The same store, with signed URLs for this process instead of clients."""
+        """Return a copy whose signed URLs have this process's endpoint of the store, not the clients' endpoint."""
         near = copy.copy(self)
         near._signer = UrlSigner(self.endpoint, self._region, self._keys)
         return near
@@ -192,7 +196,7 @@ class S3Store:
         return self._delete(name, [] if older else [{"Key": key} for key in todo])
 
     def _delete(self, name: str, objects: Sequence[Mapping[str, str]]) -> set[str]:
-        """Returns the keys of versions under retention."""
+        """Delete objects or versions in batches. Returns the keys of the versions that are under retention."""
         retained = set()
         for start in range(0, len(objects), _DELETE_AT_ONCE):
             batch = {"Objects": objects[start : start + _DELETE_AT_ONCE], "Quiet": True}
@@ -231,7 +235,10 @@ class S3Store:
         return "Status" in (self._try("get_bucket_versioning", {"NotImplemented"}, Bucket=name) or {})
 
     def _versions_of(self, name: str, keys: Sequence[str]) -> Sequence[dict[str, Any]]:
-        """One listing serves all keys, unless most objects with their common prefix are others."""
+        """Return all versions of these keys.
+
+        One listing of their common prefix serves all keys, unless that prefix has too many other objects.
+        """
         limit = _LISTED_PER_KEY * len(keys)
         nearby = list(islice(self._versions(name, commonprefix(keys)), limit))  # noqa: RUF071 - keys are no paths
         if len(nearby) == limit:
@@ -379,7 +386,7 @@ class S3Store:
         return self._try(operation, (), **request) or {}
 
     def _try(self, operation: str, expected: Collection[str], **request: Any) -> dict[str, Any] | None:
-        """Returns None if the store answers with an error code in `expected`."""
+        """Call an operation of boto3's client. Returns None if the store answers with an error code in `expected`."""
         from botocore.exceptions import ClientError
 
         self._keys()  # raises the reason if there are no valid credentials
@@ -467,7 +474,7 @@ def _add_md5(request: Any, **_: Any) -> None:
 
 
 def _checksum_of(data: bytes | IO[bytes], algorithm: Literal["sha256", "md5"]) -> dict[str, str]:
-    """The parameter of a request. A bucket with default retention requires one of the two."""
+    """Return the request parameter with the data's checksum. A bucket with default retention requires a checksum."""
     state = hashlib.new(algorithm, usedforsecurity=False)
     if isinstance(data, bytes):
         state.update(data)

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from polyshare.registry.store.s3 import S3Store
 
 STAGING = ".staging/"  # no organisation's name starts with a dot
-_WHOLE = "whole"  # instead of the id of an upload in parts
+_WHOLE = "whole"  # replaces the multipart upload's id, for an object that is uploaded in one piece
 _AT_ONCE = 4  # parts in the memory of a process
 _IN_MEMORY = threading.Semaphore(_AT_ONCE)
 _ON_DISK = threading.Lock()  # for the parts of very large files, which have up to 1 GiB
@@ -44,7 +44,7 @@ class _Outcome(enum.Enum):
 
 @dataclass(frozen=True, slots=True)
 class _Part:
-    """What an upload URL was signed for."""
+    """The destination, size and digest for which an upload URL was signed."""
 
     key: str
     upload: str

@@ -1,7 +1,8 @@
 """`python -m polyshare.registry.store.sync FOLDER PORT [INBOX KEYS]` runs beside SeaweedFS on a cluster.
 
-It syncs the store's files on request, and reports their disk's free space. With the inbox's bucket and the folder of
-the store's key, it also keeps the disk's reserve and vacuums the volumes, as the embedded stack does.
+It syncs the store's files to disk on request, and reports the disk's free space. INBOX is the name of the inbox bucket,
+and KEYS is the folder with the store's access key. With these two, it also keeps back space for a full disk (see
+`guard`) and frees the space of deleted objects (see `vacuum`), as the embedded stack does.
 """
 
 from __future__ import annotations
@@ -37,7 +38,10 @@ _VACUUM_EVERY, _VACUUM_SECONDS = 30.0, 1800.0
 
 
 def server(folder: str, host: str, port: int) -> ThreadingHTTPServer:
-    """Answers POST /BUCKET when the bucket's files are on disk. After an error, it closes the connection instead."""
+    """Return the HTTP server. It answers POST /BUCKET once the bucket's files are on disk.
+
+    If the sync fails, it closes the connection instead. GET /free_bytes returns the free space for uploads.
+    """
     disk = lru_cache(16)(partial(Disk, folder))
 
     class Handler(BaseHTTPRequestHandler):
@@ -61,8 +65,12 @@ def server(folder: str, host: str, port: int) -> ThreadingHTTPServer:
 
 
 def compact_by_master(master: str, volume: Volume) -> None:
-    """The master's HTTP interface can't name a volume, so it vacuums all that have as many deleted bytes."""
-    share = 0.9 * volume.deleted_bytes() / volume.size  # it counts the bytes a little differently
+    """Ask SeaweedFS's master to vacuum a volume.
+
+    The master's HTTP interface can't name a volume, so it vacuums all volumes with a similar or larger share of deleted
+    bytes.
+    """
+    share = 0.9 * volume.deleted_bytes() / volume.size  # the master counts the bytes a little differently
     try:
         answer = httpx.post(
             f"{master}/vol/vacuum", params={"garbageThreshold": share}, timeout=_VACUUM_SECONDS, trust_env=False

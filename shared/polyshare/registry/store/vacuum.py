@@ -10,17 +10,19 @@ from polyshare.errors import Unavailable
 from polyshare.registry.store.reserve import Reserve, Space
 from polyshare.registry.store.volumes import Volume, list_volumes
 
-# A vacuum copies the rest of the volume. It is worth that if it frees this share of the volume, and these bytes.
+# A vacuum copies the rest of the volume, so it runs only if it frees enough. Each pair is the least share of the
+# volume, and the least number of bytes. The second pair applies when disk space is scarce.
 _WORTH, _WORTH_IF_SCARCE = (0.05, 1024 * 1024), (0.001, 64 * 1024)
 
 
 @dataclass(slots=True)
 class Vacuum:
-    """`compact` makes the store vacuum one volume, and returns when that is over."""
+    """Vacuums the volumes in the reserve's folder. `compact` makes the store vacuum one volume, and waits for it."""
 
     reserve: Reserve
     compact: Callable[[Volume], None]
-    _deleted: dict[Volume, int] = field(default_factory=dict)  # only the indexes of changed volumes are read again
+    # The deleted bytes of each volume, cached until the volume changes.
+    _deleted: dict[Volume, int] = field(default_factory=dict)
 
     def run(self) -> None:
         """Vacuum the volumes that are worth it. Raises OSError or Unavailable, after it has tried all of them."""
@@ -44,7 +46,7 @@ class Vacuum:
             raise Unavailable(f"the store did not vacuum {volume.path}: see its log")
 
     def _due(self) -> list[Volume]:
-        """The volumes with the most deleted bytes come first."""
+        """Return the volumes that are worth a vacuum. The volume with the most deleted bytes comes first."""
         known, self._deleted = self._deleted, {}
         for volume in list_volumes(self.reserve.folder):
             with suppress(FileNotFoundError):  # the store is creating it

@@ -1,4 +1,7 @@
-"""SeaweedFS's volumes: the files to which it appends the chunks of objects. A deleted chunk stays until a vacuum."""
+"""Measures the deleted data in SeaweedFS's volumes: the files to which it appends the chunks of objects.
+
+A deleted chunk stays in its volume until a *vacuum* copies the volume without it.
+"""
 
 from __future__ import annotations
 

@@ -11,8 +11,11 @@ _YOUNG_OBJECTS = 50_000  # at which the garbage collector runs
 
 
 def prepare() -> None:
-    """Call this when the process starts. Each connection is an open file, and the usual limit is 1,024."""
-    gc.set_threshold(_YOUNG_OBJECTS)  # or a quarter of the time goes into searching the waiting requests
+    """Raise the limit of open files, and make garbage collections rarer. Call this when the process starts.
+
+    Each connection is an open file, and the usual limit is 1,024.
+    """
+    gc.set_threshold(_YOUNG_OBJECTS)  # by default, the collector spends a quarter of the time on the waiting requests
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     wanted = _OPEN_FILES if hard == resource.RLIM_INFINITY else min(hard, _OPEN_FILES)
     if file_limit() < wanted:

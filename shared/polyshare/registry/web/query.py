@@ -28,7 +28,10 @@ LARGEST_INTEGER = 2**53 - 1  # JavaScript can't represent larger ones exactly
 
 
 def documented(description: str, **rules: object) -> Meta:
-    """Describe a text with rules of JSON Schema that the operation checks, because it has more helpful messages."""
+    """Describe a text parameter for OpenAPI, with JSON Schema rules that msgspec does not check.
+
+    The operation checks these rules itself, because it has more helpful messages.
+    """
     return Meta(description=description, extra_json_schema=rules)
 
 

@@ -13,7 +13,9 @@ from polyshare.core.domain.assets import Caller
 from polyshare.registry.context import Ports
 from polyshare.registry.web.query import Query
 
-Auth = Literal["user", "anyone", "job", "platform"]  # platform: see notifiers.check_notifier
+# Who may call a route: a user with a token, anyone, a job with its token, or a sender of notifications ("platform": see
+# `access.notifiers.check_notifier`).
+Auth = Literal["user", "anyone", "job", "platform"]
 Method = Literal["GET", "POST", "PUT", "DELETE"]
 StatusTypes: TypeAlias = Mapping[int, type[Any] | None]  # the type of an answer's body, by its status
 
@@ -85,8 +87,9 @@ class Route:
     query: type[Query] = Query
     file: str = ""  # name of the file field of a multipart/form-data body, which may replace `body`; * for any body
     admit: Admit[Any] | None = None  # access check before the body is read
-    # Set for a route that whole fleets call at once. Requests that agree in their path and in these query parameters
-    # count once towards the rate limit, a refused token counts as none, and an answer without news isn't logged.
+    # Set for a route that a fleet, which is a large group of devices, polls at once. Requests with the same path and
+    # the same values of these query parameters count once towards the rate limit. A caller with a refused token is
+    # treated as anonymous, and an answer without a body isn't logged.
     fleet: tuple[str, ...] | None = None
 
     if TYPE_CHECKING:

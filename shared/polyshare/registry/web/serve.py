@@ -16,7 +16,7 @@ from types import FrameType
 
 from polyshare.toolkit.starting import lasting_imports
 
-with lasting_imports():  # every function's process starts here, and this saves it a tenth of its start
+with lasting_imports():  # pauses the garbage collector during these imports, which saves a tenth of a function's start
     import uvicorn
     from functions_framework.aio import create_asgi_app
     from starlette.applications import Starlette
@@ -28,7 +28,9 @@ with lasting_imports():  # every function's process starts here, and this saves 
     from polyshare.registry.web import process
 
 _SHUTDOWN_SECONDS = 25  # for requests in flight: by default, Kubernetes kills a container after 30
-_WITH_FLEETS = ("prove", "query_status")  # the functions at which thousands of requests can wait
+# Whole fleets of devices long-poll these functions, so thousands of requests can wait at once. Their processes need a
+# higher limit of open files: see `process.prepare`.
+_WITH_FLEETS = ("prove", "query_status")
 
 
 def main() -> int:

@@ -1,7 +1,8 @@
-"""Requests that wait for a change.
+"""Long polling: requests that wait until an asset changes.
 
-A waiting request holds its connection, but no thread and no connection to the database. While there are any, one task
-looks for changes, and wakes only the requests that these concern. Each then looks for itself whether it has news.
+A waiting request holds its connection, but no thread and no connection to the database. While any request waits, one
+task polls the database for changes, and wakes only the requests for the changed assets. Each woken request then reads
+the current state, to find out whether it has news for its caller.
 """
 
 from __future__ import annotations
@@ -27,9 +28,9 @@ from polyshare.registry.web.process import file_limit
 from polyshare.registry.web.route import Call
 
 _T = TypeVar("_T")
-_TICK_SECONDS = 0.2
-_REST_SECONDS = 0.1  # between two equal looks, so that more requests share each
-_OUTAGE_SECONDS = 2.0
+_TICK_SECONDS = 0.2  # between two polls of the database
+_REST_SECONDS = 0.1  # between two identical calls of `Waiter.look`, so that more requests share each result
+_OUTAGE_SECONDS = 2.0  # the pause after a poll has failed
 _log = logging.getLogger("polyshare")
 _rooms: dict[asyncio.AbstractEventLoop, _Room] = {}
 
@@ -43,7 +44,7 @@ class Waiter:
     def __init__(self, call: Call, references: Collection[str], seconds: float) -> None:
         self.references = {_spelled(reference) for reference in references if reference}
         self._asked = tuple(references)
-        self.crowd = 0  # the most requests that waited for one of its references
+        self.crowd = 0  # the largest number of requests that waited together for one of these references
         self._call, self._seconds, self._began = call, seconds, call.ports.clock.now()
         self._bell, self._has_ended = asyncio.Event(), not seconds
         self._has_waited = False
@@ -63,10 +64,11 @@ class Waiter:
             self._timer.cancel()
 
     async def look(self, read: Callable[[Caller], _T], *, as_fleet: bool = False) -> _T:
-        """What `read` returns for the caller's present access. Requests with equal access share one call.
+        """Call `read` with the caller's current access, and return its result.
 
-        With `as_fleet`, all machines that only read in an organisation are equal. They then lack access to the private
-        assets that they registered in an earlier role.
+        Identical requests with equal access share one call. With `as_fleet`, machines that can't publish share a call
+        if they have the same roles. They then lack access to the private assets that they registered in an earlier
+        role.
         """
         caller = await self._caller_now()
         roles = frozenset(caller.organisations.items())
@@ -76,7 +78,10 @@ class Waiter:
         return await together(request, partial(read, caller), "waiting", rest=_REST_SECONDS)
 
     async def is_woken(self) -> bool:
-        """Wait for a change since the last call. False at the end of the time, the connection or the process."""
+        """Wait for a change since the last call.
+
+        Returns False instead if the time is up, the client has hung up, or the process is shutting down.
+        """
         if not self._has_ended:
             await self._bell.wait()
             self._bell.clear()
@@ -98,7 +103,10 @@ class Waiter:
         self.end()
 
     async def _caller_now(self) -> Caller:
-        """A token can lose its role during the wait. A login that expires meanwhile still counts."""
+        """Authenticate the caller again after a wait, because a token can lose its role in the meantime.
+
+        A token that merely expired during the wait still counts.
+        """
         call = self._call
         if not (self._has_waited and call.caller.subject):
             return call.caller

@@ -1,4 +1,4 @@
-"""list_models and list_datasets."""
+"""Answers the calls `list_models` and `list_datasets` of the Hub's clients."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def search(call: Call[None, RepositoriesQuery]) -> Answer:
 def _usable(
     call: Call[None, RepositoriesQuery], kind: Kind, word: str, limit: int | None, notes: list[str]
 ) -> Iterator[Listed]:
-    """The usable versions of the first `limit` names, or more."""
+    """Yield the usable versions whose names match `word`. Stops after the page on which `limit` names are reached."""
     author, cursor, names = call.query.author, "", set[tuple[str, str]]()
     for _ in range(_MOST_PAGES):
         options: dict[str, Any] = {"q": word, "cursor": cursor, "limit": MAX_PAGE, "show": [*TAG_FIELDS]}

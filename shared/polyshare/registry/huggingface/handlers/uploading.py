@@ -22,7 +22,8 @@ from polyshare.registry.operations.tallies import counting_refusal
 from polyshare.registry.web.route import Answer, Call, Content
 
 PARTS = "/api/lfs/parts"
-_SENT_FIRST = (".parquet", ".arrow")  # the package datasets deletes such files before it commits them
+# Always uploaded before the commit, because the package `datasets` deletes such files before it commits them.
+_SENT_FIRST = (".parquet", ".arrow")
 
 
 def create(call: Call[Create]) -> Answer:

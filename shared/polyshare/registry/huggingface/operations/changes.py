@@ -30,18 +30,24 @@ _MOST_OPERATIONS, _LARGEST_OPERATIONS = 100_000, 128 * 1024 * 1024
 
 
 class StoredFile(folder.LocalSource, frozen=True):
-    """A file that is in the store. `key` is that of a blob uploaded for this version."""
+    """A file that is already in the store.
+
+    `key` is set only if the file was uploaded as a large file for this version, and is the key of that blob.
+    """
 
     fetch: Callable[[], bytes] = bytes
     key: str = ""
-    blob: str = ""  # its key, unless it is in a pack
+    blob: str = ""  # the key of the blob with the file's bytes; "" if the file has no blob of its own
 
     def read(self) -> bytes:
         return self.fetch()
 
 
 def is_left_out(path: str) -> bool:
-    """Whether a file is hidden, half-written, or added by `polyshare fetch`. Paths such as ../a are invalid."""
+    """Whether a commit ignores a file, because the file is hidden, half-written, or was added by `polyshare fetch`.
+
+    A path such as ../a is not ignored, so that it is later refused as invalid.
+    """
     if not {".", ".."}.isdisjoint(path.split("/")):
         return False
     return path in (DOCUMENT, LIST) or is_hidden(path) or is_half_written(path)
@@ -74,7 +80,10 @@ def next_files(
     is_right = cache(partial(has_its_sha256, ports, base))
 
     def large_file(change: Change) -> StoredFile:
-        """An upload is preferred to a file of `base`, whose registrant may have claimed a wrong SHA-256."""
+        """Find a large file by its SHA-256, among the caller's uploads and then among the files of `base`.
+
+        An upload is preferred, because the registrant of `base` may have claimed a wrong SHA-256.
+        """
         key = sent_before(Object(change.oid, change.size))
         if key is not None:
             return _uploaded(ports, key, change)
@@ -131,7 +140,7 @@ def _lines(body: Iterator[bytes]) -> Iterator[bytes]:
 
 
 def _sent(change: Change, staging: Staging) -> StoredFile:
-    """A file in the commit."""
+    """Decode a file whose bytes are in the commit itself, and store it."""
     try:
         data = binascii.a2b_base64(change.content, strict_mode=True)
     except ValueError as error:

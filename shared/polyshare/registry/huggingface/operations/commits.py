@@ -41,10 +41,10 @@ _LONGEST_MESSAGE = 2000  # characters; they always fit into a metadata field
 
 
 def commit(ports: Ports, caller: Caller, kind: str, name: str, body: Iterator[bytes]) -> tuple[str, list[str]]:
-    """Register the next version: the newest one's files with the changes in `body`.
+    """Register the next version: the newest version's files, with the changes in `body`.
 
-    Returns its commit, or without a change that of the newest version, and the paths that were left out.
-    Raises NotFound, Forbidden, Invalid, Conflict.
+    Returns the new commit id, and the paths that were left out. If nothing changed, the id is that of the newest
+    version. Raises NotFound, Forbidden, Invalid, Conflict.
     """
     kinds(kind)
     left_out: list[str] = []
@@ -59,7 +59,7 @@ def _commit(ports: Ports, caller: Caller, kind: str, name: str, operations: Sequ
     reserved = reserved_name(ports, caller, organisation, short)
     visibility: Visibility | None = _visibility(ports, caller, base.asset, last, reserved)
     if visibility == Visibility.ORGANISATION and _has_default_readers(base):
-        visibility = None  # as an import, it then has no more readers than its data, even later
+        visibility = None  # like any imported model, it then never has more readers than its data
     changed = next_files(ports, base, partial(sent_before, ports, caller, name), operations)
     if not changed:
         raise Invalid(f"{name} would have no files left: an asset has at least one")
@@ -87,7 +87,10 @@ def _commit(ports: Ports, caller: Caller, kind: str, name: str, operations: Sequ
 def _visibility(
     ports: Ports, caller: Caller, base: Asset, last: sa.Row[Any] | None, reserved: Asset | None
 ) -> Visibility:
-    """A commit never adds readers. As at the other doors, new data are public only if the client asks for that."""
+    """Choose the new version's visibility: the narrowest that applies, because a commit never adds readers.
+
+    As with other ways to register, a new version of a dataset is public only if the client asks for that.
+    """
     organisation, name = base.organisation, str(base.name)
     with ports.catalogue.reading() as connection:
         default = admit_version(connection, caller, organisation, name, base.kind, None, ports.clock.now())
@@ -99,7 +102,7 @@ def _visibility(
 
 
 def _has_default_readers(base: Repository) -> bool:
-    """Whether it is a model for which nobody has chosen the readers."""
+    """Whether the repository is a model for which nobody has chosen the readers."""
     return base.asset.kind != Kind.DATASET and (base.asset.access == Access.INPUTS or not base.files)
 
 

@@ -31,11 +31,14 @@ from polyshare.registry.operations.uploads.checks import in_background
 from polyshare.registry.operations.uploads.parts import start_multiparts
 from polyshare.registry.ports import Bucket
 
-_CHECK_SECONDS = 20.0  # in one request; clients repeat it
+_CHECK_SECONDS = 20.0  # how long one request waits for a file's check; clients then repeat the request
 
 
 def start_uploads(ports: Ports, caller: Caller, kind: str, name: str, objects: Sequence[Object]) -> Iterator[list[str]]:
-    """For each object the tickets for its parts, which have the same size as in other uploads; none if it is there."""
+    """Start the uploads of files, and yield each file's tickets: one for each part, or none if the file is stored.
+
+    `parts` explains the tickets. The parts have the same size as in the registry's other uploads.
+    """
     upload = reservation(ports, caller, kind, name, newest(ports, caller, kind, name).asset.visibility)
     size, most = sum(one.size for one in objects), ports.settings.most_upload_bytes
     if size > most or not all(one.size for one in objects):
@@ -78,7 +81,10 @@ def sent_before(ports: Ports, caller: Caller, name: str, one: Object) -> str | N
 
 
 def checked_sha256(repository: Repository, file: ListedFile) -> str | None:
-    """A file's SHA-256, unless it is only its registrant's claim: of large files, the store checks only the parts."""
+    """Return a file's SHA-256 if the registry has checked it, or None if it is only the registrant's claim.
+
+    For a large file, the store checks only the digests of its parts.
+    """
     is_checked = not file.parts_root or repository.contents.stored.key(file).endswith(f"/lfs-{file.size}-{file.sha256}")
     return file.sha256 if is_checked else None
 
@@ -89,12 +95,15 @@ def has_its_sha256(ports: Ports, base: Repository, file: ListedFile) -> bool:
 
 
 def _key_of(upload: Asset, one: Object) -> str:
-    """The blob of an uploaded file. Other uploads never look for this name, so nothing unchecked is used."""
+    """Return the key of an uploaded file's blob.
+
+    Other kinds of upload never reuse such a key, as it may be unchecked.
+    """
     return f"{prefix(upload.organisation, upload.id)}lfs-{one.size}-{one.oid}"
 
 
 def _is_sent(ports: Ports, upload: Asset, uploaded: Object) -> bool:
-    """Whether the store has the right file, whose check was interrupted or outlasted the client's patience."""
+    """Whether the store already has the right file, from an upload whose check was interrupted or took too long."""
     key = _key_of(upload, uploaded)
     try:
         is_there = started(ports, key) is not None and ports.store().head(Bucket.BLOBS, key) is not None

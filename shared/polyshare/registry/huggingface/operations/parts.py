@@ -2,6 +2,8 @@
 
 These clients get all URLs at the start, and send neither a token nor a checksum with a part. The store's own URLs
 would expire with the session of a role, and a bucket with default retention refuses parts without a checksum.
+
+So each part's URL leads to this function, and contains a *ticket*: a signed text that permits the upload of that part.
 """
 
 from __future__ import annotations
@@ -54,7 +56,7 @@ def put(ports: Ports, ticket: str, body: Iterable[bytes]) -> None:
 
 
 def started(ports: Ports, key: str) -> sa.Row[Any] | None:
-    """The upload of a blob. It is completed when its bytes were checked."""
+    """Return the row of a blob's multipart upload, or None. The row is `completed` once the bytes were checked."""
     with ports.catalogue.reading() as connection:
         return connection.execute(sa.select(multiparts).where(multiparts.c.key == key)).first()
 

@@ -34,7 +34,7 @@ def commits(ports: Ports, caller: Caller, kind: str, name: str, revision: str, l
 
 
 def tags(ports: Ports, caller: Caller, asset: Asset) -> dict[str, str]:
-    """The commits by tag, for the name of an asset."""
+    """Return the tags of an asset's name, each with the commit that it points to."""
     query = _current(asset).where(READABLE, *_USABLE).order_by(aliases.c.alias)
     with ports.catalogue.reading() as connection:
         rows = connection.execute(query, caller_values(caller, ports.clock.now()))
@@ -42,7 +42,10 @@ def tags(ports: Ports, caller: Caller, asset: Asset) -> dict[str, str]:
 
 
 def create_tag(ports: Ports, caller: Caller, kind: str, name: str, revision: str, tag: str) -> None:
-    """Raises Conflict if the tag exists: as in Git, it does not move. Raises NotFound, Forbidden, Invalid."""
+    """Set a new alias. Raises Conflict if it exists: as in Git, a tag doesn't move.
+
+    Also raises NotFound, Forbidden, Invalid.
+    """
     if tag_of(tag) != tag:
         raise Invalid(f"the tag {tag[:100]!r} would be read as a version, commit or branch: use another, such as v1")
     asset, alias = find_version(ports, caller, kind, name, revision), to_alias(tag)
@@ -56,7 +59,7 @@ def create_tag(ports: Ports, caller: Caller, kind: str, name: str, revision: str
 
 
 def delete_tag(ports: Ports, caller: Caller, kind: str, name: str, tag: str) -> None:
-    """Also removes the tag of a revoked version. Raises NotFound, Forbidden."""
+    """Remove a tag's alias, even from a revoked version. Raises NotFound, Forbidden."""
     with suppress(RevisionNotFound):
         find_version(ports, caller, kind, name, "main")
     try:

@@ -52,7 +52,8 @@ class RepositoryFiles:
     stored: StoredFiles = field(default_factory=StoredFiles)
 
 
-_contents: dict[str, RepositoryFiles] = {}  # by commit; they never change, and clients send a request for each file
+# A cache by commit: the files never change, and clients send a request for each file.
+_contents: dict[str, RepositoryFiles] = {}
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,7 +108,7 @@ class Repository:
 
 @lru_cache(32)
 def _block(store: Store, key: str, number: int) -> bytes:
-    """A part of an object. Clients that read a small file usually read its neighbours in the pack next."""
+    """Read and cache one block of an object. Clients that read a small file usually read its neighbours next."""
     return store.get_range(Bucket.BLOBS, key, number * _BLOCK, _BLOCK)
 
 
@@ -131,9 +132,10 @@ def find(ports: Ports, caller: Caller, kind: str, name: str, revision: str = "ma
 
 
 def find_version(ports: Ports, caller: Caller, kind: str, name: str, revision: str) -> Asset:
-    """`revision` is main, a version such as 3, a tag, or a commit. Raises NotFound, RevisionNotFound.
+    """Return the asset at a revision: `main`, a version such as 3, a tag, or a commit.
 
-    These clients have no option to accept a recalled asset, so they don't get it.
+    Raises NotFound or RevisionNotFound. The latter includes a revoked or erased asset, because the Hub's clients have
+    no option to accept one.
     """
     accepted, (organisation, _, short) = kinds(kind), name.partition("/")
     revision = revision.removeprefix("refs/heads/")

@@ -24,10 +24,11 @@ REGISTERED_AS = {"models": Kind.IMPORTED_MODEL, "datasets": Kind.DATASET}
 def create(
     ports: Ports, caller: Caller, kind: str, organisation: str | None, name: str, wanted: Visibility | None
 ) -> tuple[str, bool]:
-    """Reserve a name for the first commit. Returns the name with its organisation, and False if it exists.
+    """Reserve a name for the first commit. Returns the name with its organisation, and whether the name is new.
 
-    If the client wants privacy, its next commit is not public, even if the name is.
-    Raises Invalid if it is the name of another kind of asset: to these clients, a conflict means that it exists.
+    If the client asks for a private repository, its next commit is not public, even if earlier versions are. Raises
+    Invalid if another kind of asset has the name: the Hub's clients would take a Conflict to mean that the repository
+    exists.
     """
     kinds(kind)
     organisation = organisation_of(caller, organisation)
@@ -51,7 +52,10 @@ def create(
 
 
 def _keep_from_public(ports: Ports, caller: Caller, kind: str, name: str) -> None:
-    """A commit doesn't repeat the client's wish for privacy, so the reservation of its version carries it."""
+    """Keep the next commit to a public name from being public.
+
+    The commit won't repeat the client's request for privacy, so this stores it in a reservation of the next version.
+    """
     if newest(ports, caller, kind, name).asset.visibility != Visibility.PUBLIC:
         return
     reserved = reservation(ports, caller, kind, name, Visibility.ORGANISATION)
@@ -64,7 +68,10 @@ def _keep_from_public(ports: Ports, caller: Caller, kind: str, name: str) -> Non
 
 
 def _keep_public(ports: Ports, caller: Caller, kind: str, name: str) -> None:
-    """Only the reservation of its version lets a commit add public data."""
+    """Reserve the next version of a public dataset as public.
+
+    Without this reservation, a commit's data isn't public.
+    """
     if newest(ports, caller, kind, name).asset.visibility == Visibility.PUBLIC:
         reservation(ports, caller, kind, name, Visibility.PUBLIC)
 

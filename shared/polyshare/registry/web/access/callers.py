@@ -1,4 +1,4 @@
-"""Finds out who sent a request: a user, the platform, or another web site."""
+"""Finds out who sent a request: a user, one of the registry's own functions, or another web site."""
 
 from __future__ import annotations
 
@@ -33,7 +33,10 @@ def check_platform(ports: Ports, authorization: str | None) -> None:
 
 
 def check_scraper(ports: Ports, authorization: str | None) -> None:
-    """Raises Unauthenticated unless the caller may read metrics. On a cluster, their function is not public."""
+    """Raise Unauthenticated unless the caller may read metrics.
+
+    Without a configured token, only a cluster allows that, because there the function with the metrics is not public.
+    """
     settings = ports.settings
     if settings.metrics_token_file:
         if not is_secret(authorization, read_secret(settings.metrics_token_file, "metrics_token_file")):

@@ -16,7 +16,7 @@ from polyshare.registry.web.access.callers import check_platform
 
 def check_notifier(ports: Ports, headers: Mapping[str, str]) -> None:
     """Accept the event token, or Google's token for `pubsub_account`. Raises Unauthenticated or Unavailable."""
-    if is_validation(headers):  # its answer only repeats a code, so the subscription doesn't depend on its headers
+    if is_validation(headers):  # the handshake's answer only repeats a code, so it needs no credentials
         return
     authorization = bearer_of_basic(headers.get("authorization"))
     try:
@@ -39,7 +39,7 @@ def consent(headers: Mapping[str, str]) -> dict[str, str]:
 
 
 def _check_google(ports: Ports, authorization: str) -> None:
-    """Anybody can get Google's signature for any audience, so the account decides."""
+    """Accept a token of Google only for `pubsub_account`: anybody can get Google's signature for any audience."""
     settings = ports.settings
     if not settings.pubsub_account:
         raise Unauthenticated("notifications need the event token; for Pub/Sub, set POLYSHARE_PUBSUB_ACCOUNT")
@@ -56,5 +56,5 @@ def _check_google(ports: Ports, authorization: str) -> None:
 
 @lru_cache(4)
 def _authenticator(issuer: str, audience: str) -> TokenAuthenticator:
-    """Its own, so that these tokens never count as a user's."""
+    """Return a separate authenticator for Google's tokens, so that they never count as a user's token."""
     return TokenAuthenticator(AcceptedIssuer(issuer, audience=audience))

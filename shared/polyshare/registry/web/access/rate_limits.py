@@ -39,7 +39,8 @@ def limit_requests(ports: Ports, request: Request, route: Route, caller: Caller,
         return
     alike = ""
     if route.fleet is not None:
-        key = f"fleet of {key}"  # so that a fleet's downloads can't delay its recalls
+        # Counted separately, so that the downloads of a fleet of devices can't delay its news of a revocation.
+        key = f"fleet of {key}"
         alike = repr([request.scope["path"], *map(request.query_params.get, route.fleet)])[:500]
     if wait := ports.count_request(key, most, alike, WINDOW_SECONDS):
         message = f"more than {most} requests {origin} in {WINDOW_SECONDS} seconds: repeat this one in {wait} s"
@@ -66,7 +67,7 @@ def limit_failed_sign_ins(ports: Ports, request: Request, route: Route) -> Itera
 
 
 def _address(ports: Ports, request: Request) -> str:
-    """The client's address; of IPv6 its network, since a machine can choose any address in it."""
+    """Return the client's address. For IPv6, return its /64 network, in which a machine can choose any address."""
     address = request.client.host if request.client else ""
     if forwarded := request.headers.getlist(ports.settings.client_address_header):
         address = forwarded[-1].rpartition(",")[2].strip()  # the proxy appends; the client can forge earlier entries

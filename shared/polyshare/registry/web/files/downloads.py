@@ -1,4 +1,4 @@
-"""Answers that are users' files."""
+"""Builds the answers that download an asset's files: one file, a range of a file, or an archive with its proof."""
 
 from __future__ import annotations
 
@@ -52,13 +52,16 @@ def archive_name(found: AssetDocument) -> str:
 async def proven(
     call: Call[None, ArchiveQuery], ref: Callable[[], str], name_of: Callable[[AssetDocument], str] = archive_name
 ) -> Answer:
-    """An asset's archive."""
+    """Answer with a tar archive of an asset's files and its proof. `ref` returns the asset's reference."""
     found, size, pieces = await when_on_ledger(call, lambda: proven_archive(call.ports, call.caller, ref()))
     return Answer(200, Content(pieces, size, "application/x-tar", attachment(f"{name_of(found)}.tar")))
 
 
 async def when_on_ledger(call: Call[None, ArchiveQuery], work: Callable[[], _T]) -> _T:
-    """Repeat `work` for a little while, because a script downloads an asset before the ledger has it."""
+    """Repeat `work` while it raises Unavailable, for up to the query's `wait` seconds.
+
+    A script often downloads an asset just before the ledger has its record.
+    """
     end = time.monotonic() + call.query.wait
     while True:
         try:

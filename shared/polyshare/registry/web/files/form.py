@@ -30,7 +30,10 @@ def is_form(headers: Mapping[str, str]) -> bool:
 
 
 def form_parts(headers: Mapping[str, str], body: Iterator[bytes]) -> Iterator[FormPart]:
-    """Raises Invalid or TooLarge. Read all parts: only then is it certain that the body is complete."""
+    """Yield the parts of a form. Raises Invalid or TooLarge.
+
+    Read all parts: only then is it certain that the body is complete.
+    """
     if not is_form(headers):
         raise Invalid("the body must be a form: send multipart/form-data, as curl -F does")
     for (number, head), pieces in groupby(_parse(headers["content-type"], body), key=lambda piece: piece[:2]):
@@ -47,7 +50,7 @@ def form_parts(headers: Mapping[str, str], body: Iterator[bytes]) -> Iterator[Fo
 
 
 def _parse(content_type: str, body: Iterator[bytes]) -> Iterator[tuple[int, bytes, bytes]]:
-    """Pieces of content, each with the number and the headers of its part. A part has at least one."""
+    """Yield the content in pieces, each as (number of its part, the part's headers, bytes). Each part has a piece."""
     boundary = parse_options_header(content_type)[1].get(b"boundary")
     if not boundary:
         raise Invalid("the content-type of the form has no boundary: let your client set this header")

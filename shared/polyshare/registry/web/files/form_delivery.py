@@ -1,4 +1,7 @@
-"""The import of a delivery as a form, which has all its files. Nothing is registered until all of them are checked."""
+"""Imports a delivery, which is a model from another registry, from a multipart form with all its files.
+
+Nothing is registered until all files are checked.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,11 @@ _KINDS = {MODEL_FOLDER: Kind.IMPORTED_MODEL, ONNX_FOLDER: Kind.TRANSLATION}
 
 
 def import_form(call: Call[api.ImportDelivery | None]) -> api.Imported:
-    """A form with only the document applies its recalls and its newer proofs."""
+    """Import the delivery in a form.
+
+    A form may contain only the delivery's JSON document. The import then applies the document's news of revoked or
+    erased assets, and its newer proofs.
+    """
     assert call.stream is not None
     fields = FormFields(api.ImportDelivery)
     with ExitStack() as stack:

@@ -63,7 +63,7 @@ class FormFiles:
 
     def _unpack(self, part: FormPart) -> Iterator[tuple[str, Iterator[bytes]]]:
         name = path_of(part)
-        if self._has_archive:  # each would have the limits anew
+        if self._has_archive:  # the limits apply to each archive, so a second one would exceed them
             raise Invalid(f"the field {part.name} has a second archive, {name}: put all files into one")
         self._has_archive = True
         limits = archives.ArchiveLimits(files=MOST_PARTS, size=LARGEST_STREAM)

@@ -1,6 +1,6 @@
-"""The kinds of function. A function takes a request or an event to its handler.
+"""The kinds of function. A function passes each request or event to its handler.
 
-The page and the integrations have further kinds in their own folders.
+`page`, `huggingface` and `mlaas` define further kinds in their own folders.
 """
 
 from polyshare.registry.web.function.api import ApiFunction

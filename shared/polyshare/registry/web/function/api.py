@@ -159,7 +159,11 @@ class ApiFunction(Function):
 
 
 async def _authenticate(ports: Ports, route: Route, authorization: str | None) -> Caller:
-    """Raises Unauthenticated. Each token needs a query, because it may have lost its role."""
+    """Return the caller of a request. Raises Unauthenticated, except on a `fleet` route, where it returns ANONYMOUS.
+
+    Each token needs a database query, because it may have lost its role. Concurrent requests with the same token share
+    that query.
+    """
     if authorization is None:
         return ANONYMOUS
     try:

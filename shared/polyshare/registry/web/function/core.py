@@ -57,7 +57,7 @@ class Function(ABC):
                 logs.write([log.entry()])
             return response
 
-        serve.__name__ = name  # by which functions-framework knows that its target needs ASGI
+        serve.__name__ = name  # functions-framework finds out by this name that its target needs ASGI
         self.serve = aio.http(serve)  # it takes plain functions only, no bound methods
 
     @abstractmethod

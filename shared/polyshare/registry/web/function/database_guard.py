@@ -1,4 +1,7 @@
-"""Keeps a function from working on an outdated database. `operations.recovery.outdated` explains the method."""
+"""Keeps a function from working on a database that is older than the journal, such as a restored backup.
+
+`operations.recovery.outdated` explains the method.
+"""
 
 from __future__ import annotations
 
@@ -11,13 +14,14 @@ from polyshare.errors import Unavailable
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.recovery.outdated import OutdatedDatabase, check_database, mark
 
-WITHOUT_STORE = ("anchor", "catalogue", "prove", "query_status", "webhooks")  # on a cluster, they can't reach it
-CACHE_SECONDS = 0.25  # replacing a database takes longer
+# The functions that can't reach the store on a cluster.
+WITHOUT_STORE = ("anchor", "catalogue", "prove", "query_status", "webhooks")
+CACHE_SECONDS = 0.25  # how long a passed check is trusted; replacing a database takes longer
 _log = logging.getLogger("polyshare")
 
 
 class DatabaseGuard:
-    """The steps before and after the requests of one function."""
+    """Checks the database before one function's requests, and records its progress after they have changed it."""
 
     def __init__(self, function: str) -> None:
         self._function = function
@@ -25,14 +29,14 @@ class DatabaseGuard:
         self._marked = 0
 
     async def check(self, ports: Ports) -> None:
-        """Raises OutdatedDatabase, or Unavailable."""
+        """Check that the database is not outdated. Raises OutdatedDatabase, or Unavailable."""
         began = time.monotonic()
         if began - self._checked >= CACHE_SECONDS:
             await in_thread(lambda: check_database(ports, has_store=self._has_store(ports)))
             self._checked = began
 
     async def is_outdated(self, ports: Ports) -> bool:
-        """For a probe. A function is ready even if it can't compare yet."""
+        """Whether the database is known to be outdated, for the readiness probe. False if it can't be checked yet."""
         try:
             await self.check(ports)
         except OutdatedDatabase as error:
@@ -43,7 +47,10 @@ class DatabaseGuard:
         return False
 
     async def mark(self, ports: Ports) -> None:
-        """Call this before the answer to a request that may have changed the database."""
+        """Save the database's count of writes in the store, so that an older copy of the database can be recognised.
+
+        Call this before answering a request that may have changed the database.
+        """
         if self._has_store(ports):
             with suppress(Unavailable):  # the request has taken effect, and `sweep` adds the mark
                 self._marked = await in_thread(lambda: mark(ports, self._marked))

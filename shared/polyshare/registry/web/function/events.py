@@ -54,7 +54,7 @@ class EventFunction(ApiFunction):
             return MatchedPath({}, {})  # the root takes events, even if it has no route
 
     def answer_other_method(self, method: str, path: str, headers: Mapping[str, str], methods: set[str]) -> Response:
-        """Also answer the handshake with which a sender of events asks for consent."""
+        """Answer as `ApiFunction` does, and also answer the OPTIONS handshake of CloudEvents webhooks."""
         if path == "/":
             methods = {*methods, "POST"}
         response = super().answer_other_method(method, path, headers, methods)
@@ -92,7 +92,7 @@ class EventFunction(ApiFunction):
         return Response(status_code=204)
 
     async def _read_event(self, ports: Ports, request: Request, headers: Mapping[str, str]) -> events.Event:
-        """An event from a sender that has the event token, as a bearer token or for the signature."""
+        """Read an event. The sender must have the event token, and either send it as a bearer token or sign with it."""
         if "authorization" in headers:
             check_platform(ports, headers["authorization"])
             return events.parse(headers, await read_body(request, events.LARGEST_EVENT))
@@ -108,9 +108,9 @@ class EventFunction(ApiFunction):
 
 
 class TimerFunction(EventFunction):
-    """A function that a cluster's timer and event sources call. They can't sign, so it must not be public.
+    """A function that a cluster's timer and event sources call. These can't sign events, so it must not be public.
 
-    On a cluster, it treats an unsigned event as a tick of the timer, whose data are only a hint.
+    On a cluster, it treats an unsigned event as a tick of the timer. The event's data are only an untrusted hint.
     """
 
     def read_unsigned(self, ports: Ports, headers: Mapping[str, str], body: bytes) -> events.Event | None:

@@ -49,7 +49,7 @@ class Readiness:
             ports = open_ports()
         except PolyshareError as error:
             return {"settings": error.message}
-        # Knative would take an unready function out of service, but reads and recalls work on a full disk.
+        # Knative would take an unready function out of service, but reads and revocations work on a full disk.
         self.summary = f"ready, but {DISK_IS_FULL}" if ports.free_bytes() == 0 else "ready"
         checks: dict[str, Callable[[Ports], object]] = {"database": _database, "trust_root": _trust_root}
         checks |= {name: partial(_file, name) for name in self._files}

@@ -1,7 +1,8 @@
 """Finds the routes of a path.
 
-Starlette's router takes the first route that fits. Here a reference has one segment or two, so /a/share fits several
-paths, and their rank and the method decide. Litestar's import would almost double the CPU time of a function's start.
+Starlette's router takes the first route that fits. Here the parameter {ref} has one segment or two, so /a/share can be
+the asset `a/share`, or the action `share` on the asset `a`. The patterns' `_Rank` and the method decide. Litestar is
+not used, because its import would almost double the CPU time of a function's start.
 """
 
 from __future__ import annotations

@@ -16,7 +16,8 @@ from polyshare.registry.web.route import Content
 class StreamedResponse(Response):
     """Sends the `first` piece, and then the rest of the content.
 
-    Starlette's own class is cancelled if the client hangs up, which leaves its pieces to a later garbage collection.
+    Starlette's StreamingResponse is cancelled if the client hangs up, which leaves its pieces in memory until a later
+    garbage collection.
     """
 
     def __init__(self, status: int, headers: Mapping[str, str], first: bytes, content: Content) -> None:
