@@ -1,4 +1,8 @@
-"""The document that comes with an asset's files, and the files that it lists."""
+"""Reads an asset's *document*: the file polyshare.json, which has its list of files, its metadata and its proof.
+
+*Sealed* metadata are the fields whose hash is on the ledger. Many small files are stored in *packs*, and are then
+listed in a separate file beside the document.
+"""
 
 from __future__ import annotations
 
@@ -40,11 +44,11 @@ from polyshare.toolkit.reports import StoredReport
 DOCUMENT = "polyshare.json"
 PARTIAL = ".polyshare-partial"  # folder of incomplete downloads
 _SCORED_ON = "scored on"
-LOCK = "lock"  # in that folder
+LOCK = "lock"  # a file in the folder PARTIAL
 
 
 def refuse_duplicate_keys(data: bytes) -> None:
-    """Raises ValueError if a JSON object has a key twice: another reader could use the value that was not checked."""
+    """Raises ValueError if a JSON object has a key twice: another parser could use the value that was not checked."""
 
     def check_keys(pairs: list[tuple[str, object]]) -> None:
         if len(dict(pairs)) < len(pairs):
@@ -180,7 +184,7 @@ class InputAsset(NamedTuple):
 
 
 def inputs_of(document: AssetDocument) -> list[InputAsset]:
-    """In the order of the record's links. Empty if the document's lineage lacks the asset itself."""
+    """The assets that this one was made from, in the record's order. Empty if the lineage lacks the asset itself."""
     known = {relative.address: relative for relative in document.lineage}
     own = known.get(document.address)
     if own is None:
@@ -199,7 +203,7 @@ def facts(document: AssetDocument) -> dict[str, Any]:
     for role, address, parent in inputs_of(document):
         found[f"input {role}"] = reference_of(parent) if parent and parent.name else address
     if document.request is not None and document.result is None:
-        return found  # the fields of the registration are others
+        return found  # without a result, the metadata has only the fields of the registration
     sealed = Metadata.from_json(document.result.metadata if document.result else document.metadata).values()
     hidden = (FIELD, DATA_REPORT, SCORED_ON) if document.result else (FIELD, ORIGIN_TRUST)
     if rows := scored_on(document):
@@ -234,7 +238,7 @@ def training_of(document: AssetDocument) -> dict[str, Any]:
 
     `inputs` has the dataset too, and None for an input that the document's reader can't read. A model that it resumed
     from is no such input: the repeated training starts at the beginning. The limits include the `default_limits`, and
-    the parameters lack those that depend on the repetition's data: see `domain.like`.
+    the parameters lack those that depend on the repetition's data: see polyshare.core.domain.like.
     """
     request = job_request_of(document)
     if request is None or request["schema"] != TRAINING_SCHEMA:

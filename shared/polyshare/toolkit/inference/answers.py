@@ -1,4 +1,4 @@
-"""A model's answers: as arrays, as records and as columns."""
+"""Holds the answers of a prediction, and presents them as arrays, as JSON records or as the columns of a table."""
 
 from __future__ import annotations
 
@@ -26,8 +26,8 @@ class Answers:
     notices: list[str] = field(default_factory=list)
     classes: Sequence[Any] = ()
     index: Any = field(default=None, repr=False)  # the caller's labels of the rows, such as the index of a frame
-    targets: Sequence[str] = ()  # of a model that predicts several
-    far_values: Mapping[str, int] = field(default_factory=dict)  # by column: far outside the training's bounds
+    targets: Sequence[str] = ()  # the names of the targets, if the model predicts several
+    far_values: Mapping[str, int] = field(default_factory=dict)  # counts by column, far outside the training's bounds
     has_objects: bool = False  # whether each output has an array for each image: its boxes, or its mask
 
     def __len__(self) -> int:
@@ -101,7 +101,7 @@ class Answers:
         return {"label": labels.astype(str), **dict(zip(("score", *_CORNERS), numbers.T, strict=True))}
 
     def _names(self) -> Iterable[str]:
-        """The label comes first."""
+        """The names of the outputs, with `label` first."""
         return {"label": None, **self.outputs} if "label" in self.outputs else self.outputs
 
     def _value_names(self, width: int) -> list[str] | None:
@@ -140,11 +140,10 @@ class AnswerBatch:
     table: Table | None = None
     texts: Sequence[str] = ()  # of a pretrained model: each sample in words
     files: Sequence[str] = ()  # instead of `file`, if the rows are from different files
-    ends: np.ndarray | None = (
-        None  # of windows: the position of each one's last row in its file. `table` has these rows
-    )
-    keys: Sequence[str] = ()  # of windows: the table's columns of the machine and the time
-    frame: Frame | None = None  # of boxes or a mask, if they are those of an image file
+    # For windows of consecutive rows: the position of each window's last row in its file. `table` has these rows.
+    ends: np.ndarray | None = None
+    keys: Sequence[str] = ()  # for windows: the columns of `table` that identify the series and the time
+    frame: Frame | None = None  # the original image, if the outputs are the boxes or the mask of an image file
 
 
 def joined(parts: Sequence[dict[str, np.ndarray]]) -> dict[str, np.ndarray]:
@@ -163,7 +162,7 @@ def unused_name(name: str, used: Iterable[str]) -> str:
 
 @functools.lru_cache(64, typed=True)
 def _as_names(*values: object) -> list[str]:
-    """The values as texts; none of them if two would be the same."""
+    """The values as texts. The list is empty if two texts would be the same."""
     names = list(map(str, values))
     return names if len(set(names)) == len(names) else []
 

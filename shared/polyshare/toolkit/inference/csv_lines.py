@@ -1,4 +1,4 @@
-"""The cells of answers as texts, and as lines of CSV. A column is an array of Arrow or of numpy.
+"""Formats a model's answers as texts, and as lines of CSV. A column is an array of Arrow or of numpy.
 
 Arrow's CSV writer quotes every text, and writes 1.0 as the integer 1. The csv module alone takes six times as long.
 """
@@ -23,7 +23,8 @@ _FORMULA = re.compile(r"\s*[-+=@]")
 _SIGNED_NUMBER = re.compile(r"[-+]([\d.,]*|[\d.]+[eE][-+]?\d+)")
 _NEEDS_QUOTES = re.compile('[",\r\n]')
 _MIN_ROWS = 1000  # Python writes fewer rows faster than it calls Arrow for each column
-_TINY, _SMALL, _LARGE = 9e-10, 1.001e-4, 1e6  # below the first and between the others, Arrow writes floats like Python
+# Arrow writes a float as Python does if its magnitude is below _TINY, or between _SMALL and _LARGE.
+_TINY, _SMALL, _LARGE = 9e-10, 1.001e-4, 1e6
 
 
 def header(names: Iterable[str]) -> bytes:
@@ -81,7 +82,7 @@ def _by_csv_module(cells: Iterable[Iterable[str]]) -> bytes:
 
 
 def _written(column: Any) -> Any:
-    """The cells as they stand in the file."""
+    """The cells of a column as Arrow strings, quoted and escaped for the CSV file."""
     if isinstance(column, np.ndarray) and column.dtype in (np.float32, np.float64):
         return _floats(column)
     if isinstance(column, np.ndarray) and column.dtype.kind == "f":  # -inf is no formula
@@ -105,7 +106,7 @@ def _floats(numbers: np.ndarray) -> Any:
 
 
 def _quoted(texts: Any) -> Any:
-    """Only a text with other characters than letters and digits can need quotation marks, or be a formula."""
+    """Quote and escape the texts that need it. Texts of only letters and digits never do, so they are skipped."""
     is_unusual = ~flags(pc.utf8_is_alnum(texts))
     if is_unusual.any():
         is_unusual = flags(pc.match_substring_regex(texts, f"^[^0-9A-Za-z]|{_NEEDS_QUOTES.pattern}"))

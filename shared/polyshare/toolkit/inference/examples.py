@@ -1,4 +1,4 @@
-"""Compares a predictor's answers with those that some examples expect (docs/answers.md)."""
+"""Compares a translated model's answers with the expected answers in a user's example files (docs/answers.md)."""
 
 from __future__ import annotations
 
@@ -27,21 +27,24 @@ from polyshare.toolkit.inference.predictor import Predictor
 MAX_EXAMPLES = 1000  # of a file
 _MAX_FILES = 200  # that are searched for answers
 _FILE = "file"  # the column that names an image or a sound
-_OF_SPREAD, _OF_LARGEST = 5e-3, 1e-5  # the parts of a number's tolerance
-_OF_OWN_LARGEST, _NEGLIGIBLE = 1e-3, 1e-6  # limit the second part, for a small answer beside a large one
-_OF_ROUNDING = 2  # the examples can be many more than the rows on which the rounding was measured
+_OF_SPREAD, _OF_LARGEST = 5e-3, 1e-5  # a number's tolerance: shares of the answers' deviation and of the largest one
+_OF_OWN_LARGEST, _NEGLIGIBLE = 1e-3, 1e-6  # limit the second share, for a small output beside a large one
+_OF_ROUNDING = 2  # a safety factor: there can be many more examples than rows on which the rounding was measured
 _IN_NUMBERS = set("0123456789+-.,eE \N{MINUS SIGN}\N{NO-BREAK SPACE}\N{NARROW NO-BREAK SPACE}")
 _TRUTH = {"true": "1", "false": "0"}
 
 
 @dataclass(frozen=True)
 class ExampleComparison:
-    """`compared` names the part of the predictor's answers. The differences quote the examples."""
+    """The result for one file of examples.
+
+    `compared` names the part of the model's answers that was compared. The `differences` quote the examples.
+    """
 
     examples: int
     compared: str
     differences: list[str]
-    is_whole_answer: bool = False  # numbers that leave no room for a further step, unlike labels
+    is_whole_answer: bool = False  # whether the numbers are the only output, which rules out a missing later step
     are_numbers: bool = False
     labels: frozenset[str] = frozenset()  # the different ones, if labels are compared
     scores: Sequence[float] = ()  # beside such labels: the probabilities of the second of two classes
@@ -49,7 +52,10 @@ class ExampleComparison:
 
 
 def files_with_answers(folder: Path, charset: str | None = None) -> list[Source]:
-    """Raises Unreadable if one of them has another character set, so that its answers don't go unchecked."""
+    """The tables and .npz files in a folder that have expected answers.
+
+    Raises Unreadable if such a file has another character set, so that its answers don't go unchecked.
+    """
     found = []
     files = (
         file
@@ -71,9 +77,10 @@ def files_with_answers(folder: Path, charset: str | None = None) -> list[Source]
 def compare(
     predictor: Predictor, file: Source, folder: Path, charset: str | None = None, rounding: float = 0
 ) -> ExampleComparison:
-    """Answer one of the folder's `files_with_answers`. Raises Refused.
+    """Run the model on one of the folder's `files_with_answers`, and compare the answers. Raises Refused.
 
-    `rounding` is the most by which a half type has moved the live model's answers to other rows.
+    `rounding` widens the tolerance. It is the largest error that float16 or bfloat16 caused in the original model's
+    answers to other rows.
     """
     columns = []
     if file.suffix == ".npz":
@@ -152,7 +159,11 @@ def _are_tied(answers: Answers, margin: float) -> np.ndarray:
 
 
 def _are_close(own: np.ndarray, expected: np.ndarray, margin: float) -> np.ndarray:
-    """A tolerance relative to the values alone would hide a shift of large ones."""
+    """Whether each number is within the tolerance of the expected one.
+
+    The tolerance includes a share of the answers' spread. One that is relative to the values alone would hide a shift
+    of large values.
+    """
     own = own.astype(np.float64)
     largest = np.abs(own).max(0)
     rounding = np.minimum(_OF_LARGEST * largest.max(), _OF_OWN_LARGEST * largest + _NEGLIGIBLE)
@@ -160,7 +171,7 @@ def _are_close(own: np.ndarray, expected: np.ndarray, margin: float) -> np.ndarr
 
 
 def _as_labels(cells: np.ndarray) -> np.ndarray:
-    """Texts that are equal for 1, 1.0 and True."""
+    """The cells as texts in a normal form, in which 1, 1.0 and True are equal."""
 
     def plain(cell: object) -> str:
         text = str(cell).strip()
@@ -180,7 +191,7 @@ def _table(file: Source, charset: str | None, rows: int = MAX_EXAMPLES) -> Table
 
 
 def _cells(table: Table, name: str) -> np.ndarray:
-    """Numbers, in the file's own notation; or else texts. A label such as "yes" or "3 stars" is a text."""
+    """A column as numbers, parsed in the file's notation, or else as texts. A label such as "3 stars" stays a text."""
     cells = np.array(texts(table.columns[name]).to_pylist(), object)
     if set("".join(cells)) <= _IN_NUMBERS:
         with suppress(Unreadable):

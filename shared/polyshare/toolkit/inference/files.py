@@ -18,7 +18,10 @@ from polyshare.toolkit.data.report import ReadingReport, Refused, Topic, listed
 
 @dataclass(frozen=True)
 class Given:
-    """A file, or the files of a folder or an archive. They hold the model's input `input`, or with "" any of them."""
+    """A file, or the files of a folder or an archive.
+
+    `input` names the model's input that the files are for. If it is empty, they can be for any input.
+    """
 
     name: str
     files: Sequence[Source]
@@ -45,9 +48,8 @@ class Given:
             rows = [one for one in found if one in tables or one.suffix == ".npy"]
             recordings = [one for one in found if one.suffix in sounds.SUFFIXES]
             preferred = images if takes_images(reader.inputs) else rows
-            found = (
-                (reader.sound and recordings) or preferred or rows or images or recordings
-            )  # the reader explains a misfit
+            # If the chosen files don't suit the model, the loader explains why.
+            found = (reader.sound and recordings) or preferred or rows or images or recordings
         if not found:
             raise Refused(f"{self.name} has no files that the model takes")
         if any(one.suffix in layout.IMAGES for one in found):
@@ -60,7 +62,7 @@ class Given:
 
 
 def require(modules: Iterable[str]) -> None:
-    """Raises Refused unless these readers of texts, images and sounds are installed."""
+    """Raise Refused unless these optional libraries for texts, images and sounds are installed."""
     if missing := sorted({name for name in modules if importlib.util.find_spec(name) is None}):
         advice = "install polyshare with its extra 'pretrained', as in docs/install.md"
         raise Refused(f"the model's input needs {', '.join(missing)}: {advice}")

@@ -1,4 +1,8 @@
-"""Runs a model on arrays, and on the tables and files that become arrays."""
+"""Runs an ONNX model on arrays, and on the tables and files that become arrays.
+
+The predictor uses this module for all inputs that need no pretrained model's preprocessor. The *rules* come from the
+model's certificate, and say how data become its inputs.
+"""
 
 from __future__ import annotations
 
@@ -30,11 +34,11 @@ from polyshare.toolkit.inference.session import RunFailed, RuntimeSession
 from polyshare.toolkit.inference.tensors import Tensor, describe, first_misfit, fitted
 
 BATCH_CELLS = 2**19  # input values of one run: more would need memory, and be no faster
-_CONVERSIONS = 8  # that are kept, each for other parameters
+_CONVERSIONS = 8  # the size of the cache of conversions, which has one for each set of parameters
 _FILES = 32  # in one batch, if each is one row, as images are
 _DECODED = (*layout.IMAGES, *sounds.SUFFIXES)
 
-Part = tuple[str, Values]  # the values in a file, and its name
+Part = tuple[str, Values]  # the name of a file, and the values in it
 
 
 class Network:
@@ -77,7 +81,7 @@ class Network:
             | {"bounds": observed.get(name), "order": self._rules.get("channel_order")}
             for name, wanted in self.inputs.items()
         ]
-        if self._finds_outliers:  # an error code is an outlier too
+        if self._finds_outliers:  # accept values that look like error codes, because a detector should flag them
             parameters = {"valid": ALL, **parameters}
         reader = Reader.of({**self._rules, "inputs": described}, report, parameters)
         return replace(reader, options=replace(reader.options, originals=originals))
@@ -172,7 +176,7 @@ class Network:
         return self.reader(ReadingReport(), dict(parameters)).conversion
 
     def _checked(self, file: str, values: Values, conversion: Conversion, report: ReadingReport) -> Values:
-        """Arrays of the caller, after those of the model's rules that apply to arrays too."""
+        """Check the array that a caller passed, and complete it by those rules that also apply to arrays."""
         if values.table is not None or len(self.inputs) > 1 or values.arrays.keys() != self.inputs.keys():
             return values
         ((name, array),) = values.arrays.items()
@@ -222,12 +226,15 @@ class Network:
         yield from self._of_samples(samples, reader, has_names=len(files) > 1)
 
     def _files_at_once(self) -> int:
-        """A sample of any size can be a whole photo, and so can a mask."""
+        """The number of single-sample files in a batch. It is 1 if the model takes one row, or if samples can be large.
+
+        An input without a fixed size can be a whole photo, and so can a mask.
+        """
         shapes = [one.shape for one in self.inputs.values()]
         return 1 if self.objects or any(shape[:1] == (1,) or None in shape[1:] for shape in shapes) else _FILES
 
     def _arrays_of(self, files: Sequence[Source], reader: Reader, ahead: int) -> Iterator[Values | None]:
-        """As `Reader.arrays`. Decoding takes longer than most networks do, so it uses all cores."""
+        """Yield `Reader.arrays` of each file. Decoding is slower than most networks, so it uses all cores."""
         if len(files) > 1 and all(source.suffix in _DECODED for source in files):
             yield from map_ahead(reader.arrays, files, usable_cores(), ahead)
             return
@@ -249,7 +256,7 @@ class Network:
         return _common_length({name: self._fitted(values, name) for name in values.arrays}) == 1
 
     def _of_samples(self, samples: list[Part], reader: Reader, *, has_names: bool) -> Iterator[AnswerBatch]:
-        """Answer files of one row each, if there are any, and empty their list."""
+        """Answer the collected files of one row each, if there are any, and clear the list `samples`."""
         if samples:
             batch = self.answer([self._stacked(samples)], reader.conversion, reader.report)
             yield replace(batch, files=[name for name, _ in samples]) if has_names or self.objects else batch
@@ -290,7 +297,7 @@ class Network:
 
 
 def _place(parts: Sequence[Part], name: str, row: int, column: int) -> str:
-    """Of a value of an input."""
+    """Describe where a value of the input `name` comes from, for an error message."""
     file, values = next(part for part in parts if name in part[1].arrays)
     if values.table is None:
         return f"{file}, row {row + 1}, value {column + 1} of {name}"

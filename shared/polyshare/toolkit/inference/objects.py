@@ -1,4 +1,4 @@
-"""Turns the outputs of a detector into boxes in the frame's pixels, and those of a segmenter into the frame's mask.
+"""Maps a detector's boxes and a segmenter's mask back to the *frame*: the image before it was resized or cropped.
 
 Images differ in their size and in their number of boxes. So each answer is an array of objects, with an array for each
 image. polyshare.toolkit.programs.gate.standalone.frames.objects writes the same steps as a graph.
@@ -48,7 +48,10 @@ class DetectionSteps:
         return Tensor("boxes", "float32", (None, None, 4)), labels, Tensor("scores", "float32", (None, None))
 
     def answer(self, feed: Arrays, frame: Frame | None, run: Callable[[Arrays], Arrays]) -> Arrays:
-        """Without a `frame`, each row of the input is one."""
+        """Run the model on each image in `feed`, and return its boxes or its mask.
+
+        Without a `frame`, each input counts as the original image.
+        """
         found = []
         for pixels in feed[self._input]:
             outputs = run({self._input: np.stack([pixels] * self._rows_at_once)})
@@ -56,7 +59,7 @@ class DetectionSteps:
         return {one.name: np.fromiter((own[one.name] for own in found), object, len(found)) for one in self.outputs}
 
     def of_image(self, outputs: Mapping[str, np.ndarray], shape: Sequence[int], frame: Frame | None) -> Arrays:
-        """The answers for the model's outputs. `shape` is that of its image."""
+        """The boxes or the mask for the model's outputs on one image. `shape` is that of the model's input image."""
         size = (shape[1], shape[2]) if self._has_channels_first else (shape[0], shape[1])
         frame = frame or Frame(size)
         if self._mask:
@@ -106,7 +109,7 @@ class _Axis:
 
 
 def _highest(planes: np.ndarray, rows: _Axis, columns: _Axis) -> np.ndarray:
-    """One class after the other, so that memory doesn't grow with the number of classes."""
+    """The class with the highest score at each pixel. One class is resized at a time, which bounds the memory."""
     best = _interpolated(planes[0], rows, columns)
     mask = np.zeros(best.shape, np.int32)
     for number, plane in enumerate(planes[1:], 1):
@@ -117,7 +120,7 @@ def _highest(planes: np.ndarray, rows: _Axis, columns: _Axis) -> np.ndarray:
 
 
 def _interpolated(plane: np.ndarray, rows: _Axis, columns: _Axis) -> np.ndarray:
-    """Bilinear, as PyTorch's `interpolate` without `align_corners`."""
+    """Resize a plane of scores to the frame: bilinearly, as PyTorch's `interpolate` does without `align_corners`."""
     plane = plane.astype(np.float32)
     left = plane.take(columns.before, axis=1)
     wide = left + (plane.take(columns.after, axis=1) - left) * columns.share

@@ -19,7 +19,7 @@ from polyshare.toolkit.inference.answers import AnswerBatch
 _GOLDEN_ANGLE = 137  # degrees between the hues of neighbouring classes
 _MASK_OPACITY = 128
 _LINES_ACROSS = 300  # the longer side of a picture, in widths of a line
-_TEXT_LINES = 6  # the height of a text, likewise
+_TEXT_LINES = 6  # the height of a text, in widths of a line
 _LEAST_TEXT = 10  # pixels
 
 
@@ -48,13 +48,13 @@ def _in_colour(image: Image.Image) -> Image.Image:
 
 
 def _draw_mask(picture: Image.Image, mask: np.ndarray) -> None:
-    """The first class is the background."""
+    """Tint the pixels of each class. The first class is the background, and stays unchanged."""
     for number in np.unique(mask[mask > 0]).tolist():
         picture.paste(_colour(number), mask=Image.fromarray((mask == number) * np.uint8(_MASK_OPACITY)))
 
 
 def _draw_boxes(picture: Image.Image, answers: Mapping[str, np.ndarray], classes: list[Any]) -> None:
-    """A box is as opaque as its score is high, because many detectors list hundreds of unlikely ones."""
+    """Draw each labelled box. Its opacity is its score, because many detectors list hundreds of unlikely boxes."""
     width = max(1, max(picture.size) // _LINES_ACROSS)
     height = max(_LEAST_TEXT, _TEXT_LINES * width)
     font = ImageFont.load_default(height)

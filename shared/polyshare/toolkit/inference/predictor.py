@@ -1,4 +1,4 @@
-"""The predictor: it passes a typed input to the part that answers that kind, and collects the answers."""
+"""The entry point for predictions: converts a caller's input, runs the ONNX model on it, and collects the answers."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ class Predictor:
     has_objects: bool  # whether it answers with boxes or a mask
     classes: list[Any]
     targets: list[str]  # the names of its answers, if it predicts several targets
-    window: int | None  # the number of consecutive rows that one answer needs, if it takes readings
+    window: int | None  # the number of consecutive rows that one answer needs, if it takes a time series
 
     def __init__(
         self,
@@ -146,7 +146,7 @@ class Predictor:
         return self._network.of_parts(parts, self._conversion(parameters), report)
 
     def reader(self, report: ReadingReport, parameters: Mapping[str, str]) -> Reader:
-        """The reader of files for this model, with the options of its training."""
+        """The loader of files for this model, with the options of its training."""
         return self._network.reader(report, parameters)
 
     def warm_up(self) -> Answers:
@@ -184,7 +184,7 @@ class Predictor:
             )
         self.inputs, self.classes = session.inputs, list(rules.get("classes") or [])
         self.targets = list(rules.get("targets") or [])
-        self.series_columns: dict[str, str] = {}  # the kinds of the columns with a reading's machine and time
+        self.series_columns: dict[str, str] = {}  # the kinds of the columns that identify a row's series and time
         if self._pretrained is not None and processing:
             self.outputs, self.columns, self.takes = self._pretrained.outputs, {}, f"{self._pretrained.takes[0]}s"
             names = text_tables.USUAL_NAMES
@@ -219,7 +219,7 @@ class Predictor:
         return self._network.conversion(parameters)
 
     def _check_named_columns(self, parameters: Mapping[str, str]) -> None:
-        """A misspelt column would leave its codes in place."""
+        """Refuse a parameter that names an unknown column. After a typo, missing-value codes would count as data."""
         options = Options.of(parameters)
         for name in (*options.numbers, *(column for column, _ in options.missing_by_column())):
             if not self._signature.is_column(name):
@@ -270,7 +270,7 @@ class Predictor:
         return self._pretrained.answer(samples, report, by_token=by_token)
 
     def _counts(self, given: Given, parameters: Mapping[str, str]) -> Iterable[int]:
-        """The numbers of rows in the parts of a file, which is only read."""
+        """The number of rows in each part of a file. The model doesn't run."""
         if self._pretrained is not None:
             return (1 for _ in media.stream(given.files, self._pretrained.preprocessor, ReadingReport(), parameters))
         reader = self._network.reader(ReadingReport(), parameters)
@@ -309,7 +309,10 @@ class Predictor:
 
 
 def _object_in(file: Source, call: PredictionCall) -> object:
-    """The array or the JSON document in a file, which means the same as that object; None for other files."""
+    """The array in a .npy file or the document in a .json file; None for other files and for JSON Lines.
+
+    The predictor treats such a file like the object that it contains.
+    """
     if file.suffix == ".npy":
         return formats.arrays(file)["X"]
     if file.suffix != ".json":

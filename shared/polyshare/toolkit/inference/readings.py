@@ -1,4 +1,8 @@
-"""Answers tables of readings with a network that takes windows of their rows."""
+"""Runs a model of time series on tables.
+
+A *reading* is one row of such a table, for example the values of a machine's sensors at one time. The model takes
+*windows*: runs of consecutive readings.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +30,7 @@ class WindowNetwork(Network):
     """A table gets an answer for each full window. An array in the shape of the model's input has whole windows."""
 
     def __init__(self, session: RuntimeSession, rules: Rules) -> None:
-        """Missing values are refused among the readings, which are far fewer than the values of their windows."""
+        """This class checks the readings for missing values, which is cheaper than `Network`'s check of all windows."""
         window = rules.get("window")
         super().__init__(session, rules if window and window.get("takes_missing") else {**rules, "refuses_nan": False})
 
@@ -51,7 +55,7 @@ class WindowNetwork(Network):
         cutter.finish()
 
     def _in_turn(self, files: Sequence[Source], reader: Reader) -> Iterator[AnswerBatch]:
-        """A file that is too short gets only a notice, if others get answers."""
+        """Answer each file. A file that is too short for a window gets only a notice, unless all are too short."""
         refusals = []
         for source in files:
             try:
@@ -64,7 +68,7 @@ class WindowNetwork(Network):
             raise refusals[0]
 
     def _checked(self, file: str, values: Values, conversion: Conversion, report: ReadingReport) -> Values:
-        """Whole windows get the notices about their readings too."""
+        """Check an array of whole windows. Its readings get the same notices as those of a table."""
         window = conversion.window
         assert window is not None
         (wanted,) = self.inputs.values()
@@ -82,7 +86,10 @@ class WindowNetwork(Network):
 
 
 def with_places(batches: Sequence[AnswerBatch], labels: Any) -> tuple[dict[str, np.ndarray], Any]:
-    """The outputs, followed by the file, number, machine and time of each window's last row; and that row's label."""
+    """The joined outputs, and the caller's label for each window's last row.
+
+    The outputs get further columns that identify this row: its file, its number, its series and its time.
+    """
     parts = list(map(_placed, batches))
     shared = [name for name in parts[0] if all(name in part for part in parts)]  # files can have different columns
     ends = last_rows(batches)
@@ -112,7 +119,7 @@ def last_rows(batches: Sequence[AnswerBatch]) -> np.ndarray | None:
 def _readings(
     rows: Rows, conversion: Conversion, window: WindowRule, report: ReadingReport
 ) -> tuple[Table, np.ndarray]:
-    """The rows under the model's names, and their numbers."""
+    """The rows as a table with the model's column names, and as an array of numbers."""
     table = rows if isinstance(rows, Table) else rows.whole_table(report)
     values = conversion.whole(replace(table, conventions=table.conventions or Conventions()), report)
     (x,) = values.arrays.values()

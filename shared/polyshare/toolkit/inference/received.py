@@ -1,4 +1,8 @@
-"""Compares a model's inputs with those that it received in its training (the certificate's `preprocessing`)."""
+"""Checks the inputs of a prediction against the inputs that the model received in its training.
+
+The certificate's field `preprocessing` describes the training's inputs: their bounds, and whether they were raw data or
+values that the training program had prepared.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +23,10 @@ _PIXEL_MARGIN = 0.5  # of the range of a network's pixels
 
 
 class InputCheck:
-    """Only categories are checked for a model whose training was not observed."""
+    """Reports unknown categories and values far outside the training's range, and refuses unprepared pixels.
+
+    If the model's training was not observed, only categories are checked.
+    """
 
     def __init__(self, rules: Rules, inputs: Sequence[Tensor]) -> None:
         preprocessing.check_stored(rules)
@@ -30,11 +37,14 @@ class InputCheck:
         self._inputs, self._columns = _aligned(checked.get("columns", []), inputs)
         self._limits = np.array(list(map(bounds.usual_limits, self._columns))).T
         are_named = self._inputs == [column.get("name") for column in self._columns]
-        if rules.get("encoding") or are_named:  # the reader reports far values, with their places
+        if rules.get("encoding") or are_named:  # the loader reports far values, with their places
             self._inputs = []
 
     def check_declared(self, options: Options) -> None:
-        """Raw and prepared values can look alike, so only the caller can tell them apart. Raises Refused."""
+        """Raise Refused if the model needs the parameter `prepared`, and the caller has not set it.
+
+        Raw and prepared values can look alike, so only the caller can tell them apart.
+        """
         if self._refusal and not options.prepared:
             raise Refused(f"{self._refusal} {_DECLARE}")
 
@@ -45,7 +55,7 @@ class InputCheck:
         if len({array.shape[:1] for array in arrays}) != 1 or not all(array.ndim and array.size for array in arrays):
             return
         rows = np.hstack([array.reshape(len(array), -1) for array in arrays])
-        if len(self._columns) not in (1, rows.shape[1]):  # the run will say so
+        if len(self._columns) not in (1, rows.shape[1]):  # ONNX Runtime will report the wrong shape
             return
         is_far = (rows < self._limits[0]) | (rows > self._limits[1])
         if count := np.count_nonzero(is_far):
@@ -53,7 +63,7 @@ class InputCheck:
             report.count(int(count), "value", " far outside the training's range", f"{file}, {name}", file)
 
     def check_pixels(self, file: str, array: np.ndarray) -> None:
-        """Only image files go through the steps. Raises Refused for an array that evidently needs them."""
+        """Raise Refused for an array of pixels that evidently lacks the preprocessing, which only image files get."""
         if not self._steps or array.dtype.kind not in "fiu" or not array.size:
             return
         low, high = preprocessing.pixel_range(self._steps)
@@ -86,7 +96,7 @@ class Allowed:
     def first_other(self, feed: Feed) -> tuple[str, int, int] | None:
         """The input, the row and the column of a value that the model refuses."""
         for name, at, precision, allowed in self._columns:
-            has_column = feed[name].ndim == 2 and at < feed[name].shape[1]  # else the run will say so
+            has_column = feed[name].ndim == 2 and at < feed[name].shape[1]  # else ONNX Runtime reports the shape
             cells = _comparable(feed[name][:, at], precision) if has_column else []
             if not allowed.issuperset(cells):
                 return name, next(row for row, cell in enumerate(cells) if cell not in allowed), at
@@ -101,13 +111,17 @@ def precision_of(categories: Sequence[str | float | None]) -> str:
 
 
 def _comparable(cells: np.ndarray, precision: str) -> list[object]:
-    """NaN becomes a number that equals itself."""
+    """The cells as a list in this type. NaN becomes infinity, because NaN doesn't equal itself."""
     typed = cells.astype(precision)
     return list((typed if precision == "object" else np.nan_to_num(typed, nan=np.inf)).tolist())
 
 
 class Tie:
-    """Columns that never changed in the training may be mixed up. That matters only if the model uses their changes."""
+    """Detects rows whose answer depends on *tied* columns.
+
+    Columns are tied if they had the same constant value in the training, so that polyshare can't tell which input of
+    the model each one is. Their order matters only if a row has other values in them, and the model reacts to these.
+    """
 
     def __init__(self, rules: Rules, inputs: Sequence[Tensor]) -> None:
         checked = rules.get("preprocessing") or {"takes": "unknown", "reason": ""}
@@ -120,7 +134,7 @@ class Tie:
             self._values = (np.repeat if window.get("by_column") else np.tile)(self._values, window["rows"])
 
     def first_affected(self, feed: Feed, outputs: Feed, run: Callable[[Feed], Feed]) -> int | None:
-        """The first row whose answer depends on the order of the tied columns. Trees, for one, ignore them."""
+        """The first row whose answer depends on the order of the tied columns, or None. Trees ignore such columns."""
         given = feed.get(self._input)
         if given is None or given.size != len(given) * len(self._values):
             return None

@@ -1,4 +1,7 @@
-"""The work of `polyshare run`, in a sandbox or in the command's own process."""
+"""Does the work of `polyshare run`: predicts on files, saves the answers, and summarises them for display.
+
+It runs in a sandbox, or in the command's own process.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ _INPUT_LENGTH, _CELL_LENGTH = 60, 300  # characters
 
 
 def run_model(session: ObservedSession, request: Mapping[str, Any], out: Path) -> dict[str, Any]:
-    """Answer a request, and return the fields of hardware.run.RunResult. Raises Refused.
+    """Answer a request, and return the fields of polyshare.runner.hardware.run.RunResult. Raises Refused.
 
     | field of the request | meaning |
     | --- | --- |
@@ -75,7 +78,7 @@ class _Summary:
         self.shown: list[dict[str, str]] = []
 
     def watch(self, batches: Iterable[AnswerBatch]) -> Iterator[saving.AnswerRows]:
-        """Pass the batches on with their leading columns."""
+        """Add each batch to the summary, and yield it with the columns that go before the answers."""
         origins = None
         for batch in batches:
             self._session.profile()  # only of the first batch: a profile grows with each run
@@ -115,7 +118,7 @@ def _has_rows(answers: Answers, count: int) -> bool:
 
 
 def _origins(batch: AnswerBatch, answers: Answers) -> dict[str, Any]:
-    """The file and the line of each row, as far as they tell the rows apart; of a window, also its machine and time."""
+    """The columns that identify each row: its file and its line, and for a window also its series and its time."""
     found = {}
     if files := batch.files or ([batch.file] * len(answers) if batch.file else []):
         found["file"] = pa.array(files, pa.string())

@@ -45,7 +45,7 @@ class AnswerRows:
         return replace(self, leading=leading).before(cells)
 
     def before(self, others: dict[str, Any]) -> dict[str, Any]:
-        """The leading columns and then the others, which get another name if theirs is taken."""
+        """The leading columns and then `others`. A column whose name is in use gets underscores after its name."""
         found = dict(self.leading)
         for name, column in others.items():
             found[unused_name(name, found)] = column
@@ -117,7 +117,7 @@ def _arrays(path: Path, batches: Iterable[AnswerRows]) -> None:
 
 
 def _arrays_by_image(path: Path, batches: Iterable[AnswerRows]) -> None:
-    """An array is named like `a.jpg/mask`. Without a file's name, the image has its position, as in `0/mask`."""
+    """Write an array for each image and output, named like `a.jpg/mask`, or like `0/mask` without a file name."""
     positions = itertools.count()
     with ZipFile(path, "w") as archive:
         for rows in batches:

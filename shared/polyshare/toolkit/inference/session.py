@@ -138,7 +138,10 @@ class ObservedSession(RuntimeSession):
         self.nodes = _nodes(self.native)  # after the basic optimisations
 
     def profile(self) -> dict[str, float]:
-        """Milliseconds per provider until the first call. Raises Refused if a node ran on another provider."""
+        """The milliseconds that each provider ran until the first call of this method, which ends the profiling.
+
+        Raises Refused if a node ran on a provider that was not requested.
+        """
         if self._profiled is None:
             self._profiled = _profiled(Path(self.native.end_profiling()))
             others = set(self._profiled) - {self._target.provider}
@@ -170,7 +173,10 @@ def runtime() -> str:
 
 
 def _abandon_in_fork(native: Any, owner: int) -> None:
-    """A forked process can run its parent's session, but crashes if it closes one: the threads to stop are missing."""
+    """In a forked process, keep the parent's session alive forever.
+
+    The process can run that session, but would crash when it closes it: the threads to stop are missing.
+    """
     if os.getpid() != owner:
         ctypes.pythonapi.Py_IncRef(ctypes.py_object(native))
 

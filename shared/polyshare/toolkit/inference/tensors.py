@@ -42,7 +42,7 @@ class Tensor(NamedTuple):
 
 
 def describe(inputs: Iterable[Tensor]) -> str:
-    """`it takes X float32[?, 8]`"""
+    """Describe the inputs for an error message, as in `it takes X float32[?, 8]`."""
     shown = (f"{one.name} {one.dtype}[{', '.join(str(size or '?') for size in one.shape)}]" for one in inputs)
     return f"it takes {'; '.join(shown)}"
 

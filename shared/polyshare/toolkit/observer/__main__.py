@@ -1,4 +1,8 @@
-"""Checks a training's notes, whose folder is the argument, and writes the descriptions beside its model."""
+"""The observer's second phase, which runs in the training's sandbox after the user's program has ended.
+
+The argument is the folder of the notes that the first phase took about the program. This program compares the notes
+with the registered data, and writes a description of each saved model into the model's folder.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +40,7 @@ def main(notes_folder: Path, model_folder: Path) -> None:
         next(files.moved(transformer), dataclasses.replace(transformer, place=None))
         for transformer in notes.transformers
     ]
-    os.chdir(model_folder)  # the places are relative now
+    os.chdir(model_folder)  # the paths of the saved objects are now relative to this folder
     describer = Describer(notes)
     out.mkdir(exist_ok=True)
     origins = [model.received.origin for model in models]
@@ -56,14 +60,14 @@ def _read(folder: Path) -> Notes:
 
 
 class _Files:
-    """The model's folder."""
+    """Finds saved objects in the model's folder, even if their files were moved or copied there."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._stamps = {path.relative_to(folder): stamp(path) for path in sorted(folder.rglob("*"))}
 
     def moved(self, saved: Saved) -> Iterator[Saved]:
-        """A saved object with each place that it has in this folder."""
+        """Yield a copy of a saved object's notes for each of its files in this folder, with the relative path."""
         if place := saved.place:
             for path in self._paths(place):
                 yield dataclasses.replace(saved, place=dataclasses.replace(place, path=path))
@@ -76,12 +80,18 @@ class _Files:
 
 
 def _ranked(models: list[SavedModel], folder: Path) -> list[SavedModel]:
-    """The default comes first. Inside one file, a model that the program evaluates comes before the others."""
+    """The newest model at each location, sorted so that the default model comes first.
+
+    Inside one file, a model that the program evaluates comes before the others.
+    """
     newest = {(model.place.path, model.place.key): model for model in sorted(models, key=lambda model: model.order)}
     saved_at = {model.place.path: model.order for model in sorted(newest.values(), key=lambda model: model.order)}
 
     def tie_break(path: Path) -> int:
-        """Of files with the same weights, the smallest. Restored files have no order but that of their times."""
+        """A sort key that prefers the smallest of the files with the same weights.
+
+        Files that were restored for a resumed training have no noted order, so the newest of these wins.
+        """
         if saved_at[path]:
             return (folder / path).stat().st_size if (folder / path).is_file() else 0
         return -(folder / path).stat().st_mtime_ns if RESTORED_SINCE in os.environ else 0

@@ -1,6 +1,7 @@
-"""The observer's errors, which never reach the program.
+"""Collects the observer's own errors, so that they never reach the user's training program.
 
-All readers of the model may see an error's type and line. Its message can quote the data, so only their readers get it.
+An error's *public sentence* has only its step, its type and its line, so all readers of the model may see it. Its
+message can quote the data, so only the readers of the data get the message.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ def noted(step: str) -> Iterator[None]:
 
 
 def note(step: str, error: BaseException) -> str:
-    """Returns the public sentence."""
+    """Remember an error, and return its public sentence."""
     sentence = f"{step} failed with {summary(error)}"
     if sentence not in found:
         found[sentence] = " ".join(str(error).split())[:_MAX_MESSAGE]
@@ -33,12 +34,12 @@ def note(step: str, error: BaseException) -> str:
 
 
 def summary(error: BaseException) -> str:
-    """Such as `KeyError in train.py, line 12`."""
+    """The type and the line of an error, such as `KeyError in train.py, line 12`."""
     return f"{type(error).__name__}{_place(error)}"
 
 
 def _place(error: BaseException) -> str:
-    """The last line of the program that led to the error. Without one, it is the line that raised it."""
+    """The innermost line of the user's program in the error's traceback, or else the line that raised the error."""
     lines = [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(error.__traceback__)]
     source = (os.environ.get("SM_MODULE_DIR", _IN_BLUEPRINT), _IN_BLUEPRINT)
     own = [(file, line) for file, line in lines if file.endswith(".py") and os.path.abspath(file).startswith(source)]

@@ -1,4 +1,8 @@
-"""The notes that the first phase leaves for the second."""
+"""The notes that the observer takes inside a user's training program, and that its check reads afterwards.
+
+They record the saved models, samples of their inputs, and the program's preprocessing. A *live model* is the model
+object in the program's memory. A *half type* is float16 or bfloat16.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from polyshare.toolkit.observer.sample import Sample
 
-RESTORED_SINCE = "POLYSHARE_RESTORED_SINCE"  # a variable: see polyshare.runner.jobs.launcher.restored
+RESTORED_SINCE = "POLYSHARE_RESTORED_SINCE"  # an environment variable: see polyshare.runner.jobs.launcher.restored
 _STAMPED_BYTES = 1024 * 1024  # at each end of a file
 
 Key = tuple[str | int, ...]  # leads to an object inside nested dicts and lists
@@ -39,9 +43,9 @@ class InputSamples:
     is_target_of_outputs: bool = True  # False if the program may compute with the outputs before their loss
     origin: int = field(default_factory=time.monotonic_ns)  # equal for the checkpoints and copies of one model
     tokens: list[tuple[int, ...]] = field(default_factory=list)  # some rows of input_ids, without padding
-    categories: dict[int, Counter[str]] = field(default_factory=dict)  # with their rows, by column; only for CatBoost
+    categories: dict[int, Counter[str]] = field(default_factory=dict)  # row counts by column; only for CatBoost
     is_sparse: bool | None = None  # only for XGBoost, which takes the zeros of a sparse matrix for missing values
-    row_arguments: set[str] = field(default_factory=set)  # that have a value for each row, such as base_margin
+    row_arguments: set[str] = field(default_factory=set)  # arguments with a value for each row, such as base_margin
     has_loss_of_inputs: bool = False  # whether the loss compares the outputs with the inputs
     has_loss_of_mask: bool = False  # whether it compares them with a class for each pixel
     frames: list[Sample] = field(default_factory=list)  # of a detector: one for each image, in its own size
@@ -54,10 +58,10 @@ class LiveAnswers:
 
     inputs: list[Sample]
     outputs: list[Any]  # arrays
-    call: str  # how it was asked, without any value
+    call: str  # the method and the names of its arguments, without any value
     is_of_training: bool  # whether the rows are those of its training, and not of a prediction
     half_type: str = ""  # in which the model computed, if any
-    roundings: list[float] = field(default_factory=list)  # of each output in that type
+    roundings: list[float] = field(default_factory=list)  # for each output, the largest error that this type caused
 
 
 @dataclass
@@ -70,7 +74,7 @@ class SavedModel:
     is_network: bool = False
     is_best: bool = False  # according to the program's own record
     class_count: int | None = None  # of a classifier; of a network, the width of its only output
-    signature: dict[str, Any] = field(default_factory=dict)  # the fields that need no check
+    signature: dict[str, Any] = field(default_factory=dict)  # the fields of signature.json that need no check
     blueprint: bytes = b""  # see polyshare.toolkit.observer.watch.blueprint
     problem: str = ""  # why it has no description
     answered: list[LiveAnswers] = field(default_factory=list)
@@ -113,16 +117,19 @@ class Notes:
     models: list[SavedModel] = field(default_factory=list)
     transformers: list[Transformer] = field(default_factory=list)  # in the order of their fits
     image_steps: list[ImageSteps] = field(default_factory=list)
-    images: list[str] = field(default_factory=list)  # the paths of each dataset's first ones
+    images: list[str] = field(default_factory=list)  # the paths of each dataset's first images
     image_datasets: list[ImageDataset] = field(default_factory=list)
-    classes: list[list[Any]] = field(default_factory=list)  # of each dataset that names some
+    classes: list[list[Any]] = field(default_factory=list)  # the class names of each dataset that has any
     charsets: list[str] = field(default_factory=list)  # with which tables were read
     warnings: list[str] = field(default_factory=list)  # for the model's metadata, so they name no file
-    live_errors: list[str] = field(default_factory=list)  # those of live models that were asked, without a message
+    live_errors: list[str] = field(default_factory=list)  # summaries of errors in calls of live models
     failures: list[tuple[str, str]] = field(default_factory=list)  # see polyshare.toolkit.observer.failures
 
     def uses(self) -> dict[str, list[Any]]:
-        """The part that the launcher needs to choose the model's files: see its class `Uses`."""
+        """The files that the program saved, and a warning, as the fields of the launcher's class `Uses`.
+
+        With these, polyshare.runner.jobs.launcher.observation chooses the model's files.
+        """
         return {
             "models": _unchanged(model.place for model in self.models),
             "transformers": _unchanged(transformer.place for transformer in self.transformers),

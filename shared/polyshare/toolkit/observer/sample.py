@@ -1,4 +1,8 @@
-"""A bounded copy of the rows that a model or a transformer received."""
+"""A bounded copy of the rows that a model or a transformer received in a user's training program.
+
+The observer compares such samples with the registered data. When the program has ended, it also calls ("asks") the
+*live model*, the object in the program's memory, on a few of the rows.
+"""
 
 from __future__ import annotations
 
@@ -13,18 +17,21 @@ import numpy as np
 
 MAX_WIDTH = 1024  # of rows that are kept whole
 _PICKED = 256  # values that are kept of a wider row
-_NEIGHBOURS = 64  # further ones, so that each column of a window has some
+_NEIGHBOURS = 64  # further, adjacent values, so that each column of a window of rows has some
 _MAX_VALUES, _MAX_ROWS = 2_000_000, 50_000
-MIN_ROWS = 16  # of a prediction; fewer ones are often made up
+MIN_ROWS = 16  # of a prediction that is sampled; smaller inputs are often made up
 MAX_ASKED, _MAX_ASKED_VALUES = 256, 2**19  # rows and values for which a live model is asked
-_MAX_PRODUCTS = 2**28  # of a network's weights with these rows
-MAX_ASKED_MODELS = 3  # of the saved ones
+_MAX_PRODUCTS = 2**28  # limits a network's weights times the rows for which it is asked
+MAX_ASKED_MODELS = 3  # saved models whose live object is asked
 _GOLDEN_RATIO = (1 + math.sqrt(5)) / 2  # unlike a fixed step, its multiples never line up with an image's columns
 
 
 @dataclass
 class Sample:
-    """`values` is an array or a frame, with a column for each of `positions(width)`."""
+    """Some rows of one input.
+
+    `values` is an array or a frame. Its rows are flattened, and keep only the values at `positions(width)`.
+    """
 
     values: Any
     shape: tuple[int, ...]  # of one row
@@ -64,7 +71,7 @@ class Sample:
 
     @classmethod
     def joined(cls, batches: Sequence[Sample]) -> Sample:
-        """The batches that have the shape of the first one."""
+        """Concatenate the batches whose rows have the same shape as those of the first batch."""
         first = batches[0]
         values = np.concatenate([one.values for one in batches if one.shape == first.shape])
         return cls(values, first.shape, first.names, whole=first.whole, key=first.key)
@@ -81,20 +88,20 @@ class Sample:
         return other
 
     def few_places(self) -> np.ndarray:
-        """The rows for which a live model is asked."""
+        """The positions of the rows for which a live model is asked."""
         if self.width > MAX_WIDTH:
             return np.arange(0 if self.whole is None else len(self.whole))
         return np.arange(0, len(self), math.ceil(len(self) / MAX_ASKED))
 
     def as_array(self) -> np.ndarray:
-        """The rows in their own shape. Of wide ones, only the first are left."""
+        """The rows in their original shape. If they are wider than MAX_WIDTH, only the first rows are available."""
         return (np.column_stack(self.columns) if self.whole is None else self.whole).reshape(-1, *self.shape)
 
     def __len__(self) -> int:
         return len(self.values)
 
     def __getstate__(self) -> dict[str, Any]:
-        """Without a frame, so that the check needs no pandas."""
+        """Pickle the columns instead of a frame, so that the check needs no pandas."""
         return {**vars(self), "columns": self.columns, "values": range(len(self))}
 
     @property
@@ -127,7 +134,7 @@ def most_rows(width: int) -> int:
 
 
 def few_rows(samples: Sequence[Sample], weights: int) -> list[Sample]:
-    """The rows of each input for which a live network is asked. A large one gets fewer, which bounds the time."""
+    """The rows of each input for which a live network is asked. More `weights` mean fewer rows, to bound the time."""
     steps = max(sample.width if sample.columns[0].dtype.kind in "iu" else 1 for sample in samples)  # one for each token
     places = min((sample.few_places() for sample in samples), key=len)
     return [sample.take(places[: max(2, _MAX_PRODUCTS // (1 + weights * steps))]) for sample in samples]
@@ -139,7 +146,7 @@ def most_whole_rows(width: int) -> int:
 
 @functools.lru_cache(64)
 def positions(width: int) -> np.ndarray:
-    """The values that a sample keeps of each flattened row."""
+    """The positions of the values that a sample keeps of each flattened row."""
     if width <= MAX_WIDTH:
         return np.arange(width)
     scattered = (np.arange(_PICKED) * _GOLDEN_RATIO % 1 * width).astype(np.int64)

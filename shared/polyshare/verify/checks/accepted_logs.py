@@ -1,7 +1,9 @@
-"""The logs that the user accepted in place of pinned ones, with `polyshare trust accept`.
+"""Remembers the logs that the user accepted in place of pinned ones, with `polyshare trust accept`.
 
-They are part of the user's state, so they also apply to a read-only trust root, and to programs that are running.
-An accepted log has the key of the pinned one. It differs only in the time at which it began.
+A *log* is the operator's signed list of the ledger's blocks, and the trust root pins its key. After a restore from a
+backup, a new log replaces it. The new log has the same key, and differs only in the time at which it began.
+
+Accepted logs are part of the user's state, so they also apply to a read-only trust root, and to running programs.
 """
 
 from __future__ import annotations

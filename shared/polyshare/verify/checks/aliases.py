@@ -1,6 +1,8 @@
-"""Whether an alias points to an asset: the document's move is on the ledger, and no later move supersedes it.
+"""Verifies that an alias points to an asset.
 
-A copy of a version stays verified when its alias moves on, so only a forged move changes the verdict.
+A *move* is one change of the alias. The move in the asset's document (polyshare.json) must be on the ledger, and no
+later move may supersede it. A copy of a version stays verified when its alias moves on, so only a forged move changes
+the verdict.
 """
 
 from __future__ import annotations

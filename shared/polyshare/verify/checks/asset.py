@@ -9,14 +9,14 @@ every value in it is checked.
  4. record     the record commits to the metadata and to the content
                (for a job's output, to the job's request; the result then commits to the content)
  5. contract   the document's address is the record's CREATE2 address under the pinned registry and definition
- 6. block      those whom the trust root names vouch for a block header of the ledger (verify.proof)
+ 6. block      those whom the trust root names vouch for a block header of the ledger (proof.py)
  7. ledger     the code at that address is the record's clone, byte for byte
  8. result     the result slot holds the digest of the document's result
  9. revocation the revocation slot is empty; for a translation, also that of its model
 10. lineage    each link in the record is the address of an ancestor's record, which is on the ledger and not revoked
-11. since      whether there is a newer version (verify.versions), who got the same result (verify.attestations), and
-               whether the alias by which the asset was fetched still points to it (verify.aliases)
-12. origin     for an asset that was imported from a delivery, the same steps on its origin's ledger (verify.delivery)
+11. since      whether there is a newer version (versions.py), who got the same result (attestations.py), and
+               whether the alias by which the asset was fetched still points to it (aliases.py)
+12. origin     for an asset that was imported from a delivery, the same steps on its origin's ledger (delivery.py)
 
 Steps 7 to 11 read the ledger's state from a proof, which leads to the state root in the block header. The proof is in
 the document. A registry or a node can supply a newer one, which shows whether the asset was revoked since.
@@ -191,7 +191,7 @@ def verify_document(
 
 
 def _of_origin(document: AssetDocument) -> list[Check]:
-    """Step 12."""
+    """Step 12: the checks on the origin's ledger. Only an asset that was imported from a delivery has any."""
     if ORIGIN_CONTRACT not in Metadata.from_json(document.metadata).values():
         return []
     from polyshare.verify.checks.delivery import check_origin  # late: it verifies the origin's assets with this module
@@ -200,7 +200,7 @@ def _of_origin(document: AssetDocument) -> list[Check]:
 
 
 def _root_and_node(trusted: TrustRoot | ProfileLike | None, rpc: str | None) -> tuple[TrustRoot | None, str | None]:
-    """A profile supplies its trust root, and a default node."""
+    """The trust root and the node's URL. If `trusted` is a profile, it supplies the trust root and a default URL."""
     if trusted is None or isinstance(trusted, TrustRoot):
         return trusted, rpc
     return trusted.trust_root(), rpc or trusted.rpc
@@ -230,9 +230,10 @@ def _pickles(found: LocalFiles, document: AssetDocument) -> tuple[str, ...]:
 def _newest(
     document: AssetDocument, trust_root: TrustRoot, source: ProofSource | None, steps: Steps
 ) -> tuple[LedgerProof, Vouched] | None:
-    """The newest proof whose block is vouched for: that in the document, or a new one.
+    """Choose between the document's proof and a new one from `source`; None if nobody trusted vouches for either.
 
-    A revocation is for good, so one that shows it counts more than a later one, which must be of another history.
+    The newer proof wins, unless the older one shows more revocations. A revocation is permanent, so a later proof
+    without it must be of another history of the ledger.
     """
     valid: list[tuple[LedgerProof, Vouched]] = []
     problems: list[PolyshareError] = []
@@ -255,7 +256,7 @@ def _newest(
         is_outdated = any(header.is_before(other.header.number, other.header.time) for _, other in valid)
         return *steps.count_revocations(ProvenState(one[0], header).asset), not is_outdated
 
-    proof, block = max(valid, key=rank) if len(valid) > 1 else valid[0]  # of equals, the new one
+    proof, block = max(valid, key=rank) if len(valid) > 1 else valid[0]  # in a tie, the proof from `source` wins
     steps.add(CheckName.BLOCK, Outcome.PROVEN, f"block {block.header.number}, vouched for by {block.by}")
     for problem in problems:
         steps.add(CheckName.NEWER_PROOF, Outcome.OPEN, problem.message, needed=False)

@@ -1,7 +1,7 @@
-"""Attestations: organisations state what came of repeating a training, or of running a translation on other hardware.
+"""Verifies *attestations*: organisations' results of repeating a training, or of running a translation elsewhere.
 
 The ledger has the digests of all statements about an asset, so none can be changed, invented or left out. It doesn't
-know who made them: a signature proves that, else it's the registry's word.
+record who made a statement. A signature proves that; without one, only the registry claims it.
 """
 
 from __future__ import annotations
@@ -55,9 +55,10 @@ def signed_by(address: str, made: Attestation) -> bytes | None:
 def check_attestations(
     document: AssetDocument, recorded: Iterable[bytes], signers: Mapping[str, str]
 ) -> Iterator[Check]:
-    """Who repeated the training with the same result, and who with another. `recorded` are the ledger's digests.
+    """Yield the check that says who repeated the training with the same result, and who with another.
 
-    Each organisation counts once, and so does each key. If the trust root names signers, only theirs count.
+    `recorded` are the digests on the ledger. Each organisation counts once, and so does each key. If the trust root
+    names signers, only their attestations count.
     """
     digests = set(recorded)
     shown = [one for one in document.attestations if attestation_digest(one) in digests]

@@ -1,5 +1,6 @@
-"""Verification of a delivery: a model and its translation, the scores and the move that approved them, and recalls.
+"""Verifies a *delivery*: a folder that carries a model and its translation from a registry, its *origin*, to a site.
 
+A delivery can also have the scores and the alias move that approved the model, and *recalls*: proofs of revocations.
 The model and the translation are verified like any asset. Each other part has a proof of its own, which must lead to
 one of these two. A registry that imports a delivery keeps these proofs, and `check_origin` verifies them again.
 """
@@ -41,7 +42,7 @@ from polyshare.verify.checks.report import Check, CheckName, OriginCheck, Outcom
 from polyshare.verify.document import content_of
 from polyshare.verify.ledger.record import COMPLETED, Record, read_trust_root, result_digest, revocation_digest
 
-_OF_TRANSLATION = "identity", "agreement"  # the claims that add to the model's, even if they are proven
+_OF_TRANSLATION = "identity", "agreement"  # the translation's claims that are listed even if they are proven
 _OF_FILES = "identity", "ONNX identity"
 
 
@@ -95,7 +96,10 @@ def check_delivered(
     *,
     allow_revoked: bool = False,
 ) -> DeliveryReport:
-    """`files` are the checks of the model's files and of the translation's. Without them, only the documents count."""
+    """Verify the model, the translation and the other delivered parts, apart from the recalls.
+
+    `files` are the checks of the model's files and of the translation's. Without them, only the documents count.
+    """
     found = files or (LocalFiles(delivered.model, ()), LocalFiles(delivered.translation, ()))
     model, translation = (verify_document(one, root, source=source, allow_revoked=allow_revoked) for one in found)
     of_translation = [
@@ -168,7 +172,7 @@ def problem_of(report: Report) -> str:
 
 
 def check_recall(recall: Recall, root: TrustRoot) -> dict[str, str]:
-    """The `revocations_in` a recall. Raises Mismatch if it has none, and as `check_block` does."""
+    """The result of `revocations_in` for a recall. Raises Mismatch if that is empty, and as `check_block` does."""
     found = revocations_in(recall, proven_state(recall.proof, root).asset, root)
     if not found:
         raise Mismatch(f"the proof of the recall of {recall.address} shows no revocation")
@@ -204,7 +208,7 @@ def _check_ledger(delivery: Delivery, root: TrustRoot | None) -> None:
 
 
 def _with_recalls(report: DeliveryReport, delivery: Delivery, root: TrustRoot) -> DeliveryReport:
-    """A recall of another version is no objection to the delivered one."""
+    """The report with a check for each recall. A recall of another version doesn't count against the delivered one."""
     lineage = delivery.delivered.translation.lineage if delivery.delivered else []
     own = {one.address.lower() for one in lineage}
     for recall in delivery.recalls:
@@ -300,7 +304,10 @@ def _on_unseen_rows(measured: Mapping[str, Scalar]) -> str:
 
 
 def _check_move(proven: ProvenMove, model: AssetDocument, root: TrustRoot) -> Iterator[Check]:
-    """Unlike in a fetched folder, a move that is not on the ledger is forged: the origin waits for it."""
+    """Check the alias move in a delivery.
+
+    The origin waits until the move is on the ledger. So a move that is not there is forged, unlike in a fetched folder.
+    """
     yield from check_move(model, proven.move, root.signers)
     block = check_block(proven.proof, root)
     claim = check_alias(proven.move, ProvenState(proven.proof, block.header), root, block.time)

@@ -1,4 +1,8 @@
-"""A delivery on disk: its document, and the comparison of its two folders with it."""
+"""Reads and writes the document of a delivery, and compares the delivery's files with it.
+
+A *delivery* is a folder that carries a model and its translation to another site, each in a subfolder. Its document can
+also have *recalls*: proofs that earlier versions are revoked.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +33,7 @@ _DESCRIBING = *LICENCES, "description", "tags", "framework"
 
 
 def is_delivery(folder: Path) -> bool:
-    """A fetched folder is none, even if its asset has a delivery's files."""
+    """Whether a folder is a delivery. A fetched folder never is, even if its asset consists of a delivery's files."""
     return (folder / DELIVERY).is_file() and not (folder / DOCUMENT).exists()
 
 
@@ -61,7 +65,7 @@ def encode_delivery(delivery: Delivery) -> bytes:
 
 
 def documents_of(delivered: Delivered) -> dict[str, AssetDocument]:
-    """By the names of their folders."""
+    """The documents of the model and of the translation, by the names of their folders."""
     return {MODEL_FOLDER: delivered.model, ONNX_FOLDER: delivered.translation}
 
 
@@ -74,13 +78,16 @@ def compare_folders(folder: Path, delivered: Delivered, progress: Progress) -> l
 
 
 def why_other_entries(folder: Path) -> str:
-    """Empty if a delivery has nothing beside its document and its folders."""
+    """An error message if a delivery's folder has entries besides its document and its two subfolders; else ""."""
     others = sorted({entry.name for entry in folder.iterdir()} - {DELIVERY, MODEL_FOLDER, ONNX_FOLDER})
     return f"not files of the delivery: {few(others)}; remove them" if others else ""
 
 
 def check_manifest(document: AssetDocument, manifest: Manifest, folder: str) -> None:
-    """Raises Mismatch unless these are an asset's files. Packs pass: only their list can show what is in them."""
+    """Raise Mismatch unless the manifest has an asset's files.
+
+    A manifest of packs (archives of small files) always passes, because only their list can show their content.
+    """
     content = content_of(document)
     assert content is not None
     if manifest.is_packed or manifest.content_root.hex() == content.root:
@@ -102,7 +109,7 @@ def check_same_files(expected: Iterable[ListedFile], found: Iterable[ListedFile]
 
 @contextmanager
 def naming_recalls(found: Imported) -> Iterator[None]:
-    """An import applies its recalls first. If the block then refuses the rest, its error names them."""
+    """Add the applied recalls to an error of the block. An import applies them first, even if it refuses the rest."""
     try:
         yield
     except (Conflict, Invalid, Mismatch) as error:

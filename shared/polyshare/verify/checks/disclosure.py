@@ -1,4 +1,4 @@
-"""Chosen metadata fields of an asset, provable to anyone who knows nothing else of it.
+"""Makes and verifies *disclosures*, which prove chosen metadata fields of an asset to somebody who can't read it.
 
 A disclosure has the fields with their salts, their Merkle proofs to the metadata root in the record, and the proof that
 the record is on the ledger. docs/proofs.md says what it reveals besides.
@@ -20,7 +20,7 @@ from polyshare.verify.ledger.record import Record, asset_address, clone_code, re
 
 
 def disclose(document: AssetDocument, names: Iterable[str]) -> Disclosure:
-    """Raises Invalid for an unknown field, Conflict if the asset has no proof yet."""
+    """A disclosure of the named fields. Raises Invalid for an unknown field, Conflict if the asset has no proof yet."""
     if document.proof is None:
         raise Conflict(f"{document.id} is not on the ledger yet: try again in some seconds")
     sealed = Metadata.from_json(document.metadata)
@@ -31,7 +31,7 @@ def disclose(document: AssetDocument, names: Iterable[str]) -> Disclosure:
 def verify_disclosure(
     disclosure: Disclosure, trust_root: TrustRoot, *, path: str = "", allow_revoked: bool = False
 ) -> Report:
-    """A claim for each field, and those about the asset that has them."""
+    """A report with a claim for each field, and claims that the asset is on the ledger and not revoked."""
     try:
         block = check_block(disclosure.proof, trust_root)
         address = bytes.fromhex(disclosure.address[2:])

@@ -1,4 +1,4 @@
-"""Whether a proof is recent. An old one is valid, but hides the revocations and moves since."""
+"""Checks that a ledger proof is recent. An old proof is valid, but hides later revocations and moves of aliases."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ _CLOCK_TOLERANCE = 60.0  # seconds by which the ledger's clock may be ahead of o
 
 
 def with_freshness(report: Report, max_age: float | None) -> Report:
-    """Add the claim `fresh`, without which the verdict is undecided. `max_age` is in seconds; None adds nothing."""
+    """Add the claim `fresh`, which the verdict needs: the proof is at most `max_age` seconds old. None adds nothing."""
     if max_age is None:
         return report
     return replace(report, checks=(*report.checks, check_freshness(report.time, max_age, time.time())))
 
 
 def check_freshness(vouched_at: int | None, max_age: float, now: float) -> Check:
-    """Raises Invalid unless `max_age` is positive."""
+    """Whether a proof from the Unix time `vouched_at` is recent enough. Raises Invalid unless `max_age` is positive."""
     if not 0 < max_age < math.inf:
         raise Invalid(f"max_age is a positive number of seconds, not {max_age}")
     if vouched_at is None:

@@ -118,7 +118,7 @@ def _ancestor(state: AssetState, address: bytes, pinned: TrustRoot) -> Record | 
 
 
 def _check(found: Ancestor, inputs: object) -> Check:
-    """Check one ancestor. `inputs` are the content commitments of the asset's job by role, for a direct parent."""
+    """Check one ancestor. For a direct parent of a job's output, `inputs` has the job's content commitments by role."""
     name, shown, state, ancestor = found.name, found.shown, found.state, found.record
     if not state.code:
         return Check(CheckName.LINEAGE, Outcome.OPEN, f"{name} is not on the ledger yet")
@@ -142,9 +142,11 @@ def _check(found: Ancestor, inputs: object) -> Check:
 
 
 def _content(shown: Relative | None, state: AssetState, ancestor: Record) -> bytes | None:
-    """The ledger's commitment to an ancestor's files. Raises Mismatch.
+    """The ledger's commitment (a salted hash) to an ancestor's files, or None if it can't be checked. Raises Mismatch.
 
-    None for a trained model that is erased or that the caller can't read: its result slot hashes other values too.
+    For an uploaded asset, the commitment is in the record. For a job's output, such as a trained model, the contract
+    stores only `state.result`: one hash of the job's outcome, the commitment, the metadata and the run record. So the
+    document must supply all four values, and it lacks them if the ancestor is erased or the caller can't read it.
     """
     if ancestor.environment is None:
         return ancestor.commitment
@@ -158,7 +160,7 @@ def _content(shown: Relative | None, state: AssetState, ancestor: Record) -> byt
 
 
 def proven_name(relative: Relative, ancestor: Record) -> str:
-    """Its name if that is in its record's metadata, else its id."""
+    """The ancestor's name with its version, if its record's metadata proves that name, and otherwise its id."""
     sealed = {field.name: field.value for field in relative.named if field.is_proven(ancestor.metadata_root)}
     if sealed.keys() != {"organisation", "name", "version"}:
         return str(UUID(bytes=ancestor.id))

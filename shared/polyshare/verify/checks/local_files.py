@@ -184,7 +184,7 @@ def _compare(
 
 
 def _own_files(document: AssetDocument, folder: Path, file: Path | None) -> set[str]:
-    """The paths in a folder that describe the asset: its document, its list of files, and the `file` of a proof."""
+    """The paths in a folder that describe the asset, and so are no extra files: its document and its list of files."""
     own = {DOCUMENT} if file else set()
     if any(one.path == LIST for one in files_of(document)):
         own.add(LIST)

@@ -1,6 +1,7 @@
-"""Assets from format 1: their former record, and the folders that were fetched in that format.
+"""Verifies assets that were migrated from format 1, the first format of a registry's data.
 
-Such a folder has no proof. Its files are verified against the new record, which must name the folder's address.
+The migration gave each asset a new record, which names its former address. A folder that was fetched in format 1 has no
+proof. Its files are verified against the new record, which must name the folder's address.
 """
 
 from __future__ import annotations
@@ -56,7 +57,10 @@ def read_former(data: bytes) -> FormerDocument | None:
 
 
 def current_document(former: FormerDocument, client: DocumentSource | None) -> AssetDocument:
-    """The asset's document from the upgraded registry. Raises Undecided without it, Mismatch or Invalid."""
+    """Fetch the asset's new document from the upgraded registry, and compare it with the former one.
+
+    Raises Undecided if it can't be fetched, and Mismatch or Invalid if it doesn't fit.
+    """
     needs = "these files were fetched in format 1, so their new record is needed"
     if client is None:
         raise Undecided(f"{needs}: ask the upgraded registry, or pass --proof with a file from polyshare prove")

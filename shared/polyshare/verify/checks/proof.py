@@ -1,4 +1,4 @@
-"""The ledger's state as a proof shows it: trusted like the block header on top of it, whoever sent the proof.
+"""Reads the ledger's state from a proof. The state is as trustworthy as the proof's block header, whoever sent it.
 
 1. block     those whom the trust root names vouch for the header: validators by their seals, or a log's signature and
              its witnesses'
@@ -33,7 +33,7 @@ _NO_CODE = keccak256(b"")
 
 
 class Rewritten(Mismatch):
-    """The ledger lacks what its log showed before, so no proof of it counts."""
+    """The ledger lacks blocks that its signed log showed before, so no proof from this ledger counts."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,9 +57,10 @@ class ProofSource:
 
 
 def check_block(proof: LedgerProof, trust_root: TrustRoot, node: str = "") -> Vouched:
-    """Step 1. Raises Undecided if the header lacks signatures that the trust root asks for, Invalid for wrong ones.
+    """Step 1: check that the signers whom the trust root names vouch for the proof's block header.
 
-    `node` is the node that made the proof, if the user trusts it: it counts if the trust root names nobody.
+    Raises Undecided if required signatures are missing, and Invalid for wrong ones. `node` is the node that made the
+    proof, if the user trusts it. The node's word counts only if the trust root names no signers.
     """
     header = Header(proof.block.header)
     match trust_root.finality:

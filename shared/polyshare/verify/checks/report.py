@@ -83,7 +83,7 @@ class Check:
 
 
 class FieldCheck(Check):
-    """The check of a disclosed field. Its registrant chose the name, which must not pass for that of a claim."""
+    """The check of a disclosed field. A registrant chose its name, so the name must not be mistaken for a claim."""
 
     @property
     def label(self) -> str:

@@ -1,4 +1,4 @@
-"""Whether an asset is revoked, and whether one of its sources is."""
+"""Checks on the ledger whether an asset is revoked, and whether one of the assets that it was made from is."""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The steps of a verification that need no files: from the document to the ledger."""
+"""The steps of a verification that need only an asset's document (polyshare.json) and a proof, and not its files.
+
+asset.py lists all steps with their numbers, and calls `Steps`. It also runs step 1, which hashes the files, and step 6,
+which checks the signatures of the proof's block.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +46,10 @@ class Steps:
     _packed: Record = field(init=False)
 
     def check_document(self) -> bool:
-        """Steps 2 to 5, which need no ledger. Returns whether the others can follow."""
+        """Check the document against its record and its contract's address (steps 2 to 5). This needs no ledger.
+
+        Returns whether the steps on the ledger can follow.
+        """
         try:
             self._packed = Record.decode(_kind(self.document.kind).definition, bytes.fromhex(self.document.record))
         except (Invalid, ValueError) as error:
@@ -51,13 +58,17 @@ class Steps:
         self.guard(CheckName.CONTENT, self._content)
         self.guard(CheckName.DOCUMENT, lambda: self._claims(self._packed))
         self.guard(CheckName.RECORD, lambda: self._record(self._packed))
-        if _kind(self.document.kind) not in (Kind.TRANSLATION, Kind.EVALUATION):  # nobody else makes their files
+        # Only the platform makes the files of translations and evaluations, so no registrant's signature is expected.
+        if _kind(self.document.kind) not in (Kind.TRANSLATION, Kind.EVALUATION):
             self.guard(CheckName.SIGNATURE, self._signature)
         self.guard(CheckName.ALIAS, self._move)
         return self._contract(self._packed)
 
     def check_ledger(self, read: Read) -> bool:
-        """Steps 7 to 10. `read` returns the ledger's state of a contract. Returns whether it has the asset."""
+        """Check the record, the job's result, the revocations and the lineage on the ledger (steps 7 to 10).
+
+        `read` returns the ledger's state of a contract. Returns whether the ledger has the asset.
+        """
         assert self.pinned is not None
         try:
             state = read(self._address)
@@ -79,13 +90,16 @@ class Steps:
         return False
 
     def check_since(self, state: ProvenState, time: int) -> None:
-        """Step 11. `time` is that of the proof."""
+        """Check for events since the registration: newer versions, repeated trainings and moves of the alias (step 11).
+
+        `time` is the time of the proof, in Unix seconds.
+        """
         self.guard(CheckName.NEWEST, lambda: self._newest(state))
         self.guard(CheckName.REPRODUCED, lambda: self._reproduced(state))
         self._alias(state, time)
 
     def count_revocations(self, read: Read) -> tuple[int, int]:
-        """The revocations of the asset, and of its sources, that a proof shows."""
+        """The number of revocations that a proof shows for the asset, and the number of its revoked sources."""
         assert self.pinned is not None
         own = sources = 0
         with suppress(Invalid, Mismatch):
@@ -96,7 +110,7 @@ class Steps:
     def add(self, name: CheckName, outcome: Outcome, detail: str, *, needed: bool = True) -> None:
         self.checks.append(Check(name, outcome, detail, needed))
 
-    # 2
+    # Step 2: the listed files belong to the content root.
     def _content(self) -> None:
         document = self.document
         content = content_of(document)
@@ -112,7 +126,7 @@ class Steps:
             raise Mismatch("its number of files differs from the sealed metadata")
         self.add(CheckName.CONTENT, Outcome.PROVEN, f"the files belong to content root {content.root[:16]}…")
 
-    # 3
+    # Step 3: the document's fields match the metadata whose hash is in the record.
     def _claims(self, record: Record) -> None:
         document = self.document
         foreign = ("content",) if record.environment is not None else ("request", "result")
@@ -145,7 +159,7 @@ class Steps:
                 "name, version, organisation and registrant match the sealed metadata",
             )
 
-    # 4
+    # Step 4: the record commits to the metadata, and to the content or the job's request.
     def _record(self, record: Record) -> None:
         document = self.document
         if Metadata.from_json(document.metadata).root != record.metadata_root:
@@ -189,7 +203,7 @@ class Steps:
             signers = self.pinned.signers if self.pinned else {}
             self.checks += check_move(self.document, self.document.alias.move, signers)
 
-    # 5
+    # Step 5: the document's address is that of the record's contract on the pinned ledger.
     def _contract(self, record: Record) -> bool:
         document, pinned = self.document, self.pinned
         if pinned is None:
@@ -218,7 +232,7 @@ class Steps:
         self.add(CheckName.CONTRACT, Outcome.PROVEN, f"the record's contract address is {document.address}")
         return True
 
-    # 7
+    # Step 7: the contract at that address has the record.
     def _ledger(self, state: AssetState) -> bool:
         assert self.pinned is not None
         record = bytes.fromhex(self.document.record)
@@ -233,7 +247,7 @@ class Steps:
             self.add(CheckName.LEDGER, Outcome.PROVEN, f"the record is on the ledger, as of block {state.block}")
         return state.code == expected
 
-    # 8
+    # Step 8: the contract has the hash of the job's result.
     def _result(self, state: AssetState) -> None:
         result = self.document.result
         if result is None:
@@ -257,7 +271,7 @@ class Steps:
         else:
             self.add(CheckName.RESULT, Outcome.PROVEN, "files, run record and result metadata match the ledger")
 
-    # 11
+    # Step 11: events since the registration.
     def _newest(self, state: ProvenState) -> None:
         assert self.pinned is not None
         check = check_newest(self.document, state, self.pinned)
@@ -282,7 +296,7 @@ class Steps:
         return manifest_of(self.document.source).content_root.hex()
 
     def guard(self, name: CheckName, step: Callable[[], None]) -> None:
-        """Run a step. It fails if the document is malformed."""
+        """Run a step. If a malformed document makes it raise an error, add a refuted check with this name instead."""
         try:
             step()
         except Unavailable:

@@ -1,6 +1,7 @@
-"""Whether an asset has a newer version that can be used: one that is complete and not revoked.
+"""Checks on the ledger whether an asset has a newer version that is usable: complete, and not revoked.
 
-The result slot of a training has only a digest. A proof shows the outcome if the hashed values are among its nodes.
+The contract of a training stores only a hash of its result. A proof shows whether the training succeeded only if the
+hashed values are among the proof's nodes.
 """
 
 from __future__ import annotations
@@ -20,9 +21,10 @@ _MAX_VERSIONS = 100
 
 
 def check_newest(document: AssetDocument, state: ProvenState, pinned: TrustRoot) -> Check:
-    """Raises Mismatch or Invalid if the proof lacks the asset's own link to its next version.
+    """Follow the links to later versions, and return the claim `newest`.
 
-    Only the registry says which versions the plain name skips, so these leave the claim open.
+    A name without a version number can skip some versions. Only the registry says which, so these leave the claim open.
+    Raises Mismatch or Invalid if the proof lacks the asset's own link to its next version.
     """
     stated = {one.address.lower(): one for one in document.skipped or ()}
     skipped: list[str] = []
@@ -80,7 +82,7 @@ def outcome_nodes(
 
 
 def _is_usable(state: ProvenState, address: bytes, pinned: TrustRoot) -> bool | None:
-    """None if the proof doesn't show the outcome of its training."""
+    """Whether the version at an address is complete and not revoked; None if the proof lacks its training's outcome."""
     version = state.asset(address)
     if any(version.revocation):
         return False

@@ -161,11 +161,12 @@ def faulty(validators: int) -> int:
 
 
 def confirms(signers: Sequence[Collection[bytes]], known: Collection[bytes]) -> bool:
-    """Whether consecutive headers prove the validators that they list to those who know the ones before.
+    """Whether consecutive headers prove their list of validators to somebody who trusts the earlier, `known` ones.
 
-    A list is one proposer's word: GoQuorum's validators don't compare it. So more headers must have it than there can
-    be dishonest validators. A seal vouches for all earlier headers too: together, a quorum must have sealed the last
-    of these headers or later ones. One header alone often has the seals of the new validators' quorum only.
+    `signers` has the addresses that sealed each header. A list is only one proposer's claim, because GoQuorum's
+    validators don't compare it. So more headers must have the list than there can be dishonest validators. A seal
+    vouches for all earlier headers too. So a quorum of the known validators must have sealed the last of these headers
+    or later ones, taken together. One header alone often has only the seals of the new validators' quorum.
     """
     return len({one for each in signers[faulty(len(known)) :] for one in each} & set(known)) >= quorum(len(known))
 

@@ -1,4 +1,4 @@
-"""The records of aliases' moves.
+"""Encodes each *move* of an alias, a change of the version that it points to, as a record on the ledger.
 
 A move has the record of a dataset without metadata, so the deployed contracts accept it. The record supersedes that of
 the previous move, whose `successor` slot then shows that the alias has moved on. It has no link to the chosen version:
@@ -34,7 +34,10 @@ def statement_of(move: SealedMove) -> bytes:
 
 
 def move_record(move: SealedMove) -> Record:
-    """Its id comes from the statement. The ledger accepts an id once, so nobody can use a signature for two moves."""
+    """The record of a move.
+
+    Its id comes from the signed statement. The ledger accepts an id once, so nobody can use a signature for two moves.
+    """
     digest = sha256(statement_of(move)).digest()
     sealed: dict[str, str | int | None] = {
         "statement": digest.hex(),

@@ -98,7 +98,7 @@ class Checkpoint:
 
 @dataclass(frozen=True, slots=True)
 class Note:
-    """A text with signatures: of each, the signer's name and the key's id with the signature."""
+    """A signed text. Each of the `signatures` is a pair: the signer's name, and the key's id with the signature."""
 
     text: str
     signatures: tuple[tuple[str, bytes], ...]
@@ -180,7 +180,7 @@ def key_id(name: str, key: bytes) -> bytes:
 
 
 def verifier_key(name: str, public: bytes, kind: int = LOG) -> VerifierKey:
-    """From an Ed25519 public key of 32 bytes."""
+    """The verifier key for a name and an Ed25519 public key of 32 bytes."""
     key = bytes([kind]) + public
     return VerifierKey(f"{name}+{key_id(name, key).hex()}+{base64.b64encode(key).decode()}")
 

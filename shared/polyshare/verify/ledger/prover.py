@@ -1,4 +1,4 @@
-"""Makes proofs of assets from a node of the ledger."""
+"""Builds the proof that an asset's records are on the ledger, from the answers of a ledger node."""
 
 from __future__ import annotations
 
@@ -156,7 +156,10 @@ def _code(rpc: Rpc, address: bytes) -> bytes:
 
 
 def _more_slots(rpc: Rpc, address: bytes, block: str, *, is_asset: bool) -> list[str]:
-    """The slots that are proven only of the first contract: for the registry, these are its head and its count."""
+    """The storage slots that are proven only for the requested contract, and not for its ancestors.
+
+    For an asset, these are its successor and its attestations. For the registry, they are its head and its count.
+    """
     count = int(rpc.call("eth_getStorageAt", hexadecimal(address), hexadecimal(ATTESTATIONS), block), 16)
     digests = [attestation_slot(index) for index in range(min(count, MOST_ATTESTATIONS))] if is_asset else []
     return [hexadecimal(slot) for slot in (SUCCESSOR, ATTESTATIONS, *digests)]
@@ -183,7 +186,7 @@ def _changes(rpc: Rpc, since: int, newest: Header) -> list[list[SealedHeader]]:
 
 
 def _first_change(rpc: Rpc, low: int, high: int, known: set[bytes]) -> int:
-    """A block whose validators differ from `known`, which those of the block before it are."""
+    """Bisect for a block whose validators differ from `known`, while the block before it still has these."""
     while high - low > 1:
         middle = (low + high) // 2
         if set(_header(rpc, middle).validators) == known:

@@ -19,13 +19,14 @@ SCHEMA = 1
 MOST_PARENTS = 64
 
 COMPLETED, FAILED = 1, 2  # outcomes of a job
-# Storage slots of an asset's contract. That of the attestations has their number: see `attestation_slot`.
+# Storage slots of an asset's contract. ATTESTATIONS holds their count: see `attestation_slot`.
 RESULT, REVOCATION, SUCCESSOR, ATTESTATIONS = (number.to_bytes(32, "big") for number in range(4))
 HEAD, COUNT = (number.to_bytes(32, "big") for number in (2, 3))  # storage slots of the registry
 MOST_ATTESTATIONS = 1000  # of an asset
 
-_FIRST_LINK = 82
-_SUPERSEDES = 0x80
+_FIRST_LINK = 82  # the offset of the links in a packed record; the byte before it has the number of parents
+_SUPERSEDES = 0x80  # a flag in that byte: the first link is the superseded version
+# The bytes after the links, by kind: 32 for the environment, and 2 more for the opset.
 _OWN_FIELDS = {Kind.DATASET: 0, Kind.MODEL: 32, Kind.IMPORTED_MODEL: 0, Kind.TRANSLATION: 34}
 _FEWEST_PARENTS = {Kind.DATASET: 0, Kind.MODEL: 1, Kind.IMPORTED_MODEL: 0, Kind.TRANSLATION: 1}
 # OpenZeppelin's clone with immutable arguments: the constructor, and an ERC-1167 proxy to the definition.
@@ -205,7 +206,7 @@ def pinned_trust_root(ledger: Mapping[str, Any]) -> TrustRoot | None:
 
 
 def trust_root_document(root: TrustRoot) -> dict[str, Any]:
-    """The JSON form of a trust root, which `trust_root` parses."""
+    """The JSON form of a trust root, which `read_trust_root` parses."""
     return {
         "chain_id": root.chain_id,
         "registry": "0x" + root.registry.hex(),

@@ -1,6 +1,6 @@
 """Reads values from a Merkle Patricia trie, of which only the nodes on the way to them are known.
 
-This is what `eth_getProof` proves. The package trie takes a second to import, so only tests use it, to compare.
+`eth_getProof` returns such nodes. The package `trie` takes a second to import, so only tests use it, as a reference.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Saves a translation's answers for a user's scoring program. docs/scoring-programs.md describes the files."""
+"""Runs a translation (an ONNX model) on a dataset, and saves its answers for a user's scoring program.
+
+This is the first run of an evaluation with such a program. docs/scoring-programs.md describes the files.
+"""
 
 from __future__ import annotations
 
@@ -27,12 +30,13 @@ _ONE_SAMPLE = (*layout.IMAGES, *sounds.SUFFIXES)
 
 
 def answer(model: Path, data: Path, request: ScoringRequest, trained: Sequence[Path], out: Path) -> dict[str, Any]:
-    """Answer each file in the folder `data`. Returns the fields of jobs.scorer.Answered. Raises Failure.
+    """Write the answers to each file in the folder `data` to the folder `out`. Raises Failure.
 
-    Each file is a request of its own, so the predictor can't leave one out.
+    `trained` are the folders of the datasets that the model was trained on. Returns the fields of
+    polyshare.runner.jobs.scorer.AnsweredRun. Each file is a separate request, so that the predictor can't skip a file.
     """
     with reported_as("model"):
-        predictor = Predictor(model / "model.onnx", request.rules, threads=1)  # as many as a job has cores
+        predictor = Predictor(model / "model.onnx", request.rules, threads=1)  # an evaluation job gets one core
     with reported_as("data"):
         files = sources.find_sources(data)
     report = Totals()
@@ -92,7 +96,7 @@ def _plain_arrays(outputs: Mapping[str, Any]) -> dict[str, np.ndarray]:
 
 
 def _save(path: Path, arrays: Mapping[str, np.ndarray]) -> None:
-    """As `np.savez_compressed`, which would take an output named `file` for its own argument."""
+    """Write an .npz file. `np.savez_compressed` would mistake an output named `file` for its own argument."""
     path.parent.mkdir(parents=True, exist_ok=True)
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive:
         for name, array in arrays.items():

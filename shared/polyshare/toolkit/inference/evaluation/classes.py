@@ -15,14 +15,17 @@ from polyshare.toolkit.data.report import ReadingReport, counted, listed
 from polyshare.toolkit.inference.evaluation.failure import Failure
 from polyshare.toolkit.inference.evaluation.labels import Labels
 
-FOLDERS = "the list of folders"  # the origin of labels that have a conventional order
+FOLDERS = "the list of folders"  # `Labels.origin` if the labels are the names of folders
 _NONE = -1  # the position of a label that matches no class
 _TRUTHS = {word: truth for pair in NO_AND_YES for truth, word in enumerate(pair)}
 
 
 @dataclass(frozen=True)
 class Classes:
-    """The classes of a model, in the order of its scores. They `are_positions` if the model has no names for them."""
+    """The classes of a model, in the order of its scores.
+
+    `are_positions` is true if the model has no real names for its classes, but only numbers them.
+    """
 
     names: list[str]
     are_positions: bool = False
@@ -38,7 +41,10 @@ class Classes:
         return cls([str(at) for at in range(count)], are_positions=True)
 
     def positions(self, texts: Sequence[str], values: np.ndarray) -> np.ndarray:
-        """The class that each text spells, or whose number it has; -1 if there is none, or more than one."""
+        """The position of the class that each label names, by its text or by its number in `values`.
+
+        The position is -1 if no class matches, or if several do.
+        """
         numbers = list(map(number, self.names))
         counts = Counter(numbers)
         by_number = {one: at for at, one in enumerate(numbers) if counts[one] == 1 and not math.isnan(one)}
@@ -51,7 +57,10 @@ class Classes:
         return int(self.positions([text], np.array([number(text)]))[0])
 
     def _by_first_term(self, texts: Sequence[str]) -> list[int]:
-        """ImageNet has classes such as "tabby, tabby cat", and folders have names such as golden_retriever."""
+        """Match each text with the part of a class's name before the first comma. Underscores count as spaces.
+
+        ImageNet has classes such as "tabby, tabby cat", and folders have names such as golden_retriever.
+        """
         terms = [_without_underscores(name.partition(", ")[0]) for name in self.names]
         counts = Counter(terms)
         by_term = {term: at for at, term in enumerate(terms) if counts[term] == 1}
@@ -59,9 +68,9 @@ class Classes:
 
 
 def match(labels: Labels, classes: Classes, report: ReadingReport, *, are_all: bool = True) -> np.ndarray:
-    """The position of each row's class. Labels that match none get positions after the classes. Raises Failure.
+    """The position of each row's class. Labels that match no class get positions after the classes. Raises Failure.
 
-    The classes `are_all` of the model's, or else only those that it has answered.
+    `are_all` is true if `classes` has all classes of the model, and false if it has only those seen in the answers.
     """
     texts, values, codes = labels.distinct()
     positions = classes.positions(texts, values)
@@ -87,7 +96,11 @@ def match(labels: Labels, classes: Classes, report: ReadingReport, *, are_all: b
 
 
 def positive(true: np.ndarray, names: Mapping[int, str], stated: Sequence[str], origin: str) -> int | None:
-    """The positive class, if the labels have two classes. `names` are the labels of the `true` ones. Raises Failure."""
+    """The position of the positive class; None unless the labels have exactly two classes. Raises Failure.
+
+    `true` has the class of each row, and `names` has the label of each class that occurs. `stated` is the value of the
+    parameter `positive`.
+    """
     if stated and (len(stated) > 1 or len(names) != 2):
         raise Failure(
             "labels",
@@ -128,7 +141,10 @@ def number(text: str) -> float:
 
 
 def _paired(labels: Labels, classes: Classes, direct: np.ndarray, *, are_all: bool) -> np.ndarray | None:
-    """A class for each different label by a convention; None if none applies. `direct` are the matches by spelling."""
+    """Match the distinct labels with classes by a convention, such as counting from 1. None if none applies.
+
+    `direct` has the matches by spelling.
+    """
     texts, values, _ = labels.distinct()
     count, different = len(classes.names), sorted(set(values.tolist()))
     if classes.are_positions and different == list(range(1, count + 1)):
@@ -159,7 +175,11 @@ def _by_truth(texts: Sequence[str], values: np.ndarray, classes: Classes) -> np.
 
 
 def _are_indices(values: np.ndarray, classes: Classes) -> bool:
-    """Whether labels can only count the model's classes from 0. Without the first or the last, they may not."""
+    """Whether the labels must be positions of the model's classes, counted from 0.
+
+    If the classes have names, the first and the last position must both occur. Otherwise, the numbers may mean
+    something else.
+    """
     if not all(math.isnan(number(name)) for name in classes.names):
         return False
     are_whole = np.all(values == np.floor(values))
@@ -173,5 +193,5 @@ def _without_underscores(text: str) -> str:
 
 
 def _spelling(text: str, value: float) -> str:
-    """What the spellings of a label have in common."""
+    """The normal form of a label, which is the same for all its spellings."""
     return words.fold(text if math.isnan(value) else str(value))

@@ -1,4 +1,4 @@
-"""A model's answers beside the labels of one target."""
+"""The types that pair a model's answers with the true labels of one target, before an evaluation computes scores."""
 
 from __future__ import annotations
 
@@ -14,12 +14,16 @@ from polyshare.toolkit.inference.evaluation.output import OutputBatch
 
 @dataclass(frozen=True)
 class LabelComparison:
-    """Classes are positions in `answers`. `classes` has the model's names for them, and `labels` those of the data."""
+    """The answers and the true labels of one target.
+
+    `answers` identifies each class by its position. `classes` has the model's name for each position, and `labels` has
+    the dataset's name.
+    """
 
     answers: LabelledAnswers
     classes: list[str] = field(default_factory=list)
     labels: dict[int, str] = field(default_factory=dict)  # of the classes that occur
-    inherited: dict[str, str] = field(default_factory=dict)  # `positive`, if the labels alone suggest the other class
+    inherited: dict[str, str] = field(default_factory=dict)  # has `positive` if the training's choice decided it
 
 
 class Collector(Protocol):

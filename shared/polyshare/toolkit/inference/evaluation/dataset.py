@@ -63,7 +63,7 @@ def _rows(
 
 
 def _in_class_folders(files: Sequence[Source], predictor: Predictor, request: ScoringRequest) -> layout.Splits:
-    """The files that are one sample each; none if the data are tables or arrays."""
+    """The files that are one sample each, by split. The result is empty if the data are tables or arrays."""
     suffixes = SUFFIXES.get(predictor.takes.removesuffix("s"), ())
     if predictor.takes == "images" and not request.rules.get("processing"):
         suffixes = layout.IMAGES

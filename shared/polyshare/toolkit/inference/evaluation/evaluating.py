@@ -1,4 +1,4 @@
-"""Runs a translation on a dataset, and scores its answers."""
+"""Runs a translation (an ONNX model) on a dataset and scores its answers, inside the sandbox of an evaluation job."""
 
 from __future__ import annotations
 
@@ -28,7 +28,10 @@ _MAX_LINE = 1000  # characters; the limit keeps the result below 1 MiB
 
 @dataclass(frozen=True)
 class Champion:
-    """Another translation to compare with: its folder, its options, and the datasets of its training."""
+    """A second translation, with which the evaluated one is compared.
+
+    The fields are its folder, its options, and the folders of the datasets that it was trained on.
+    """
 
     model: Path
     request: ScoringRequest
@@ -40,12 +43,13 @@ def evaluate(
 ) -> dict[str, Any]:
     """The content of evaluation.json for a translation's folder and a dataset's folder. Raises Failure.
 
-    With the folders of the datasets that the model was `trained` on, the further key SEEN counts the rows in both.
-    UNSEEN then has the metrics of the other rows, if there are enough. EQUAL counts rows that chance may have put in
-    both. With a `champion`, COMMON has the metrics of both models on the rows that are new to both.
+    `trained` are the folders of the datasets that the model was trained on. With these, the result can have further
+    keys. SEEN counts the scored rows that were also in the training. UNSEEN has the metrics of the other rows, if there
+    are enough. EQUAL counts rows that are in both datasets, but perhaps only by chance. With a `champion`, COMMON has
+    the metrics of both models on the rows that neither was trained on.
     """
     report = Totals()
-    findings = ReadingReport()  # apart, so that many warnings about single rows can't crowd them out
+    findings = ReadingReport()  # separate from `report`, whose many warnings about rows could crowd these out
     predictor, output, rows = _load(model, data, request, report)
     by_group = {} if rows.groups is None else groups.rows_by_group(rows.groups, request.by or "")
 
@@ -90,7 +94,7 @@ def _load(
     model: Path, data: Path, request: ScoringRequest, report: ReadingReport
 ) -> tuple[Predictor, ScoredOutput, LabelledRows]:
     with reported_as("model"):
-        predictor = Predictor(model / "model.onnx", request.rules, threads=1)  # as many as a job has cores
+        predictor = Predictor(model / "model.onnx", request.rules, threads=1)  # an evaluation job gets one core
     output = ScoredOutput.of(predictor, request.rules, model / "certificate.json")
     with reported_as("data"):
         rows = dataset.read(data, predictor, request, report)
@@ -101,7 +105,10 @@ def _load(
 def _on_common_rows(
     champion: Champion, data: Path, rows: LabelledRows, own: Sequence[LabelComparison], new: np.ndarray
 ) -> dict[str, Any]:
-    """`new` has the positions of the rows that the evaluated model has not seen. Too few rows get no scores."""
+    """Score both models on the rows that neither was trained on. With too few such rows, there are no scores.
+
+    `new` has the positions of the rows that the evaluated model has not seen.
+    """
     predictor, output, its_rows = _load(champion.model, data, champion.request, Totals())
     if (its_rows.target, its_rows.files, len(its_rows)) != (rows.target, rows.files, len(rows)):
         raise Failure("labels", "the two models have different labels or rows: choose them with --param target=COLUMN")
@@ -176,7 +183,7 @@ def _warn_of_trivial(answers: LabelledAnswers, subject: str, findings: ReadingRe
 
 
 def _remarks(reported: list[str]) -> dict[str, list[str]]:
-    """The notices and the warnings, without these words before them."""
+    """Sort the lines of a report into notices and warnings, and remove the prefixes "notice" and "warning"."""
     notices, warnings = [], []
     for reported_line in dict.fromkeys(reported):
         line = Line.parse(reported_line[:_MAX_LINE])

@@ -13,7 +13,11 @@ _MAX_MESSAGE = 4000  # characters
 
 
 class Failure(Exception):
-    """`problem` reveals nothing of the data. The message can quote them, so it is only for their readers."""
+    """A refused evaluation.
+
+    `problem` is a category that reveals nothing about the data. The message can quote the data, so only the dataset's
+    readers may see it.
+    """
 
     def __init__(self, problem: Problem, message: str) -> None:
         super().__init__(message[:_MAX_MESSAGE])
@@ -22,7 +26,7 @@ class Failure(Exception):
 
 @contextmanager
 def reported_as(problem: Problem, kind: type[Refused] = Refused) -> Iterator[None]:
-    """Turn a refusal of the reader or the predictor into a Failure."""
+    """Turn an error of the type `kind`, from the data loader or the predictor, into a Failure."""
     try:
         yield
     except kind as error:

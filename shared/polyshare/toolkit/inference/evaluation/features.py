@@ -17,7 +17,10 @@ from polyshare.toolkit.inference.predictor import Predictor
 
 @dataclass(frozen=True)
 class FeatureReader:
-    """`reader` is that of the predictor. All methods raise Failure or Unreadable."""
+    """Selects the input columns of a model. `reader` is the predictor's data loader.
+
+    All methods raise Failure or Unreadable.
+    """
 
     predictor: Predictor
     reader: Reader
@@ -35,7 +38,10 @@ class FeatureReader:
             )
 
     def of(self, table: Table, labels: Collection[str], keys: Sequence[str]) -> Table:
-        """The table without its labels and its dropped columns. The `keys` stay if they can be inputs."""
+        """The table without its labels and its dropped columns.
+
+        `keys` are the columns of the groups and the time. They stay if the model may take them as inputs.
+        """
         dropped = map(table.need, Options.of(self.request.reading).drop)
         removed = {*labels, *dropped}
         columns = {name: cells for name, cells in table.columns.items() if name not in removed}
@@ -49,7 +55,10 @@ class FeatureReader:
         return replace(table, columns=columns, originals={}, margin=0)
 
     def _check_readings(self, table: Table, labels: Collection[str], window: WindowRule) -> None:
-        """A forecast may take earlier labels."""
+        """Refuse a model of windows (consecutive rows) that would see its labels, or whose evaluation is blind.
+
+        A forecast may take the column of the labels as an input, because it sees only earlier rows.
+        """
         if self.request.blind:
             raise Failure("inputs", "a model of windows chooses the rows that are scored, so it needs readable data")
         if 0 not in window.ahead:

@@ -1,7 +1,7 @@
 """Reads a dataset with the parameters of a model's training, and notes those that changed what is scored.
 
-With such a parameter, a model chooses its own rows or labels. Leaderboards and requirements must know that, and a blind
-evaluation doesn't allow it.
+With such a parameter, a model chooses its own rows or labels. Leaderboards and requirements must know that. A *blind*
+evaluation, which scores a model on data that a partner has granted, doesn't apply these parameters.
 """
 
 from __future__ import annotations
@@ -28,9 +28,11 @@ ReadLabels = Callable[[Options, ReadingReport], Labels]
 
 
 class Inheritance:
-    """`model` are the options of the model's reader. A parameter of the request replaces that of the training.
+    """Decides which parameters of the training apply. A parameter of the request replaces that of the training.
 
-    `options` are free of the parameters that can select rows. `decisive` collects those that did.
+    `model` has the options with which the model parses files. The attribute `options` has these without the training's
+    parameters that can select rows or change labels. `decisive` collects the parameters that were applied and had such
+    an effect.
     """
 
     def __init__(self, model: Options, request: ScoringRequest, report: ReadingReport) -> None:
@@ -63,7 +65,7 @@ class Inheritance:
         return {name: value for name, value in self._of_cells(tables).items() if name == "decimal"}
 
     def labels(self, tables: Sequence[Table], read: ReadLabels) -> Labels:
-        """The labels in these tables, which `read` reads with some options."""
+        """Read the labels in these tables with `read`, and report the training's parameters that change them."""
         offered = self._of_cells(tables)
         if not offered:
             return read(self.options, self._report)
@@ -97,7 +99,7 @@ class Inheritance:
             )
 
     def _decisive_among(self, offered: dict[str, str], plain: Labels, read: ReadLabels) -> dict[str, str]:
-        """The parameters that change the `plain` labels alone; all, if they do so only together."""
+        """The parameters that each change the `plain` labels on their own; all of `offered` if no single one does."""
         found = {}
         for name, value in offered.items():
             if not _have_same_values(read(self._with({name: value}), ReadingReport()), plain):
@@ -105,7 +107,7 @@ class Inheritance:
         return found or offered
 
     def _of_cells(self, tables: Sequence[Table]) -> dict[str, str]:
-        """The training's decimal mark holds only for files whose own cells show none."""
+        """The training's parameters for parsing labels. Its decimal mark is left out if the tables show their own."""
         offered = self._among(_OF_LABELS)
         if any(map(numbers.decimal_mark, tables)):
             offered.pop("decimal", None)

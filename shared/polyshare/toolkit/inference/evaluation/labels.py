@@ -1,4 +1,4 @@
-"""The labels of the rows, read as the trainers read them."""
+"""Parses the true labels of an evaluation's rows, by the same rules as the built-in trainers."""
 
 from __future__ import annotations
 
@@ -22,7 +22,11 @@ _MANY_MISSING = 0.1  # a larger share of rows without a label gets a warning
 
 @dataclass(frozen=True)
 class Labels:
-    """`is_present` has an entry for each row of the data; `cells` and `values` for each row that has a label."""
+    """The labels of one target.
+
+    `is_present` has an entry for each row of the data. `cells`, `values` and `written` have an entry for each row that
+    has a label.
+    """
 
     name: str  # of their column
     origin: str  # for messages, such as "column 'late'"
@@ -31,7 +35,7 @@ class Labels:
     values: np.ndarray  # NaN for a text
     written: np.ndarray  # the values before the conversion of their units
     unit: str
-    ambiguity: str  # an error, if the values depend on an unknown decimal mark
+    ambiguity: str  # an error message, if the values depend on an unknown decimal mark or have different units
 
     @classmethod
     def read(
@@ -68,7 +72,7 @@ class Labels:
         return len(self.values)
 
     def only(self, is_kept: np.ndarray) -> Labels:
-        """The labels of some rows of the data, which all have one."""
+        """The labels of the rows that `is_kept` marks. Each of these rows must have a label."""
         among_labels = is_kept[self.is_present]
         values = self.values[among_labels]
         written = self.written[among_labels]
@@ -86,7 +90,7 @@ class Labels:
         """The different texts, the number that each spells or NaN, and for each row the position of its text."""
         found, codes = words.read(self.cells)
         values = np.full(len(found), np.nan)
-        if not self.unit and not self.ambiguity:  # 3G is a name
+        if not self.unit and not self.ambiguity:  # a label such as 3G is a name, not a number with a unit
             values[codes] = self.values
         return found, values, codes
 

@@ -1,4 +1,8 @@
-"""Scores an outlier detector. It has its own answers for an outlier and for a normal row, whatever the labels are."""
+"""Scores an outlier detector.
+
+A detector gives one fixed answer for an outlier and another for a normal row, whatever the dataset calls them. So this
+module must find out which labels mean outliers.
+"""
 
 from __future__ import annotations
 
@@ -89,7 +93,7 @@ def _stated(stated: Sequence[str], rows: Mapping[str, int], origin: str) -> list
 
 
 def _inferred(rows: Mapping[str, int], origin: str) -> list[str]:
-    """The labels of the outliers, if the labels' meaning and their frequency allow only one reading."""
+    """The labels that mean outliers. Raises Failure unless the labels' meaning and frequency leave no doubt."""
     first, *others = rows
     if not others and (words.fold(first) in _NO or positive.names_inliers(first)):
         return []

@@ -17,13 +17,13 @@ from polyshare.toolkit.inference.predictor import Predictor
 from polyshare.toolkit.inference.tensors import Tensor
 
 SUPPORTED = "an evaluation needs a model that answers each row with one class or one number for each target"
-_PRETRAINED = {"classification": "label", "score": "logits"}  # the answer of each task
+_PRETRAINED = {"classification": "label", "score": "logits"}  # for each task, the output with the answer
 _SCORES = ("probabilities", "logits", "scores")  # the usual names of the scores beside a label
 
 
 @dataclass(frozen=True)
 class OutputBatch:
-    """The two outputs of an `ScoredOutput` for some rows."""
+    """The answers to some rows, and the scores of their classes if the model gives any."""
 
     answers: np.ndarray
     scores: np.ndarray | None = None
@@ -35,7 +35,7 @@ class ScoredOutput:
 
     name: str
     is_label: bool
-    is_probability: bool  # or other scores of classes, by the certificate
+    is_probability: bool  # whether the certificate marks it as probabilities, or as other scores of classes
     scores: str | None = None  # the output beside a label that says how likely each class is
 
     @classmethod
@@ -64,7 +64,7 @@ class ScoredOutput:
         return cls(name, bool(labels), name in probabilities, _scores_among(others, probabilities))
 
     def batch(self, outputs: Mapping[str, np.ndarray]) -> OutputBatch:
-        """Raises Failure if the answers are not among the outputs of a run."""
+        """Pick the answers and the scores from the outputs of a run. Raises Failure if the answers are missing."""
         if self.name not in outputs:
             raise Failure("model", f"the model gives no output {self.name!r} for these inputs: check its translation")
         answers, scores = np.atleast_1d(outputs[self.name]), outputs.get(self.scores or "")

@@ -1,4 +1,8 @@
-"""The options of an evaluation."""
+"""Parses and checks the options of an evaluation.
+
+Most parameters say how to parse the dataset's files. The *rules* come from the model's certificate, and say how data
+become the model's inputs.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +15,7 @@ from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.rules import Rules
 from polyshare.toolkit.inference.evaluation.failure import Failure, reported_as
 
-# The reader's other parameters only concern a training.
+# The data loader's other parameters only concern a training.
 PARAMETERS = ("target", "task", "text", "drop", "numbers", "categories", "missing", "decimal", "dates", "prepared")
 PARAMETERS_OF_DOUBTS = ("valid", "same_units", "span_gaps", "by_position", "zone", "midnight", "empty_rows")
 PARAMETERS_OF_SCORES = ("positive", "time", "group")
@@ -20,7 +24,11 @@ PARAMETERS_OF_FILES = ("files", "sheet", "charset", "separator", "skip", "header
 
 @dataclass(frozen=True)
 class ScoringRequest:
-    """With `blind`, the model has no influence on the column of the labels, or on the rows that are scored."""
+    """The options of one evaluation.
+
+    `by` is the column whose groups get scores of their own. `least_rows` is the minimum number of rows. With `blind`,
+    the model has no influence on the column of the labels, or on the rows that are scored.
+    """
 
     rules: Rules
     parameters: Mapping[str, str]
@@ -37,17 +45,17 @@ class ScoringRequest:
 
     @property
     def declaration(self) -> dict[str, str]:
-        """The only parameter of a prediction that also concerns arrays, images and texts."""
+        """The parameter `prepared`, if it is set. No other one also applies to arrays, images and texts."""
         return {name: value for name, value in self.parameters.items() if name == "prepared"}
 
     @property
     def reading(self) -> dict[str, str]:
-        """The parameters that the reader of files knows."""
+        """The parameters for the data loader."""
         return reading_of(self.parameters)
 
     @property
     def of_predictor(self) -> dict[str, str]:
-        """The parameters that the predictor knows: those of the reader, and `text`."""
+        """The parameters for the predictor: those for the data loader, and `text`."""
         return {name: value for name, value in self.parameters.items() if name not in PARAMETERS_OF_SCORES}
 
     @property
@@ -92,7 +100,7 @@ def items_of(text: str) -> tuple[str, ...]:
 
 
 def reading_of(parameters: Mapping[str, str]) -> dict[str, str]:
-    """The parameters of an evaluation that the reader of files knows."""
+    """The parameters of an evaluation that are for the data loader."""
     return {name: value for name, value in parameters.items() if name not in ("text", *PARAMETERS_OF_SCORES)}
 
 

@@ -19,7 +19,7 @@ MAX_CLASSES = 100  # that get scores of their own; each is a field of the result
 _MAX_TARGETS = 200  # that get scores of their own
 _MAX_NAME = 200  # characters; the limits keep the result below 1 MiB
 
-Scores = dict[str, dict[str, float]]  # the parts of each metric
+Scores = dict[str, dict[str, float]]  # for each metric: its value, low, high, baseline, and perhaps previous
 
 
 def of_targets(targets: Sequence[LabelledAnswers]) -> Scores:
@@ -30,7 +30,7 @@ def of_targets(targets: Sequence[LabelledAnswers]) -> Scores:
 
 
 def of_group(name: str, targets: Sequence[LabelledAnswers], rows: np.ndarray) -> dict[str, Any]:
-    """A group has a baseline of its own."""
+    """The name, size and scores of a group of rows. The baseline is computed from the group's own labels."""
     own = []
     for answers in targets:
         part = answers.take(rows)
@@ -111,7 +111,10 @@ def _with_parts(values: Mapping[str, float], ends: Mapping[str, intervals.Interv
 
 
 def _mean(each: Sequence[Mapping[str, float]]) -> dict[str, float]:
-    """The targets share their rows, so their errors can coincide. The mean of the intervals' ends allows for that."""
+    """Average each part of a metric over the targets.
+
+    The targets share their rows, so their errors can coincide. Averaging the ends of the intervals allows for that.
+    """
     shared = [part for part in each[0] if all(part in one for one in each)]
     return {part: math.fsum(one[part] for one in each) / len(each) for part in shared}
 

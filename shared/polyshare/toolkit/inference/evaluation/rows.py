@@ -1,4 +1,4 @@
-"""What an evaluation needs of each kind of data."""
+"""The common form in which an evaluation gets labelled rows, whether they come from tables, arrays or single files."""
 
 from __future__ import annotations
 

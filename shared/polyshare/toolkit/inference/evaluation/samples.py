@@ -1,4 +1,4 @@
-"""Data that are not tables: .npz files with X and y, and files of one sample each in the folder of their class."""
+"""Loads evaluation data that are not tables: .npz files with X and y, and single samples in class folders."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from polyshare.toolkit.inference.predictor import Predictor
 from polyshare.toolkit.inference.pretrained.media import SUFFIXES
 from polyshare.toolkit.inference.tensors import describe
 
-_FILES = 256  # in one piece
+_FILES = 256  # that the model answers at a time
 _EVERY_NAME = Options(missing=("\0",))  # a folder named NA is a class
 
 
@@ -135,7 +135,7 @@ def _stacked(files: Sequence[Source], report: ReadingReport) -> np.ndarray:
 
 
 def _x_and_y(source: Source) -> tuple[np.ndarray, np.ndarray]:
-    """y has a column for each target."""
+    """The inputs and the labels in an .npz file. The labels have a column for each target."""
     arrays = formats.arrays(source)
     if "y" not in arrays:
         raise Failure("labels", f"{source.name} has {listed(arrays)}: save the labels as y")

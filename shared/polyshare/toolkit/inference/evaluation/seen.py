@@ -26,7 +26,7 @@ from polyshare.toolkit.inference.evaluation.rows import LabelledRows
 
 MIN_UNSEEN = 30  # rows; fewer can get a good score by chance
 _SECONDS = 24 * 3600  # in a day
-_BITS = 12  # of a fraction, which are between three and four digits
+_BITS = 12  # of a fraction's mantissa that are compared: between three and four decimal digits
 _NONE = np.zeros(0, int)
 _MIXER = np.uint64(0x9E3779B97F4A7C15)  # odd, with evenly spread bits
 
@@ -91,7 +91,7 @@ def _fingerprints_of_both(
     request: ScoringRequest,
     inherited: Mapping[str, str],
 ) -> tuple[list[np.ndarray], list[np.ndarray]]:
-    """Those of the rows of each scored table, and of each table of the training."""
+    """Two lists with an array of row hashes for each table: one for the scored tables, and one for the training's."""
     reading = request.rules.get("reading") or {}
     orders = [one["order"] for one in request.rules.get("encoding") or [] if one.get("order")]
     order = {"dates": orders[0]} if orders else {}
@@ -126,7 +126,10 @@ def _is_table(source: Source) -> bool:
 
 
 def _in_same_files(scored: Sequence[Source], trained: Sequence[Source], rows: LabelledRows) -> tuple[int, np.ndarray]:
-    """Images, sounds, texts and arrays are compared as whole files. Arrays count by their share of the files."""
+    """As `find`, for images, sounds, texts and arrays, which are compared as whole files.
+
+    For arrays, the number of seen rows is estimated from the share of seen files.
+    """
     known = set(map(_digest, trained))
     seen = {source.name for source in scored if _digest(source) in known}
     if rows.samples:
@@ -145,13 +148,16 @@ def _digest(source: Source) -> bytes:
 
 
 def _trained_fingerprints(source: Source, options: Options, charset: str | None, columns: Sequence[str]) -> np.ndarray:
-    """Not every training records its character set. The evaluation's `charset` may then fit the training's file too."""
+    """The row hashes of a training file. If the file gives no rows, try again with the evaluation's `charset`.
+
+    Not every training records its character set.
+    """
     found = _fingerprints(source, options, columns)
     return found if len(found) or not charset else _fingerprints(source, replace(options, charset=charset), columns)
 
 
 def _fingerprints(source: Source, options: Options, columns: Sequence[str]) -> np.ndarray:
-    """A number for each row, which is the same in every format. A file that can't be read has no further rows."""
+    """A hash of each row, which is the same in every file format. The hashes end where the file can't be read."""
     found = [np.zeros(0, np.uint64)]
     with suppress(Unreadable):
         for part in parts.read(source, options, ReadingReport(), Expected(names=columns)):
@@ -163,7 +169,10 @@ def _fingerprints(source: Source, options: Options, columns: Sequence[str]) -> n
 
 
 def _compared_columns(table: Table, wanted: Sequence[str]) -> Iterator[str]:
-    """The wanted columns, so that new row numbers hide nothing. If one is absent, all columns that have a name."""
+    """The columns to hash: the `wanted` ones, or all named columns if a wanted one is absent.
+
+    Comparing only the wanted columns finds a seen row even if its row number has changed.
+    """
     if wanted and all(map(table.find, wanted)):
         return map(table.need, wanted)
     return (name for name in table.columns if name not in table.unnamed)
@@ -182,7 +191,7 @@ def _cells(table: Table, name: str, options: Options) -> np.ndarray:
 
 
 def _bits(values: np.ndarray) -> np.ndarray:
-    """Fractions count only with their first digits, because programs round the later ones when they save a table."""
+    """The bits of each number, with fractions rounded, because programs drop digits when they save a table."""
     mantissas, exponents = np.frexp(values)
     shortened = np.ldexp(np.round(np.ldexp(mantissas, _BITS)), exponents - _BITS)
     rounded = np.where(values == np.floor(values), values, shortened)

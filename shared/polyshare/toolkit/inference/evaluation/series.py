@@ -1,4 +1,7 @@
-"""Orders the rows in time, so that the model can be compared with repeating the previous label."""
+"""Orders the rows in time, so that the model can be compared with repeating the previous label.
+
+A table can have several time series, such as one for each machine. A *key* is a column that tells the series apart.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ from polyshare.toolkit.data.training.series_keys import MixedSeries
 from polyshare.toolkit.inference.evaluation.labels import Labels
 from polyshare.toolkit.inference.evaluation.request import ScoringRequest
 
-_MAX_FEATURES, _MAX_KEYS = 20, 6  # a long table has few columns, and each possible key stays in memory
+_MAX_FEATURES, _MAX_KEYS = 20, 6  # a table of several series has few columns, and each possible key stays in memory
 
 
 @dataclass(frozen=True)
@@ -30,9 +33,9 @@ class SeriesColumns:
     clock: str | None  # orders the rows of one time
     group: list[str]
     order: str | None  # of day and month in the training data
-    by_file: bool
+    by_file: bool  # whether each file is a separate series
     stated: tuple[str, ...]  # the columns that the request names, and that the data must therefore have
-    has_windows: bool  # then the reader of windows has checked that a file without the group has one series
+    has_windows: bool  # if so, the loader has checked that a file without the group's columns has one series
     features: list[str]  # the model's columns that can reveal further series
 
     @classmethod

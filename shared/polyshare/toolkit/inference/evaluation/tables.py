@@ -1,4 +1,8 @@
-"""Tables with a column of labels. The predictor gets them without that column."""
+"""Loads the labelled tables of an evaluation, and passes their rows to the predictor without the labels.
+
+The first pass over the files reads the labels, the groups and the times. The second pass runs the model. A *window* is
+a run of consecutive rows that a model of time series takes as one input.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +44,7 @@ class _File:
     source: Source
     options: Options
     columns: dict[str, Table]  # the labels, the groups and the time: a table of one column for each wanted name
-    parts: list[Table] | None  # if there is room for them
+    parts: list[Table] | None  # the file's rows, if they fit in memory until the second pass
     ends: np.ndarray | None = None  # the last row of each window, if the `columns` have a row for each window
 
 
@@ -79,7 +83,7 @@ class EvaluationTables:
         files = self._first_labelled(splits)
         split_of = {source: split for split, found in splits.items() for source in found}
         for source, table in self._unlabelled.items():
-            # Rows to predict have a column fewer. Otherwise, the labels can be there under another name.
+            # A file of rows to predict has fewer columns. Any other file may have the labels under another name.
             are_to_predict = self._first is not None and len(table.columns) < len(self._first.columns)
             is_set_apart = split_of[source] != split_of[files[0].source]
             tell = self._report.warn if are_to_predict and is_set_apart else self._report.omit
@@ -150,7 +154,8 @@ class EvaluationTables:
     def _expected_header(self) -> Expected:
         if self._trained:
             return replace(self._model.expected(), texts=False, every_row=False)
-        # A target that is a cell would make its row the header, so a blind evaluation gives no hint.
+        # If a cell equals the target's name, the parser takes that row for the header. So a blind evaluation, in which
+        # the model must not influence the rows, expects no names.
         if self._request.blind:
             return Expected()
         return Expected(names=[name for name in self._targets if name and not name.isdecimal()])
@@ -258,7 +263,10 @@ class EvaluationTables:
         return found
 
     def _located(self, table: Table, report: ReadingReport) -> tuple[Table, str | None]:
-        """The table, with names if it has none and they are known, and the column of its first target."""
+        """The table, and the name of its column for the first target, or None if it has no such column.
+
+        A table without a header gets the column names of the first file or of the training, if these fit.
+        """
         target = self._targets[0]
         if table.has_header and (name := table.find(target)):
             return table, name
@@ -285,7 +293,7 @@ class EvaluationTables:
         )
 
     def _answer(self, files: Sequence[_File], is_present: np.ndarray) -> Iterator[Piece]:
-        """The second pass."""
+        """Run the model on the labelled rows of the files. This is the second pass."""
         inherited = self._inheritance.of_features([file.columns[self._targets[0]] for file in files])
         parameters = inherited | self._request.of_predictor
         start = 0
@@ -307,7 +315,10 @@ class EvaluationTables:
                 yield len(features), [batch.outputs for batch in batches]
 
     def _answer_windows(self, tables: Iterable[Table], ends: np.ndarray, parameters: dict[str, str]) -> Iterator[Piece]:
-        """The tables keep their labels: `FeatureReader.check` has decided whether the model may take them."""
+        """Run the model, and yield its answers to the windows whose last rows are at the positions `ends`.
+
+        The tables keep their labels: `FeatureReader.check` has decided whether the model may take them.
+        """
         if len(ends):
             named = (self._located(table, ReadingReport())[0] for table in tables)
             batches = self._predictor.stream_parts(named, self._report, parameters | self._stated_keys)
@@ -320,7 +331,10 @@ class EvaluationTables:
 
 
 def _by_position(table: Table, names: Sequence[str], target: str, report: ReadingReport) -> Table:
-    """The table with these names as its header, if they include the target and positions decide; else itself."""
+    """The table with `names` as its header, if they include the target and fit its columns by position.
+
+    Otherwise, the table is returned unchanged.
+    """
     if key(target) in map(key, names):
         with suppress(Unreadable):  # it has another width
             if (named := encoding.by_position(table, [names], report)) is not table:

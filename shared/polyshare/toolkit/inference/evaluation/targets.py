@@ -23,7 +23,7 @@ from polyshare.toolkit.inference.evaluation.task import ScoringTask
 def collectors(
     output: ScoredOutput, first: OutputBatch, labels: Sequence[Labels], request: ScoringRequest, report: ReadingReport
 ) -> list[Collector]:
-    """One for each column of labels. `first` shows the sizes of the outputs. Raises Failure."""
+    """A collector of answers for each column of labels. The batch `first` shows the outputs' sizes. Raises Failure."""
     known = list(request.rules.get("classes") or [])
     if len(labels) == 1 and request.rules.get("has_alarm"):
         return [outliers.Detections(labels[0], request.positive, report, outliers.AUTOENCODER)]
@@ -94,7 +94,7 @@ def _part(batch: OutputBatch, at: int, width: int) -> OutputBatch:
 
 
 def _classes_of(part: OutputBatch) -> list[Any]:
-    """A target with a single score is a yes or a no. The classes of other targets are known only from the answers."""
+    """The classes of one target: two if it has a boolean answer or a single score. Otherwise, none are known."""
     if part.answers.dtype.kind == "b":
         return [False, True]
     return [] if part.scores is None else [0, 1]

@@ -100,7 +100,11 @@ class ScoringTask:
         return LabelComparison(compared, known.names, names, inherited)
 
     def _positive(self, true: np.ndarray, names: dict[int, str], known: Classes) -> tuple[int | None, dict[str, str]]:
-        """The positive class, and the inherited parameter if the training chose another class than the labels would."""
+        """The positive class, and the parameters that are inherited from the training.
+
+        These have `positive` if the training chose another class than the labels alone suggest, and are otherwise
+        empty.
+        """
         origin = self._labels.origin
         positive = classes.positive(true, names, self._request.positive, origin)
         if positive is None or self._request.positive:

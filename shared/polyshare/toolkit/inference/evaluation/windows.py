@@ -1,4 +1,8 @@
-"""Pairs the windows in a file of readings with the labels that the model predicts for them."""
+"""Pairs the windows of a time series with their true labels, for an evaluation.
+
+A *window* is a run of consecutive rows that the model takes as one input. Its label is in its last row, or some rows
+ahead for a forecast.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +22,7 @@ from polyshare.toolkit.inference.evaluation.rows import Piece
 class Paired:
     """A file's windows whose labels lie within their series."""
 
-    ends: np.ndarray  # the last row of each
+    ends: np.ndarray  # the position of each window's last row
     columns: dict[str, Table]  # tables of one column, with a row for each window
 
     @classmethod
@@ -39,7 +43,10 @@ class Paired:
 
 
 def labels_of(targets: Sequence[str], window: WindowRule) -> dict[str, tuple[str, int]]:
-    """By name and in the order of the model's answers: each label's column, and its distance from the window."""
+    """Map the name of each answer to its column of labels, and to the number of rows that it looks ahead.
+
+    The names are in the order of the model's answers.
+    """
     if len(window.ahead) == 1:
         return {target: (target, window.ahead[0]) for target in targets}
     return {f"{target}+{steps}": (target, steps) for steps in window.ahead for target in targets}

@@ -1,4 +1,5 @@
-"""The one step from a caller's object to a typed input. Types and names decide, and never what the values look like.
+"""Converts any object that a caller passes to the predictor into files, a table, rows or tensors.
 
-`named.take` starts the step. It passes the containers without names to `unnamed`.
+The object's types and names decide the conversion, and never the look of its values. `named.take` is the entry point.
+It passes the containers without names to `unnamed`.
 """

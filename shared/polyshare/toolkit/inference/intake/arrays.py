@@ -1,4 +1,4 @@
-"""Arrays and nested lists that a caller passes for a model's own inputs."""
+"""Converts and inspects the arrays and nested lists that a caller passes directly for a model's input tensors."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _NUMBERS = frozenset((float, int, bool))
 
 
 def of(values: Any, wanted: Tensor, file: str) -> np.ndarray:
-    """An array or nested lists for an input. None is a missing value. Raises Refused."""
+    """Convert an array or nested lists to an array for the input `wanted`. None is a missing value. Raises Refused."""
     try:
         found = objects.array(values)
         if found is None or found.dtype == object:
@@ -86,7 +86,7 @@ def channels_last(pixels: np.ndarray, name: str) -> np.ndarray:
 
 
 def _of_lists(values: Any) -> np.ndarray:
-    """Arrays of numbers keep their type, and don't become lists on the way."""
+    """Convert nested containers to one array. Inner arrays of numbers keep their type, and don't become lists."""
     items = objects.items(values)
     parts = [objects.array(item) for item in items or ()] if items and type(items[0]) is not list else []
     if parts and all(part is not None and part.dtype.kind in "fiub" for part in parts):

@@ -1,4 +1,4 @@
-"""One call of the predictor: what its model takes, its limit, and the typed inputs that can result."""
+"""The state of one call of the predictor: the model's expected inputs, the row limit, and the converted input."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class Tensors(NamedTuple):
 
 
 class Taken(NamedTuple):
-    """A typed input, and the caller's labels of its rows."""
+    """A caller's input after its conversion, and the labels of its rows, such as the index of a frame."""
 
     value: Given | Table | ObjectRows | Tensors
     labels: Sequence[Any] | None = None
@@ -45,7 +45,7 @@ class ExpectedInputs:
     columns: Sequence[str]  # the names of the raw columns, or the usual names of texts
     samples: Sequence[str] = ()  # the kinds that its preprocessor takes: "text", "image" or "sound"
     task: str = ""  # of a model with a preprocessor
-    keys: Sequence[str] = ()  # the optional columns of the machine and the time, if it takes windows
+    keys: Sequence[str] = ()  # the optional columns that identify the series and the time, if it takes windows
 
     @property
     def takes_cells(self) -> bool:
@@ -83,7 +83,10 @@ class ExpectedInputs:
 
 @dataclass(slots=True)
 class PredictionCall:
-    """`conversion` is that of the call's parameters. All methods raise Refused."""
+    """The context for converting one input. All methods raise Refused.
+
+    `conversion` turns rows into the model's inputs, according to the call's parameters.
+    """
 
     model: ExpectedInputs
     conversion: Conversion

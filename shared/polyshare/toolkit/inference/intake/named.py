@@ -1,4 +1,4 @@
-"""Takes any object, and handles the containers that have names: frames, series, dicts and their relatives."""
+"""Converts a caller's object for the predictor. Handles containers with names, such as frames, series and dicts."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _WRAPPERS = ("dataframe_records", "dataframe_split", "instances", "inputs")  # o
 
 
 def take(call: PredictionCall, data: object) -> Taken:
-    """Raises Refused."""
+    """Convert any supported object to files, a table, rows or tensors. Raises Refused."""
     if type(data) is list:  # the most frequent types come first
         return _of_items(call, data)
     if type(data) is dict:
@@ -75,7 +75,7 @@ def _of_arrow(call: PredictionCall, data: object) -> Taken:
 
 
 def _of_series(call: PredictionCall, series: Any) -> Taken:
-    """A series is a row if its index has the model's names, or if the model takes several columns."""
+    """Convert a pandas series. It is one row if its index has the model's names, or the model takes several columns."""
     has_names = any(isinstance(label, str) and call.model.is_column(label) for label in series.index)
     takes_several = call.model.takes == "rows" and len(call.model.columns) > 1
     has_rows = len(series) > 0 and isinstance(objects.plain(series.iloc[0]), list | dict)
@@ -93,7 +93,7 @@ def _of_series(call: PredictionCall, series: Any) -> Taken:
 
 
 def _of_fields(call: PredictionCall, fields: Mapping[Any, Any]) -> Taken:
-    """A row, columns, the model's inputs, or a wrapper around one of these."""
+    """Convert a mapping, which can be a row, columns, the model's input tensors, or a wrapper around one of these."""
     if type(fields) is dict and objects.are_plain_rows([fields]) and "inputs" not in fields:
         return Taken(call.rows([fields]))
     named = objects.named_by_texts(fields)
@@ -149,7 +149,7 @@ def _inner(call: PredictionCall, document: documents.Document) -> documents.Docu
 
 
 def _with_repeated_texts(call: PredictionCall, document: documents.Document) -> documents.Document:
-    """One query with a list of passages stands for a pair with each of them."""
+    """Repeat each single text to the length of the list beside it, so that a query is paired with each passage."""
     own = {name: value for name, value in document.items() if call.model.is_column(name)}
     count = next((len(value) for value in own.values() if isinstance(value, list)), None)
     if count is None:
@@ -196,7 +196,7 @@ def _are_typed_columns(named: Mapping[str, Any]) -> bool:
 
 
 def _of_items(call: PredictionCall, items: list[Any]) -> Taken:
-    """Rows with names, images or sounds, or cells without names."""
+    """Convert a list of rows with names, of images or sounds, or of cells without names."""
     if not items:
         raise call.no_rows()
     if objects.are_plain_rows(items):

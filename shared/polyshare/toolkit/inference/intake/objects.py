@@ -1,4 +1,4 @@
-"""The containers of Python and its libraries, as lists, dicts and arrays. No library is imported for this."""
+"""Views the containers of Python and of data libraries as lists, dicts and arrays, without importing the libraries."""
 
 from __future__ import annotations
 
@@ -122,12 +122,12 @@ def is_missing(cell: object) -> bool:
 
 
 def named_by_texts(row: Mapping[Any, Any]) -> dict[str, Any]:
-    """Raises Refused if two names differ only in their type."""
+    """The row with its keys as strings. Raises Refused if two keys differ only in their type."""
     return by_name((str(name), value) for name, value in row.items())
 
 
 def _cell(value: Any) -> Any:
-    """An object of another type stays: it is refused only if the model uses it."""
+    """A library's scalar as a plain Python value. Other objects stay, and are refused only if the model uses them."""
     if type(value).__name__ in ("NAType", "NaTType", "MaskedConstant"):
         return None
     if (single := array(value)) is not None:  # without axes
@@ -149,7 +149,7 @@ def _has_positions(series: Any) -> bool:
 
 
 def by_name(pairs: Iterable[tuple[Any, Any]]) -> dict[Any, Any]:
-    """Raises Refused if a name occurs twice."""
+    """A dict of the pairs. Raises Refused if a name occurs twice."""
     found = {}
     for name, value in pairs:
         if name in found:

@@ -1,4 +1,7 @@
-"""Takes the containers without names: arrays, lists of cells, images and sounds. Positions count here."""
+"""Converts a caller's containers without names for the predictor: arrays, lists of cells, images and sounds.
+
+Their values are matched with the model's columns by position.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,7 @@ _SAMPLES = {
 
 
 def of_items(call: PredictionCall, items: list[Any]) -> Taken:
-    """Images or sounds, the numbers of a tensor, or cells."""
+    """Convert a list of images or sounds, of the numbers of a tensor, or of cells."""
     model, first = call.model, items[0]
     has_pixels = bool(model.samples) and isinstance(first, np.ndarray) and arrays.is_picture(first)
     if has_pixels or objects.is_media(first) or call.is_sample_file(first):
@@ -76,7 +79,11 @@ def of_array(call: PredictionCall, array: np.ndarray) -> Taken:
 
 
 def _past_preprocessor(call: PredictionCall, array: np.ndarray) -> Taken:
-    """Bytes are pixels. Other numbers are the preprocessor's output, but only in exactly its shape."""
+    """Convert an array for a model that has a preprocessor.
+
+    For a model of images, uint8 values are pixels. Other numbers bypass the preprocessor, but only if the array has
+    exactly the form of the preprocessor's output.
+    """
     if "image" in call.model.samples and array.dtype == np.uint8:
         return _of_samples(call, arrays.pictures(array))
     wanted = call.model.inputs[0]
@@ -117,7 +124,7 @@ def _of_cells(call: PredictionCall, items: list[Any]) -> Taken:
 
 
 def _check_cells(call: PredictionCall, cells: list[Any]) -> None:
-    """Refuse a first row that is no row, before its width gets the blame."""
+    """Refuse a first row that is empty or has unsupported values. A later error would wrongly blame its width."""
     if not cells:
         raise Refused(f"{call.file}, row 1 has no cells")
     for cell in cells:
@@ -141,7 +148,7 @@ def is_pair(call: PredictionCall, data: tuple[object, ...]) -> bool:
 
 
 def _files(call: PredictionCall, samples: Sequence[Any], suffix: str) -> Given:
-    """Paths, images, pixels and bytes, as files with this suffix. Their readers detect the true format."""
+    """Wrap paths, images, pixels and bytes as files with this suffix. The decoders detect the true format."""
     files = []
     for number, sample in enumerate(samples, 1):
         if call.is_sample_file(sample):
@@ -157,7 +164,7 @@ def _files(call: PredictionCall, samples: Sequence[Any], suffix: str) -> Given:
 
 
 def _file_at(path: Path, suffix: str) -> Source:
-    """Each item of a list gets one answer, so it can't be a folder."""
+    """The file at a path in a list. A folder is refused, because each item of a list gets exactly one answer."""
     if os.path.isdir(path):
         raise Refused(f"{path} is a folder: pass it alone, or list its files")
     if not os.path.isfile(path):
@@ -173,7 +180,7 @@ def _png(image: Any, name: str) -> bytes:
     with naming(name):
         if isinstance(image, np.ndarray):
             image = Image.fromarray(arrays.channels_last(image, name))
-        exif = Image.Exif()  # the model's reader decides whether to turn the image upright
+        exif = Image.Exif()  # the model's loader decides whether to turn the image upright
         exif[ExifTags.Base.Orientation] = image.getexif().get(ExifTags.Base.Orientation, 1)
         if image.mode not in ("1", "L", "LA", "P", "RGB", "RGBA", "I;16"):
             image = image.convert("RGB")

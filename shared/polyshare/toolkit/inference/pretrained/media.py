@@ -36,8 +36,8 @@ class MediaSample:
     file: str
     read: Callable[[], Row]
     texts: Sequence[str] = ()
-    table: Table | None = None  # that has the texts,
-    row: int = 0  # at this position
+    table: Table | None = None  # the table that has the texts
+    row: int = 0  # the sample's position in `table`
     has_siblings: bool = False  # whether other files have samples too
 
     @property
@@ -85,7 +85,7 @@ def of_table(
 
 
 def row_of(sample: MediaSample, model: Preprocessor, inputs: Sequence[dict[str, object]]) -> Row:
-    """All inputs of a sample. A model of texts and images gets a generated one of the other kind."""
+    """All inputs for a sample. A model that takes both texts and images gets a generated input of the other kind."""
     try:
         other = synthetic.row(model, 8, np.random.default_rng(0)) if len(model.about["takes"]) > 1 else {}
         return model.complete(other | sample.read(), inputs)

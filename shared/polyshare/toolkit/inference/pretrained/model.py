@@ -42,11 +42,11 @@ class Pretrained:
         self.preprocessor = Preprocessor(session.path.parent, processing)
         self.takes: Sequence[str] = processing["takes"]
         self._inputs: list[dict[str, Any]] = [one._asdict() for one in session.inputs]
-        self._lock = threading.Lock()  # a tokenizer keeps the options of a call in itself
+        self._lock = threading.Lock()  # a tokenizer stores the options of a call, so it is not thread-safe
 
     @property
     def outputs(self) -> tuple[Tensor, ...]:
-        """The decoded outputs, and the model's own unless they are by token."""
+        """The decoded outputs, and the model's raw outputs, unless these are for each token and can be decoded."""
         decoded = tuple(Tensor(name, dtype, (None,)) for name, dtype in decoding.outputs(self.preprocessor).items())
         return decoded if decoded and self._is_by_token else decoded + self._session.outputs
 
@@ -123,7 +123,7 @@ class Pretrained:
         )
 
     def _output_names(self, kind: str) -> list[str]:
-        """The outputs for samples of this kind. Those named after another kind answer a generated input."""
+        """The outputs for samples of this kind. Outputs named after another kind only answer a generated input."""
         others = tuple(set(self.takes) - {kind})
         return [one.name for one in self._session.outputs if not one.name.startswith(others)]
 

@@ -25,14 +25,17 @@ class NoPreprocessor(ValueError):
 
 @dataclass(frozen=True)
 class Preprocessor:
-    """`about` is the certificate's `processing`; `folder` has its files. Methods raise Unusable."""
+    """The tokenizer, image processor or feature extractor of a pretrained model. Methods raise NoPreprocessor.
+
+    `about` is the certificate's field `processing`, and `folder` has the preprocessor's files.
+    """
 
     folder: Path
     about: Mapping[str, Any]  # ProcessingRules, or a translator's draft of them
 
     @cached_property
     def has_tokenizer(self) -> bool:
-        """Without a vocabulary, transformers makes a tokenizer that knows no word."""
+        """Whether the folder has a vocabulary. Without one, transformers would make a tokenizer that knows no word."""
         return any(any(self.folder.glob(pattern)) for pattern in _VOCABULARIES)
 
     @cached_property
@@ -62,7 +65,7 @@ class Preprocessor:
         return {name: np.asarray(values[0]) for name, values in self.image_processor(images=[image]).items()}
 
     def sound(self, samples: np.ndarray) -> Row:
-        """`samples` have one channel, and the extractor's sampling rate."""
+        """The inputs for a sound. `samples` must have one channel, and the extractor's sampling rate."""
         found = self.extractor([samples], sampling_rate=self.extractor.sampling_rate, return_tensors="np")
         return {name: values[0] for name, values in found.items()}
 
@@ -98,7 +101,7 @@ def _as_timm(
     crop_pct: float,
     crop_mode: str,
 ) -> np.ndarray:
-    """timm's transform for evaluation, which itself needs PyTorch."""
+    """Resize, crop and normalise an image as timm does for an evaluation. timm itself would need PyTorch."""
     from PIL import Image
 
     channels, height, width = input_size

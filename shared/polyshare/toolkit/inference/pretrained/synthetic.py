@@ -33,7 +33,10 @@ def row(model: Preprocessor, length: int, random: np.random.Generator, *, blank:
 
 
 def _tokens(model: Preprocessor, length: int, random: np.random.Generator) -> Row:
-    """Random tokens between the special ones that the tokenizer adds. Odd lengths are pairs, if types mark those."""
+    """Random tokens between the special ones that the tokenizer adds.
+
+    An odd `length` above 5 gives a pair of texts, if the tokenizer marks pairs with `token_type_ids`.
+    """
     known, special = model.about["vocabulary"], [model.about.get("pad", 0), model.about.get("end")]
     found = {"input_ids": np.full(length, special[1] or 0)}
     is_special = (np.arange(length) == length - 1) & (special[1] is not None)

@@ -1,4 +1,4 @@
-"""Finds the texts in a table or a list.
+"""Finds the texts for a pretrained model in a user's table, or in a file with a list of texts.
 
 Texts need their own rules: a comma may belong to a sentence, and a header can't be recognised by the numbers below it.
 """
@@ -129,7 +129,10 @@ def _only_texts(table: Table, sizes: dict[str, float], task: str) -> list[str]:
 
 
 def _check_single_texts(table: Table, name: str, others: list[str], report: ReadingReport) -> None:
-    """The certificate of a model with one score doesn't show whether it is a reranker, which needs pairs."""
+    """Refuse a single column of texts if the column names suggest pairs, and otherwise add a notice.
+
+    The certificate of a model with one score doesn't show whether it is a reranker, which needs pairs.
+    """
     halves = [own for own in map(table.find, _HALVES) if own is not None]
     if halves and name not in halves:
         raise _undecided(table, [*halves, name], (1, 2))
@@ -200,7 +203,7 @@ def _has_columns(head: list[str]) -> bool:
 
 
 def _is_header_guessed(table: Table, source: Source, options: Options) -> bool:
-    """Whether the reader took the first line as a header, although neither the format nor the user says so."""
+    """Whether the parser took the first line as a header, although neither the format nor the user says so."""
     is_header_optional = bool(table.separator) or "xls" in source.suffix
     return table.has_header and options.header is None and is_header_optional
 

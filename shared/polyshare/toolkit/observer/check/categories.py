@@ -1,4 +1,7 @@
-"""The names of CatBoost's categories. Its own file has only their hashes, and a translation needs the names."""
+"""Adds the names of CatBoost's categories to a model's description, after its training.
+
+CatBoost's own file has only their hashes, and a translation to ONNX needs the names.
+"""
 
 from __future__ import annotations
 
@@ -12,12 +15,15 @@ from polyshare.toolkit.observer.notes import SavedModel
 
 ALL_NAMES = "polyshare-categories.json"  # in the working folder, which only the readers of the data get
 _COMMON_ROWS = 10
-_MAX_RARE = 10  # categories of a column with fewer rows
-_MAX_RARE_SHARE = 0.1  # of the column's rows
+_MAX_RARE = 10  # categories of a column that may have fewer than _COMMON_ROWS rows
+_MAX_RARE_SHARE = 0.1  # of the column's rows that may be in such categories
 
 
 def add(outcome: CheckOutcome, model: SavedModel) -> None:
-    """Name the categories of each column, unless they may identify rows. The owner can publish those too."""
+    """List the categories of each column in the description, unless they are so rare that they may identify rows.
+
+    The complete description then goes to the file ALL_NAMES, so that the owner can choose to publish it.
+    """
     (sample,) = model.received.training
     names = sample.names or map(str, range(sample.width))
     columns = outcome.signature.setdefault("columns", [{"name": name, "dtype": "float64"} for name in names])

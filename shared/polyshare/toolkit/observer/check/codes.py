@@ -1,4 +1,7 @@
-"""Compares a model's targets with a column row by row: are they codes for its values, or a function of them?"""
+"""Compares a model's training targets with a registered column: are they codes for its values, or a function of them?
+
+`rows` always says which registered rows the sampled inputs came from.
+"""
 
 from __future__ import annotations
 
@@ -10,12 +13,15 @@ import numpy as np
 from polyshare.toolkit.observer.check import matching
 from polyshare.toolkit.observer.check.matching import ColumnMatch, RegisteredColumn
 
-_MIN_PAIRS = 16  # of a target and a cell, before one counts as a function of the other
-_MAX_PERMUTED = 4  # classes whose every order is tried
+_MIN_PAIRS = 16  # pairs of a target and a cell that are needed to show a function
+_MAX_PERMUTED = 4  # up to this number of classes, every order of them is tried
 
 
 def has(column: RegisteredColumn, values: np.ndarray, rows: ColumnMatch | None) -> bool:
-    """Compare row by row if the rows are known, and otherwise how often each value occurs."""
+    """Whether the sampled `values` come from this column.
+
+    They are compared row by row if the rows are known, and otherwise by how often each value occurs.
+    """
     if not column.contains(values).all():
         return False
     longer = (rows or matching.EMPTY).extended(column, values)
@@ -23,7 +29,7 @@ def has(column: RegisteredColumn, values: np.ndarray, rows: ColumnMatch | None) 
 
 
 def labels(y: np.ndarray, column: RegisteredColumn, rows: ColumnMatch) -> list[Any] | None:
-    """The column's value for each different target, in the targets' order; None unless one reading fits all rows."""
+    """The column's value for each distinct target, in the targets' order; None unless exactly one mapping fits."""
     different, ranks = np.unique(y, return_inverse=True)
     own = np.unique(column.values)
     if len(different) != len(own) or matching.is_missing(own).any():
@@ -52,7 +58,7 @@ def is_function(y: np.ndarray, column: RegisteredColumn, rows: ColumnMatch) -> b
     if is_one_to_one and len(cells) <= len(targets) / 2 and not _is_time(column):
         return True
     rises, falls = (np.diff(ordered) >= 0).all(), (np.diff(ordered) <= 0).all()
-    if _is_time(column):  # a remaining life falls with it, and the phases of a life follow each other
+    if _is_time(column):  # targets such as a machine's remaining life or phase follow the time, but are no code for it
         return bool(rises and is_one_to_one)
     return bool(rises or falls)
 

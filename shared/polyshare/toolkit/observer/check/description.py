@@ -1,4 +1,8 @@
-"""Chooses the check for a model, and completes its description."""
+"""Completes the description of each model that a training program saved, for the model's translation to ONNX.
+
+It chooses the check that suits the model's inputs: tokens, images, sounds or tables. The check compares the sampled
+inputs with the registered data.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +28,7 @@ _MAX_CODE = 10_000  # a smaller integer can be an index into a table of the mode
 
 
 class Describer:
-    """The places in the notes are relative to the working folder."""
+    """Describes the saved models in a training's notes. The paths in the notes are relative to the current folder."""
 
     def __init__(self, notes: Notes) -> None:
         self._notes = notes
@@ -121,7 +125,10 @@ class Describer:
 
 
 def _measured(found: dict[str, str] | None, model: SavedModel) -> dict[str, str] | None:
-    """A model that misses the level of its targets may just be weak, so it only loses the claim to their units."""
+    """The `found` origin of the targets; None if it is a column of quantities whose mean the model's answers miss.
+
+    Such a model may just be weak. So it is not refused, and only loses the claim that it answers in the column's units.
+    """
     y = target.of(model)
     has_classes = y is not None and not target.is_quantity(y) and model.class_count is not None
     if found and found["form"] == "column" and not has_classes and not live.is_on_level(model):
@@ -130,7 +137,7 @@ def _measured(found: dict[str, str] | None, model: SavedModel) -> dict[str, str]
 
 
 def _range(sample: Sample) -> list[Any] | None:
-    """The range in which the gate generates an input's values."""
+    """The range in which the gate (the comparison of a translation with its model) generates an input's values."""
     if is_table([sample]) and sample.columns[0].dtype != object:
         ranges = [_clipped_bounds(column) for column in sample.columns]
         return ranges if all(ranges) else None

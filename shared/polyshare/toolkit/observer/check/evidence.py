@@ -1,7 +1,8 @@
-"""Decides whether a match is the only reading of the data.
+"""Decides whether the columns that match a model's sampled inputs are the only explanation of these inputs.
 
-In a table of ratings, every combination of values occurs. Then any columns contain a sample's rows, also after a step
-such as 6 - x. The order of the rows, their counts or their targets can still tell these readings apart.
+In a table of ratings, every combination of values occurs. Then any columns contain a sample's rows, even after a
+*recoding* such as 6 - x. A *reading* is one explanation: a choice of columns, each with or without a recoding. The
+order of the rows, their counts or their targets can still tell the readings apart.
 """
 
 from __future__ import annotations
@@ -38,7 +39,11 @@ class ColumnEvidence:
 
 @dataclass(frozen=True)
 class _Test:
-    """`start` ties the sampled rows to the registered ones before any column is compared."""
+    """A test of a reading. `holds` says whether a match passes.
+
+    `start` restricts which registered rows each sampled row may equal, before any column is compared. `target` is the
+    column that the test assumes as the target, which therefore is no input.
+    """
 
     start: ColumnMatch
     holds: Callable[[ColumnMatch], bool]
@@ -48,7 +53,11 @@ class _Test:
 def find(
     sample: Sample, tables: Sequence[Sequence[RegisteredColumn]], targets: np.ndarray | None, *, is_complete: bool
 ) -> ColumnEvidence | None:
-    """The columns that have a sample's rows. The tables are aligned, and the last one is the raw one."""
+    """The columns that have a sample's rows, with any doubt about them; None if there are no such columns.
+
+    All `tables` have the same rows in the same order. The last table has the raw columns, and the others have the
+    outputs of transformers. `is_complete` says whether all registered rows were read.
+    """
     first = matching.find(sample, tables, is_complete=is_complete)
     if first is None:
         return None
@@ -67,7 +76,10 @@ def find(
 
 
 def as_values_of(column: RegisteredColumn, codes: np.ndarray) -> np.ndarray | None:
-    """The column's values in place of as many different codes, in the same order; None if their numbers differ."""
+    """Replace the codes by the column's values, the lowest code by the lowest value and so on.
+
+    Returns None if there are many distinct codes, or not as many as the column has distinct values.
+    """
     different, ranks = np.unique(codes, return_inverse=True)
     if len(different) > _FEW_VALUES:
         return None
@@ -78,7 +90,10 @@ def as_values_of(column: RegisteredColumn, codes: np.ndarray) -> np.ndarray | No
 def _tests(
     sample: Sample, raw: Sequence[RegisteredColumn], targets: np.ndarray | None, *, is_named: bool
 ) -> Iterator[tuple[list[_Test], Doubt]]:
-    """Groups of equally strong tests, the strongest first. Each has its doubt for a recoded reading that passes too."""
+    """Yield groups of equally strong tests, the strongest first.
+
+    Each group comes with the doubt that remains if a recoded reading passes its tests too.
+    """
     with_counts = Doubt.NAMES if is_named else Doubt.VALUES
     count = len(raw[0].values)
     places = np.arange(len(sample), dtype=np.uint64) * np.uint64(sample.step) % np.uint64(count)
@@ -102,7 +117,10 @@ def _by_target(raw: Sequence[RegisteredColumn], targets: np.ndarray) -> Iterator
 def _weighed(
     sample: Sample, first: ColumnMatch, others: list[RegisteredColumn], groups: Iterator[tuple[list[_Test], Doubt]]
 ) -> ColumnEvidence | None:
-    """The strongest tests that any reading passes decide. Raises TooManyChoices."""
+    """Choose a reading by the strongest group of tests that any reading passes. Raises TooManyChoices.
+
+    Returns None if only a recoded reading passes.
+    """
     plain = [
         _choices(column, values, first, others) for column, values in zip(first.columns, sample.columns, strict=True)
     ]
@@ -142,7 +160,10 @@ def _passing(
 def _choices(
     usual: RegisteredColumn, values: np.ndarray, first: ColumnMatch, others: list[RegisteredColumn]
 ) -> list[RegisteredColumn]:
-    """The columns that may have given these values. Equal inputs of the model can't be confused with any effect."""
+    """The columns that may have given these values.
+
+    Another input with the same cells as the `usual` column is left out, because swapping the two would change nothing.
+    """
     if len(np.unique(values)) == 1:
         return [usual]
     by_name = {usual.name: usual}
@@ -164,7 +185,7 @@ def _with_recodings(columns: list[RegisteredColumn], values: np.ndarray) -> list
 
 
 def _recodings(values: np.ndarray) -> Iterator[np.ndarray]:
-    """The reversed and the rotated values stand for all steps that turn a column's values into each other."""
+    """Yield the column with its values reversed and rotated. These represent all permutations of its values."""
     different, ranks = np.unique(values.astype(np.float64), return_inverse=True)
     if len(different) > _FEW_VALUES:
         yield np.nanmin(different) + np.nanmax(different) - values

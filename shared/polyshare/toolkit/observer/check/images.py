@@ -1,4 +1,8 @@
-"""The check of a model that was trained on images."""
+"""Finds the steps by which a training program turned the registered images into its model's inputs.
+
+It applies candidate steps, such as resizing and scaling, to some images, and searches the sampled inputs for the
+results.
+"""
 
 from __future__ import annotations
 
@@ -22,10 +26,10 @@ from polyshare.toolkit.observer.notes import ImageSteps, InputSamples, Notes
 from polyshare.toolkit.observer.sample import Sample, positions
 
 _MIN_TRIED, _MAX_TRIED = 32, 3000  # images that are read for one sample
-_MAX_FRAMES = 500  # likewise, of a detector
+_MAX_FRAMES = 500  # images that are read for a detector
 _MIN_FOUND = 3  # images
 _MIN_EXPECTED = 12  # images that a sample must be expected to have, before their absence counts
-_LEVELS, _JPEG_LEVELS = 0.3, 1.5  # the tolerated mean difference, of 255; decoders of JPEG differ
+_LEVELS, _JPEG_LEVELS = 0.3, 1.5  # the tolerated mean difference, in levels of 0 to 255; JPEG decoders differ
 _MIN_CONTRAST = 4  # times the tolerance; a blank image would fit any steps
 _DEEP_LEVEL = 4  # units of a 16-bit image, whose contrast can be less than one level of a byte
 _USUAL_FILTERS = ("bilinear", "bicubic", "nearest", "lanczos", "linear")
@@ -57,7 +61,7 @@ def check(received: InputSamples, notes: Notes, data: RegisteredData) -> CheckOu
 
 
 def check_frames(received: InputSamples, notes: Notes, data: RegisteredData) -> CheckOutcome:
-    """A detector resizes its images itself, so its program usually only scales their pixels."""
+    """As `check`, for a detector. It resizes its images itself, so its program usually only scales their pixels."""
     by_shape: dict[tuple[int, ...], list[Sample]] = defaultdict(list)
     for frame in received.frames:
         by_shape[frame.shape].append(frame)
@@ -79,7 +83,10 @@ def _found(sizes: list[_Size]) -> CheckOutcome:
 
 
 def _without_match(sample: Sample, notes: Notes, *, are_absent: bool) -> CheckOutcome:
-    """`are_absent` says that the samples lack so many images that chance can't explain it."""
+    """The outcome if no registered image was found among the inputs.
+
+    `are_absent` says that the samples lack so many images that chance can't explain it.
+    """
     unsupported = sorted({name for one in notes.image_steps for name in one.unsupported})
     is_augmented = bool(notes.image_steps) and all(one.is_random for one in notes.image_steps)
     if not unsupported and (is_augmented or not are_absent):
@@ -172,7 +179,10 @@ def _candidates(notes: Notes, sample: Sample, data: RegisteredData) -> Iterator[
 
 
 def _limit_to(sizes: list[_Size], sample: Sample) -> list[dict[str, Any]]:
-    """The step that refuses images for which a resize was not seen. The program may halve or crop them instead."""
+    """A step that refuses images of other sizes or proportions than the found ones; no step if these vary.
+
+    For other images, no resize was seen. The program may halve or crop them instead.
+    """
     if len(set(sizes)) == 1:
         return [{"size": list(sizes[0])}]
     _, height, width = image_plan.channels_first(sample.shape)
@@ -185,9 +195,9 @@ def _limit_to(sizes: list[_Size], sample: Sample) -> list[dict[str, Any]]:
 def _search(
     by_shape: Mapping[tuple[int, ...], np.ndarray], plan: ImagePlan, files: list[Source], *, needs_sizes: bool
 ) -> tuple[list[_Size], int]:
-    """The sizes of the images that are among the sampled rows, and the number of those that are not.
+    """The sizes of the images that are among the sampled rows, and the number of images that are not.
 
-    It ends when enough are found, and if it `needs_sizes`, when they have several proportions.
+    The search ends when enough images are found. With `needs_sizes`, they must also have different proportions.
     """
     from polyshare.toolkit.data import image_steps  # late: not all environments have Pillow
     from polyshare.toolkit.data.files import images

@@ -1,6 +1,10 @@
-"""Keeps the answers of a live model for the gate, with the inputs that its translation takes for them.
+"""Saves the answers of a *live model*, the object in a training program's memory, together with their inputs.
 
-The files have rows of the data, so they are work files. polyshare.toolkit.programs.gate.live_answers reads them.
+This runs in the training's sandbox, after the program has ended. When the model is translated to ONNX,
+polyshare.toolkit.programs.gate.live_answers passes the same inputs to the translation, and compares the answers.
+
+The saved files contain rows of the dataset. So they go to the program's working folder, whose files only the readers of
+the data can fetch, and not to the model's folder.
 """
 
 from __future__ import annotations
@@ -21,16 +25,20 @@ from polyshare.toolkit.observer.notes import LiveAnswers, SavedModel
 from polyshare.toolkit.observer.sample import Sample
 
 FOLDER = "polyshare-examples-live"  # as polyshare.runner.translation.answers.LIVE
-_MOST_DEVIATIONS = 0.5  # of the targets, between their mean and that of the answers
+_MOST_DEVIATIONS = 0.5  # how far the answers' mean may be from the targets', in standard deviations of the targets
 
 
 def clear() -> None:
-    """A resumed training has the files of an earlier one."""
+    """Remove the saved answers that a resumed training has inherited from the earlier training."""
     shutil.rmtree(_folder(), ignore_errors=True)
 
 
 def write(model: SavedModel, outcome: CheckOutcome) -> str:
-    """Returns the name of the file; it is empty if no answer can be compared. Predictions outrank the training."""
+    """Save a model's answers in an .npz file. Returns its name without the suffix, or "" if no answer can be compared.
+
+    The file has the calls that the program made to predict. Only if none of these is usable, it has the answers to rows
+    of the training.
+    """
     for is_of_training in (False, True):
         calls = (one for one in model.answered if one.is_of_training == is_of_training)
         arrays = {f"{at}/{key}": array for at, one in enumerate(calls) for key, array in _arrays(one, outcome)}
@@ -60,6 +68,14 @@ def is_on_level(model: SavedModel) -> bool:
 
 
 def _arrays(answered: LiveAnswers, outcome: CheckOutcome) -> Iterator[tuple[str, Any]]:
+    """Yield the named arrays that record one call; none if the call has no usable rows or outputs.
+
+    If the description has `steps`, the translation will include this preprocessing, such as a scaler. The saved inputs
+    are then the raw values before the steps, and rows whose raw values can't be found are left out.
+
+    If the model computed in float16 or bfloat16, "half_type" names that type. "roundings" then has the largest error
+    that the type caused in each output, which widens the tolerance of the comparison.
+    """
     count = len(answered.inputs[0])
     rows, inputs = np.arange(count), dict(_inputs(answered.inputs, outcome.signature))
     if "steps" in outcome.signature and count:
@@ -81,7 +97,7 @@ def _arrays(answered: LiveAnswers, outcome: CheckOutcome) -> Iterator[tuple[str,
 
 
 def _inputs(samples: list[Sample], signature: dict[str, Any]) -> Iterator[tuple[str, np.ndarray]]:
-    """A model without steps takes the inputs that it has received: as columns, or as tensors."""
+    """Yield the inputs as the model received them: as named columns if the names are known, or else as tensors."""
     first = samples[0]
     names = [column["name"] for column in signature.get("columns", ()) if isinstance(column, dict)] or first.names
     if len(samples) == 1 and names and len(names) == len(first.columns):

@@ -1,4 +1,8 @@
-"""Finds the columns that a sample was taken from. Programs shuffle and split, so rows are compared by their content."""
+"""Finds the registered columns from which a training program took a model's sampled inputs.
+
+Programs shuffle and split their data, so rows are compared by their content. Tables are *aligned* if they have the same
+rows in the same order. A *half type* is float16 or bfloat16.
+"""
 
 from __future__ import annotations
 
@@ -12,14 +16,14 @@ import numpy as np
 from polyshare.toolkit.data.names import key
 from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, positions
 
-MISSING = frozenset(("", "NA", "N/A", "n/a", "NaN", "nan", "NULL", "null", "None", "<NA>", "#N/A"))  # for pandas
+MISSING = frozenset(("", "NA", "N/A", "n/a", "NaN", "nan", "NULL", "null", "None", "<NA>", "#N/A"))  # as in pandas
 _RELATIVE = 3e-7  # the rounding of float32
 _COMPUTED = 1e-4  # of a column's deviation: the program may have run the same step in float32
-_COMPUTED_ROUNDED = 3e-6  # before a half type, whose neighbouring numbers a wider margin would join
-_ABSENT, _NAN = -1, -2  # codes
+_COMPUTED_ROUNDED = 3e-6  # replaces _COMPUTED for a half type, whose neighbouring numbers a wider margin would join
+_ABSENT, _NAN = -1, -2  # the codes of a value that a column lacks, and of a number that is not finite
 _MIXER = np.uint64(0x9E3779B97F4A7C15)
-_MIN_ROWS = 16  # different ones that must be found, if only a part of the data was read
-_MAX_WINDOWS = 8
+_MIN_ROWS = 16  # distinct rows that must be found, if only a part of the data was read
+_MAX_WINDOWS = 8  # runs of neighbouring columns that are tried in each table
 _DEVIATIONS, _SPARE_ROWS = 5, 3  # by which the count of a row may differ from the expected one
 _MAX_TRIES, _TRIES_PER_COLUMN = 3000, 20  # of a search
 _MAX_COMPARED_ROWS = 20_000_000
@@ -46,7 +50,7 @@ class RegisteredColumn:
         return self.read_texts() if self.read_texts else self.values.astype(str).astype(object)
 
     def codes(self, sampled: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
-        """A number for each own value and each sampled one. Equal values have equal numbers."""
+        """An integer code for each of the column's values, and for each sampled value. Equal values get equal codes."""
         if sampled.dtype == object:
             known, own = self._text_codes
             return own, np.array([known.get(_plain(text), _ABSENT) for text in sampled])
@@ -72,7 +76,7 @@ class RegisteredColumn:
 
     @cached_property
     def _intervals(self) -> tuple[np.ndarray, np.ndarray]:
-        """The starts and the ends of the ranges in which numbers count as equal to some own ones."""
+        """The starts and the ends of the ranges in which a number counts as equal to one of the column's values."""
         values = np.unique(self.values[np.isfinite(self.values)]).astype(np.float64)
         if not len(values):
             return np.array([np.inf]), np.array([np.inf])
@@ -96,6 +100,8 @@ class RegisteredColumn:
 
 @dataclass(frozen=True)
 class ColumnMatch:
+    """A choice of registered columns for a sample, with row hashes that show which rows are equal."""
+
     columns: list[RegisteredColumn]  # for each value of a sampled row
     own: np.ndarray  # a hash of each registered row in these columns
     sampled: np.ndarray  # and of each sampled row
@@ -104,7 +110,7 @@ class ColumnMatch:
         return replace(self.tied(*column.codes(values)), columns=[*self.columns, column])
 
     def tied(self, own: np.ndarray, sampled: np.ndarray) -> ColumnMatch:
-        """The match in which rows are equal only if these numbers are equal too."""
+        """Mix a further code for each registered and each sampled row into the hashes, so that it must be equal too."""
         own = (self.own + own.astype(np.uint64)) * _MIXER
         sampled = (self.sampled + sampled.astype(np.uint64)) * _MIXER
         return ColumnMatch(self.columns, own, sampled)
@@ -126,7 +132,7 @@ class ColumnMatch:
         return int(np.isin(self.own, self.sampled).argmax())
 
     def has_some_rows(self) -> bool:
-        """Whether enough of them are, for data that were read only in part."""
+        """Whether enough sampled rows are registered ones. This is the test for data that were read only in part."""
         return self.has_rows() or len(np.intersect1d(self.sampled, self.own)) >= _MIN_ROWS
 
     def has_counts(self) -> bool:
@@ -148,11 +154,14 @@ EMPTY = ColumnMatch([], np.zeros(1, np.uint64), np.zeros(1, np.uint64))
 
 
 class TooManyChoices(Exception):
-    """A search has reached its limit. A limit of time would not be repeatable."""
+    """A search has reached its limit of tries. With a time limit, the result would not be repeatable."""
 
 
 class ColumnSearch:
-    """Chooses one column at a time. Those with the most different values come first, because they identify the rows."""
+    """A depth-first search for the registered column behind each value of the sampled rows.
+
+    It starts with the values that vary most, because they identify the rows.
+    """
 
     def __init__(self, sample: Sample) -> None:
         self._sample = sample
@@ -162,7 +171,10 @@ class ColumnSearch:
     def matches(
         self, choices: Callable[[int], list[RegisteredColumn]], start: ColumnMatch, holds: Callable[[ColumnMatch], bool]
     ) -> Iterator[ColumnMatch]:
-        """`choices` gives the possible columns for a place in the sampled rows. Raises TooManyChoices."""
+        """Yield each complete match that extends `start`, and for which `holds` is true. Raises TooManyChoices.
+
+        `choices` gives the possible columns for a position in the sampled rows.
+        """
         waiting = [iter([start])]
         while waiting:
             match = next(waiting[-1], None)
@@ -241,7 +253,7 @@ def may_have(column: RegisteredColumn, values: np.ndarray, *, is_complete: bool)
 
 
 def _distance(column: RegisteredColumn, values: np.ndarray) -> float:
-    """Says which column to try first, of several that have the same few values."""
+    """The difference between the means. Of columns that have the same few values, the nearest is tried first."""
     if object in (values.dtype, column.values.dtype):
         return 0.0
     return float(np.nan_to_num(abs(np.nanmean(column.values) - np.nanmean(values))))

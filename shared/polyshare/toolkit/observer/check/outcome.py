@@ -1,4 +1,9 @@
-"""The outcome of a check. Everybody who can read the model sees it, so it has names and rounded bounds, and no rows."""
+"""The result of comparing a model's training inputs with the registered data.
+
+All readers of the model see the result, so it has only names and rounded bounds, and no rows. A model takes "raw"
+inputs if polyshare can make them from the registered data, and "prepared" ones if the program changed them in another
+way. *Steps* are the preprocessing that a translation will include, such as a scaler.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +18,7 @@ from polyshare.toolkit.observer.notes import Transformer
 from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample
 
 Takes = Literal["raw", "prepared", "unknown"]
-# For some inputs of a model: the rows for which it finds the values before the steps, and these values by input.
+# Undoes the steps for a sample. Returns the positions of the rows with known raw values, and these values by name.
 BeforeSteps = Callable[[Sample], tuple[np.ndarray, dict[str, np.ndarray]]]
 _POOLED_VALUES = 100_000
 
@@ -35,7 +40,7 @@ class CheckOutcome:
 
     @classmethod
     def in_doubt(cls, reason: str, **details: Any) -> CheckOutcome:
-        """The model may have received other values than the raw ones, so a caller must declare its inputs."""
+        """The outcome if the model may not have received raw values. A caller must then declare its inputs."""
         return cls.of("unknown", reason, ambiguous=True, **details)
 
 

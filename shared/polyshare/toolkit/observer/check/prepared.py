@@ -1,4 +1,7 @@
-"""Describes how a model's inputs differ from the registered rows, so that predictions can recognise raw ones."""
+"""Describes how a model's training inputs differ from the registered rows, if no known preprocessing explains them.
+
+Such a model takes *prepared* values. With this description, a prediction can notice that it was given raw rows.
+"""
 
 from __future__ import annotations
 
@@ -22,8 +25,8 @@ _MAX_TEXTS = 5000
 _MIN_SHARED_WORDS = 0.2  # of the model's words; stemming changes many
 _MIN_RAW_SHARE = 0.1  # of the registered texts, for a kind of characters to be common
 _CHARACTERS = {"capitals": "[A-Z]", "digits": "[0-9]", "punctuation": "[.,!?:;()]"}  # that programs remove from texts
-_MARGIN = 0.5  # of the width of bounds, which lack the extremes
-_MIN_FITTING_VALUES = 0.8  # of a row
+_MARGIN = 0.5  # widens bounds by this share of their width, because they exclude the extreme values
+_MIN_FITTING_VALUES = 0.8  # the share of a row's values that must be within the bounds, for the row to be within them
 _QUANTILES = np.linspace(0.05, 0.95, 19)
 
 
@@ -62,7 +65,11 @@ def describe(samples: list[Sample], table: RawTable, *, is_complete: bool) -> Ch
 
 
 def _changes(columns: list[dict[str, Any]], table: RawTable) -> str:
-    """The end of a reason. A computed name, such as `owner_Ada` from get_dummies, can contain a value of the data."""
+    """The end of a message, which lists the changed columns.
+
+    Computed names are only counted, because a name such as `owner_Ada` from get_dummies can contain a value of the
+    data.
+    """
     changed = [one["name"] for one in columns if one.get("name") and ("raw" in one or "filled" in one)]
     registered, source = {key(column.name) for column in table.columns}, session.source_text()
     public = [name for name in changed if key(name) in registered or name in source]
@@ -105,7 +112,7 @@ def _bounds_of_all(table: RawTable) -> list[float] | None:
 
 
 def _origins(names: list[str], received: list[np.ndarray], table: RawTable) -> Sequence[RegisteredColumn | None]:
-    """The raw column that a user would pass for each of the model's. This only serves to recognise raw rows."""
+    """The raw column that a user would pass for each column of the model. This only serves to recognise raw rows."""
     by_name = {key(column.name): column for column in table.columns}
     named = [by_name.get(key(name)) for name in names]
     numbers = [column for column in table.columns if column.values.dtype != object]

@@ -1,4 +1,7 @@
-"""Finds the cells that a model of quantities predicts, and undoes their scaler or their logarithm."""
+"""Finds the registered columns that a regression model was trained to predict.
+
+If the program scaled these targets or took their logarithm, the model's description gets the inverse step.
+"""
 
 from __future__ import annotations
 
@@ -15,9 +18,9 @@ from polyshare.toolkit.observer.check.scales import Logarithm, Scaled
 from polyshare.toolkit.observer.notes import SavedModel, Transformer
 from polyshare.toolkit.observer.sample import MAX_WIDTH, Sample, spread
 
-_MIN_VALUES = 8  # different ones; fewer targets can equal any column by chance
-_PROBES = 8
-_SHIFT = 0.000618  # of a scaled value. A column that has the shifted values too has them by chance
+_MIN_VALUES = 8  # distinct targets; fewer can equal any column by chance
+_PROBES = 8  # targets that are compared first, to rule out a column quickly
+_SHIFT = 0.000618  # added to scaled targets: a column that also contains the shifted values matches only by chance
 
 
 @dataclass(frozen=True)
@@ -26,7 +29,7 @@ class Located:
 
     rows: np.ndarray  # of the table, in the program's order
     ends: np.ndarray  # for each input, the position of its last row among these; negative if that is unknown
-    farthest: int = 0  # the most rows from there to its target
+    farthest: int = 0  # the largest distance in rows from an input's last row to its target
 
 
 def add(
@@ -36,7 +39,11 @@ def add(
     transformers: Sequence[Transformer],
     located: Located | None,
 ) -> list[int] | None:
-    """Describe the answers, if their origin is unique. Returns the distances to the targets' rows; None if it isn't."""
+    """Add the targets' columns and their inverse scaling to `outcome`, if exactly one column explains each target.
+
+    Returns the distances in rows from an input to its targets, or None if the columns were not found. The list is empty
+    if a description can't express the order of the targets.
+    """
     sample = model.received.target
     if sample is None or sample.width > MAX_WIDTH or (located and len(sample) != len(located.ends)):
         return None
@@ -63,7 +70,10 @@ def add(
 
 
 def _cells(targets: Sample, choices: list[Scaled], located: Located | None) -> list[tuple[Scaled, int]]:
-    """For each target, the only column that has it, and the least distance at which it does; empty if one has none."""
+    """For each target, the only column that has its values, and the smallest distance in rows at which it has them.
+
+    The list is empty if a target has no such column, or several.
+    """
     cells = []
     for y in targets.columns:
         found = list(_in_rows(y, choices, located)) if located else []
@@ -91,13 +101,19 @@ def _in_rows(y: np.ndarray, choices: list[Scaled], located: Located) -> Iterator
 
 
 def _misfit(choice: Scaled, y: np.ndarray) -> float:
-    """This distinguishes `log` from `log1p`, which differ very little for large cells."""
+    """The mean distance from the unscaled targets to a logarithm's nearest cells; 0 for other columns.
+
+    This distinguishes `log` from `log1p`, which differ very little for large cells.
+    """
     values = choice.unscaled(y)
     return float(np.nanmean(np.abs(values - choice.nearest(values)))) if isinstance(choice.column, Logarithm) else 0.0
 
 
 def _add_computed(outcome: CheckOutcome, model: SavedModel, transformers: Sequence[Transformer]) -> None:
-    """Targets such as the remaining life are in no registered column, but their scaler has received them."""
+    """Undo the scaling of targets that the program computed, such as a machine's remaining life.
+
+    Such targets are in no registered column, but their scaler has received them.
+    """
     assert model.received.target
     width = model.received.target.width
     unused = [one for one in transformers if all(one is not used for used in outcome.used)]

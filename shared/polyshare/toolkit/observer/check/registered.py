@@ -1,4 +1,4 @@
-"""The registered data of a training, as our reader gives them to a model."""
+"""Loads the registered data of a training with polyshare's own loader, to compare them with a model's inputs."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from polyshare.toolkit.observer.check.matching import RegisteredColumn
 from polyshare.toolkit.observer.sample import column_of
 from polyshare.toolkit.precision import arrays
 
-_MAX_CELLS = 5_000_000  # of all tables; a limit of time would not be repeatable
+_MAX_CELLS = 5_000_000  # of all tables; with a time limit, the result would not be repeatable
 _MAX_FILES, _MAX_TEXTS = 200, 10_000
 _MAX_FILE_BYTES, _MAX_ARRAY_BYTES = 2 * 1024**3, 128 * 1024**2
 _PART_BYTES = 8 * 1024**2
@@ -46,9 +46,10 @@ class RawTable:
 
 
 class RegisteredData:
-    """Each kind of data is read when it is first needed. `known_text` has the names that the program knows.
+    """The images, sounds and tables of a training. Each kind is read when it is first needed.
 
-    If the program has rounded its data to a `half_type`, numbers are compared in that type.
+    `known_text` has the names that the program knows, such as those in its source. If the program has rounded its data
+    to a `half_type` (float16 or bfloat16), numbers are compared in that type.
     """
 
     def __init__(self, charset: str | None, known_text: str, half_type: str = "") -> None:
@@ -92,9 +93,8 @@ class RegisteredData:
 
     def _of_tables(self) -> Iterator[RawTable]:
         files = [file for file in self._files if layout.rank_table(file) < len(layout.TABLES)]
-        if (
-            not files and not self.images and not self.sounds
-        ):  # recordings are often named by their time, without a suffix
+        # Sensor recordings are often named by their time, without a suffix.
+        if not files and not self.images and not self.sounds:
             files = [file for file in self._files if file.suffix not in layout.ARRAYS]
         splits = layout.splits_of(files)
         files.sort(key=lambda file: (layout.rank_table(file), splits[file] not in (None, "train")))
@@ -125,7 +125,10 @@ class RegisteredData:
                 yield part
 
     def _has_doubtful_header(self, head: Table) -> bool:
-        """Above only texts, a header looks like any row. A row must not be published as the columns' names."""
+        """Whether the first line may be a row: all columns have texts, and the program knows none of the names.
+
+        A row must not be published as the columns' names.
+        """
         if not (head.has_header and head.separator):
             return False
         for name in head.columns:
@@ -166,7 +169,10 @@ class RegisteredData:
 
 
 def _values(own: list[Table], name: str) -> np.ndarray:
-    """The first file decides the type. A bad cell in another file is no evidence about the program."""
+    """A column of these parts, as numbers if the first file has numbers in it, and otherwise as texts.
+
+    A bad cell in a later file becomes NaN, because it is no evidence about the program.
+    """
     numbers = []
     for part in own:
         try:

@@ -1,4 +1,7 @@
-"""The registered columns of numbers, as they are and after each scaler that the program has fitted on them."""
+"""Lists the candidates for a model's inputs or targets: the registered numeric columns, plain and scaled.
+
+A column is scaled by each scaler that the training program has fitted on it. Targets can also be logarithms.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,7 @@ _LOGARITHMS = (
 
 @dataclass(frozen=True, eq=False)
 class Scaled:
-    """A column after (x - mean) / std. The numbers can be arrays, with one for each row of a window."""
+    """A column after (x - mean) / std. `mean` and `std` can be arrays, with a number for each row of a window."""
 
     column: RegisteredColumn
     mean: Any = 0.0
@@ -39,11 +42,11 @@ class Scaled:
 
     @property
     def has_name_of_column(self) -> bool:
-        """This decides between columns with equal values."""
+        """Whether the scaler knows the column by its registered name. This decides between equal columns."""
         return key(self.name) == key(self.column.name)
 
     def unscaled(self, values: np.ndarray, offsets: np.ndarray | None = None) -> np.ndarray:
-        """`offsets` says from which rows of a window the values are."""
+        """The values before the scaling. `offsets` says from which rows of a window the values are."""
         mean, std = (numbers[offsets] if np.ndim(numbers) else numbers for numbers in (self.mean, self.std))
         return np.asarray(values.astype(np.float64) * std + mean)
 
@@ -57,7 +60,7 @@ class Scaled:
         return replace(self.column, read=lambda: self.column.values, slack=slack, rounding=rounding)
 
     def _rounding(self, cells: np.ndarray) -> np.ndarray:
-        """The program has rounded the scaled values."""
+        """The cells as the program rounded them: it scaled them first, and then cast them to float16 or bfloat16."""
         return self.unscaled(self.column.rounded((cells - self.mean) / self.std))
 
     def contains(self, values: np.ndarray) -> np.ndarray:
@@ -71,7 +74,7 @@ class Scaled:
         return np.asarray(((low <= own) & (own <= high)) | (np.isnan(own) & np.isnan(cells)))
 
     def nearest(self, values: np.ndarray) -> np.ndarray:
-        """The cells that are nearest to some unscaled values. A tree notices even their rounding."""
+        """The cells that are nearest to some unscaled values. Exact cells matter, as a tree can notice a rounding."""
         cells = np.unique(self.column.values[np.isfinite(self.column.values)])
         found = cells[np.searchsorted((cells[1:] + cells[:-1]) / 2, values)]
         return np.where(np.isfinite(values), found, values)
@@ -79,7 +82,7 @@ class Scaled:
 
 @dataclass(eq=False)
 class Logarithm(RegisteredColumn):
-    """The logarithms of a column's cells. They have its name."""
+    """The logarithms of a column's cells, under the column's name. `inverse(factor * x)` restores the cells."""
 
     factor: float = 1.0
     inverse: str = ""
@@ -107,7 +110,7 @@ def _of(logarithm: np.ufunc, values: np.ndarray) -> np.ndarray:
 
 
 def of_columns(columns: Sequence[RegisteredColumn], transformers: Sequence[Transformer]) -> list[Scaled]:
-    """The unscaled columns come first."""
+    """The numeric columns, followed by their scaled forms for each scaler that may have been fitted on them."""
     numbers = [column for column in columns if column.values.dtype != object]
     found = list(map(Scaled, numbers))
     for scaler in transformers:

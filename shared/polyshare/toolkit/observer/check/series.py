@@ -1,4 +1,8 @@
-"""The orders in which a program may go through a table of readings, and the columns of the machine and the time."""
+"""Guesses how a training program ordered a table of time series before it cut windows of consecutive rows.
+
+It also finds the columns of the time and of the *machine*: whatever each series belongs to, such as a sensor or a
+device.
+"""
 
 from __future__ import annotations
 
@@ -23,14 +27,16 @@ from polyshare.toolkit.observer.watch import session
 
 _MAX_GROUPS, _MAX_TIMES = 8, 3  # columns that are tried
 _MIN_LENGTH = 3  # the mean number of rows in a series
-_MIN_RISING = 0.9  # the share of a time's steps; a program may ignore where a new machine begins
+_MIN_RISING = 0.9  # the share of steps in which a time must rise; a program may ignore where a new machine begins
 _LIKE_TIME = re.compile("time|stamp|cycle|^(t|sec|seconds|ms|millis|tick|sample)$")
 
 
 @dataclass(frozen=True)
 class Order:
+    """The positions of a table's rows, in one order that the program may have used."""
+
     rows: np.ndarray
-    groups: tuple[RegisteredColumn, ...] = ()  # whose rows it brings together
+    groups: tuple[RegisteredColumn, ...] = ()  # the columns by which the rows are grouped
 
 
 @dataclass(frozen=True)
@@ -38,7 +44,10 @@ class RawSeries:
     table: RawTable
 
     def orders(self) -> Iterator[Order]:
-        """That of the files, then by machine and by time; then the same without the rows that have missing values."""
+        """Yield the likely orders: that of the files, and sorted by machine and by time.
+
+        Each order is also tried without the rows that have missing values.
+        """
         gaps = [is_missing(column.values) for column in self.table.columns]
         is_whole = ~np.any([one & ~one.all() for one in gaps], axis=0)
         singles: list[tuple[RegisteredColumn, ...]] = [(), *((column,) for column in self._groups)]
@@ -53,7 +62,10 @@ class RawSeries:
                     yield Order(ordered, columns)
 
     def described(self, order: Order, rows: np.ndarray, used: Collection[str]) -> tuple[dict[str, Any], dict[str, Any]]:
-        """The field `series`, and the window's timing. `rows` has some windows, and `used` the model's columns."""
+        """The description's field `series`, and the timing fields of its `window`.
+
+        `rows` has the row positions of some windows, and `used` has the names of the model's columns.
+        """
         found: dict[str, Any] = {}
         if group := self._machines(order, rows, used):
             found["group"] = group[0] if len(group) == 1 else group
@@ -64,7 +76,7 @@ class RawSeries:
         return found, {}
 
     def dropped(self, order: Order, rows: np.ndarray, used: Collection[str]) -> str:
-        """The rows that the program has left out, and that a prediction would take. Empty if there are none."""
+        """A phrase for the rows that the program left out, but that a prediction would use; empty if there are none."""
         for flag in self.flags(order, rows):
             is_public = flag.name in session.source_text()
             return f"some rows by their value in {flag.name[:100]!r}" if is_public else "some rows by a flag"
@@ -76,7 +88,7 @@ class RawSeries:
         return [column for column in order.groups if self._is_filter(column, rows)]
 
     def _machines(self, order: Order, rows: np.ndarray, used: Collection[str]) -> list[str]:
-        """The columns at whose changes the program starts anew, or that are named like a machine's identifier."""
+        """The columns that identify a machine: no window spans two of their values, or their names suggest it."""
         found = [column for column in order.groups if not self._is_filter(column, rows)]
         files = keys.files_of(self.table.parts)  # each can number its machines anew
         for column, numbered in self._groups.items():

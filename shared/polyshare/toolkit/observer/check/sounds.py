@@ -1,4 +1,4 @@
-"""The check of a model that was trained on WAV files."""
+"""Finds out whether a model's training inputs were the samples of the registered WAV files, and at which scale."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from polyshare.toolkit.observer.sample import Sample, positions, spread
 _MAX_TRIED, _MAX_ROWS = 3000, 2000  # files, and sampled rows
 _MAX_BYTES = 16 * 1024**2  # of a file
 _MIN_FOUND = 3  # files
-_OF_SCALE, _OF_VALUE = 1e-4, 1e-2  # the parts of the tolerance. Programs divide by 32767 too, and round to bfloat16
+_OF_SCALE, _OF_VALUE = 1e-4, 1e-2  # absolute and relative tolerance: programs may divide by 32767, or use bfloat16
 _MIN_LOUDNESS = 1e-3  # silence would fit any scale
 
 
@@ -87,7 +87,10 @@ def _search(sample: Sample, files: list[Source]) -> Iterator[_Found]:
 
 
 def _read(file: Source) -> tuple[int, np.ndarray, float]:
-    """The rate, the samples as for `sounds.read`, and their scale in the file. A training has no soundfile."""
+    """A WAV file's sampling rate, its samples as `sounds.read` returns them, and their scale in the file.
+
+    It uses SciPy, because the environment of a training has no soundfile.
+    """
     from scipy.io import wavfile
 
     if file.path.stat().st_size > _MAX_BYTES:

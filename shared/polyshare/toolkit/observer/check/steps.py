@@ -1,4 +1,8 @@
-"""Applies the program's transformers to the registered rows, and names those that lead to a model's input."""
+"""Finds the preprocessing steps that lead from the registered columns to a model's training inputs.
+
+It applies the scikit-learn transformers that the program fitted to the registered rows. The transformers whose outputs
+the model received become the `steps` of the model's description (its *signature*).
+"""
 
 from __future__ import annotations
 
@@ -31,7 +35,7 @@ class Applied:
     fitted: Transformer  # as the program has it; `transformer` can be a part of it
 
     def narrowed(self, columns: list[RegisteredColumn]) -> Applied:
-        """A scaler's part for these columns. Many programs scale their whole table, with its target."""
+        """The part of a scaler that makes these columns. Many programs scale their whole table, with its target."""
         wanted = set(columns)
         kept = [at for at, output in enumerate(self.outputs) if output in wanted]
         scale = self.transformer.scale
@@ -84,7 +88,7 @@ class Derived:
             self._applied.insert(0, Applied(transformer, match.columns, outputs, found.doubt, transformer))
 
     def tied(self, sample: Sample, match: matching.ColumnMatch) -> set[str]:
-        """The names of the columns that can replace each other: all sampled rows have one value in them."""
+        """The names of the columns that can't be told apart, as they have the same constant in all sampled rows."""
         if sample.names:  # they tell the columns apart
             return set()
         is_sampled = np.isin(match.own, match.sampled)
@@ -192,7 +196,7 @@ def _with_nan(texts: np.ndarray) -> np.ndarray:
 
 
 def _load(place: SaveLocation) -> Any:
-    """This is the sandbox of the program that wrote the file."""
+    """Load a saved transformer. That can run code, but this is the sandbox of the program that wrote the file."""
     if format_of(place.path) is Format.SKOPS:
         from skops import io
 

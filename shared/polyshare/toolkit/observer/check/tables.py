@@ -1,4 +1,8 @@
-"""The check of a model that was trained on tables or arrays."""
+"""Finds out how a training program turned the registered tables or arrays into its model's inputs and targets.
+
+The result has the columns and the preprocessing steps for the model's description. If no known steps explain the
+inputs, the result says that the model takes prepared values.
+"""
 
 from __future__ import annotations
 
@@ -53,7 +57,10 @@ def check(
 
 
 def _rows_of_unchanged_columns(samples: list[Sample], table: RawTable) -> ColumnMatch | None:
-    """Programs seldom prepare all columns. None unless the others identify most rows."""
+    """Match the sampled rows by the columns that the program left unchanged; None unless these identify most rows.
+
+    Programs seldom prepare all columns.
+    """
     if len(samples) > 1 or len(table.columns) > MAX_WIDTH:
         return None
     rows = EMPTY
@@ -77,7 +84,10 @@ def _add_target(
 
 
 def _located(rows: ColumnMatch | None, model: SavedModel) -> quantities.Located | None:
-    """None if equal inputs have different targets, as ratings do. Such inputs are no copies of one registered row."""
+    """The registered row of each sampled input; None if the rows or the targets are unknown.
+
+    It is also None if equal inputs have different targets, as ratings do. Such inputs are not copies of one row.
+    """
     targets = model.received.target
     if rows is None or targets is None:
         return None
@@ -91,7 +101,7 @@ def _located(rows: ColumnMatch | None, model: SavedModel) -> quantities.Located 
 def _raw_rows(
     received: list[RegisteredColumn], raw: list[RegisteredColumn], sample: Sample
 ) -> tuple[np.ndarray, dict[str, np.ndarray]]:
-    """As `Outcome.before_steps`. The model has `received` these columns, which the steps made of the `raw` ones."""
+    """Implements `CheckOutcome.before_steps`. The steps made the `received` columns from the `raw` ones."""
     match = EMPTY
     for at, values in zip(positions(sample.width), sample.columns, strict=True):
         match = match.extended(received[at], values)
@@ -105,7 +115,10 @@ def _raw_rows(
 
 
 def _withhold_computed_names(samples: list[Sample], data: RegisteredData) -> None:
-    """A name such as `owner_Ada`, from get_dummies, contains a value of the data."""
+    """Blank the column names that are neither registered nor in the program's source.
+
+    A name such as `owner_Ada`, from get_dummies, contains a value of the data.
+    """
     registered = {key(column.name) for column in data.columns}
     source = session.source_text()
     for sample in samples:
@@ -114,7 +127,7 @@ def _withhold_computed_names(samples: list[Sample], data: RegisteredData) -> Non
 
 
 def _as_one(samples: list[Sample]) -> Sample | None:
-    """Several inputs take a table only if each is one named column."""
+    """The samples of a model's inputs as one table; None if there are several, and not each is one named column."""
     if len(samples) == 1:
         return samples[0]
     if not all(sample.names and sample.width == 1 for sample in samples):
@@ -132,7 +145,10 @@ def _are_named_inputs(samples: list[Sample], outcome: CheckOutcome) -> bool:
 
 
 def _can_be_step(transformer: Transformer, model: SavedModel) -> bool:
-    """Of the transformers that the program didn't save, only the numbers of scalers may be published."""
+    """Whether a transformer can be part of the description: any scaler, or a saved one unless the model is a network.
+
+    Of the transformers that the program didn't save, only the numbers of scalers may be published.
+    """
     return transformer.scale is not None or (transformer.place is not None and not model.is_network)
 
 
@@ -186,14 +202,17 @@ def _of_table(
 
 
 def _places(table: RawTable, own_names: dict[RegisteredColumn, str]) -> dict[str, Any]:
-    """The `reading` that finds a model's columns in a wider table without a header."""
+    """The description's field `reading`, which locates a model's columns in a wider table without a header."""
     return {"columns": [own_names.get(column, column.name) for column in table.columns], "header": bool(own_names)}
 
 
 def _matched(
     plan: steps.StepsPlan, received: dict[RegisteredColumn, np.ndarray], found: ColumnEvidence, *, is_complete: bool
 ) -> CheckOutcome:
-    """`received` has the values that the model or a step got from each column."""
+    """The outcome for inputs that were found among the registered rows.
+
+    `received` has the values that the model or a step got from each column.
+    """
     kinds = dict.fromkeys(applied.transformer.kind for applied in plan.used)
     after = f" after {', '.join(kinds)}" if kinds else ""
     columns: Sequence[dict[str, Any]] = []

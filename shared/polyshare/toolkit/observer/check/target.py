@@ -1,4 +1,8 @@
-"""Finds the column that a model predicts and the names of its classes, or evidence of a step on that column."""
+"""Finds the registered column that a model was trained to predict, and the names of its classes.
+
+If the program transformed that column, this module records the evidence in `CheckOutcome.target`: the model's answers
+then need a further step.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,11 @@ def add(
     transformers: list[Transformer],
     rows: ColumnMatch | None = None,
 ) -> None:
-    """`others` are the raw columns that aren't the model's inputs, and `everything` the columns of all tables."""
+    """Add the target's column and classes to `outcome`, or evidence that the program computed the targets.
+
+    `others` are the raw columns that aren't the model's inputs, and `everything` has the columns of all tables. `rows`
+    says which registered rows the sampled inputs came from, if that is known.
+    """
     unused = [one for one in transformers if all(one is not used for used in outcome.used)]
     encoders = [one for one in unused if one.classes]
     y = of(model)
@@ -58,7 +66,10 @@ def add(
 
 
 def add_inverse(outcome: CheckOutcome, model: SavedModel, transformers: list[Transformer]) -> None:
-    """If the targets were computed or not seen, the source can show that the answers need a further step."""
+    """Mark the targets as "inverted" if the program's source seems to undo a scaling or logarithm of the answers.
+
+    This applies only if the targets were computed, or were not seen.
+    """
     is_unseen = model.is_network and model.received.training and model.received.target is None
     if not (outcome.target == {"form": "computed"} or (is_unseen and "classes" not in outcome.signature)):
         return
@@ -97,7 +108,7 @@ def is_quantity(y: np.ndarray) -> bool:
 
 
 def _answers_like_targets(model: SavedModel, y: np.ndarray) -> bool:
-    """Networks and plain boosters answer with scores for classes."""
+    """Whether the model answers in the form of its targets. For classes, networks and plain boosters give scores."""
     if is_quantity(y):
         return model.received.is_target_of_outputs
     return model.class_count is not None and not model.is_network
@@ -153,7 +164,7 @@ def _add_codes(
 def _origin_of_classes(
     y: np.ndarray, others: list[RegisteredColumn], everything: list[RegisteredColumn], rows: ColumnMatch | None
 ) -> str | None:
-    """The name of the column that decides the classes. It is empty if some column probably does."""
+    """The name of the column that decides the classes; "" if an unknown column probably does; None without evidence."""
     if rows is None:  # by their counts alone, two columns can look alike
         in_order = ((column, evidence.as_values_of(column, y)) for column in others)
         return "" if any(own is not None and codes.has(column, own, None) for column, own in in_order) else None

@@ -1,4 +1,7 @@
-"""Records the inputs that were constant in a training. The observer may have confused them with each other."""
+"""Records a model's *tied* inputs: columns that had the same constant value in all sampled rows of its training.
+
+The observer identifies columns by their values, so it may have confused these with each other.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +15,10 @@ _MIN_IN_ORDER = 8  # other inputs; so many don't keep the table's order by chanc
 
 
 def add(outcome: CheckOutcome, names: set[str], inputs: list[RegisteredColumn], table: RawTable, row: int) -> None:
-    """Record the inputs among the tied `names`. `row` is one that the model has received.
+    """Record each input among the tied `names` with its constant value, unless the inputs' order settles the doubt.
 
-    Each gets its value, for which all readings agree.
+    `row` is the position of a registered row that the model received. For these values, the order of the tied columns
+    makes no difference.
     """
     tied = [column for column in inputs if column.name in names and column.values.dtype != object]
     if not tied:

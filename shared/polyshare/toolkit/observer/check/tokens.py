@@ -1,4 +1,4 @@
-"""The check of a model of transformers: does its saved tokenizer turn registered texts into the tokens that it got?"""
+"""Checks whether the saved tokenizer of a transformers model turns the registered texts into its training tokens."""
 
 from __future__ import annotations
 
@@ -47,7 +47,7 @@ def check(model: SavedModel, data: RegisteredData) -> CheckOutcome:
 
 
 def _tokenizer_file(folder: Path) -> Path | None:
-    """The model's own, or that of an adapter's base."""
+    """The tokenizer.json in the model's folder, or else in that of an adapter's base model."""
     adapters = [json.loads(path.read_bytes()) for path in folder.glob("adapter_config.json")]
     folders = [folder, *(Path(adapter["base_model_name_or_path"]) for adapter in adapters)]
     return next((path for one in folders for path in one.glob("tokenizer.json")), None)

@@ -1,4 +1,4 @@
-"""Finds the consecutive rows from which each of a model's inputs was cut.
+"""Finds the *windows*, runs of consecutive registered rows, from which a training program cut a model's inputs.
 
 A *channel* is the part of a window that comes from one column. The most varied channel locates the windows, and each
 further one must then have the cells of the same rows.
@@ -50,7 +50,7 @@ class _Channel:
         return len(np.unique(self.values))
 
     def tied(self, match: ColumnMatch, choice: Scaled, order: Order, rows: int) -> ColumnMatch:
-        """A match that compares this channel too. Its own rows are all windows of this length."""
+        """Extend a match by this channel. The match's registered "rows" are all windows of this length and order."""
         own, sampled = choice.rounded.codes(choice.unscaled(self.values, self.offsets))
         own = own[order.rows]
         for at, offset in enumerate(self.offsets):
@@ -80,7 +80,11 @@ class WindowSearch:
         return None
 
     def _layouts(self) -> Iterator[tuple[np.ndarray, bool]]:
-        """The place in the input of each row and channel. The input's own shape proves nothing: programs reshape it."""
+        """Yield each way to read the flat input as a window: its positions by row and channel, and `by_column`.
+
+        `by_column` is true if the input has one whole channel after another. The input's own shape proves nothing,
+        because programs reshape it.
+        """
         places = np.arange(self._width)
         for channels in range(1, min(len(self._columns), self._width // 2) + 1):
             if self._width % channels == 0:
@@ -89,7 +93,7 @@ class WindowSearch:
                     yield places.reshape(channels, -1).T, True
 
     def _channels(self, places: np.ndarray) -> list[_Channel]:
-        """Empty unless some column has the values of each."""
+        """The channels of one layout. The list is empty if no column has the values of some channel."""
         found = []
         for own in places.T:
             _, offsets, sampled = np.intersect1d(own, positions(self._width), return_indices=True)

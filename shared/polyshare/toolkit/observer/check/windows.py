@@ -1,4 +1,7 @@
-"""The check of a model that was trained on windows of consecutive rows."""
+"""Describes a model whose training inputs were *windows*: runs of consecutive rows of a registered table.
+
+The description gets the window's length, columns and scaling, and the distance to its targets.
+"""
 
 from __future__ import annotations
 
@@ -90,7 +93,7 @@ def _matched(found: FoundWindows, table: RawTable, *, is_complete: bool) -> Chec
 
 
 def _step(found: FoundWindows) -> dict[str, Any]:
-    """A number for each column; or for each value, if the program has scaled whole windows."""
+    """The scaling step: a mean and a std for each column, or for each value if the program scaled whole windows."""
     rows = found.rows if any(np.ndim(one.mean) for one in found.columns) else 1
     step = {}
     for name in ("mean", "std"):
@@ -100,7 +103,7 @@ def _step(found: FoundWindows) -> dict[str, Any]:
 
 
 def _raw_windows(found: FoundWindows, sample: Sample) -> tuple[np.ndarray, dict[str, np.ndarray]]:
-    """As `Outcome.before_steps`. Windows with other values than registered ones are left out."""
+    """Implements `CheckOutcome.before_steps`. Windows with other values than registered ones are left out."""
     windows = sample.as_array().astype(np.float64, order="C")
     is_found = np.ones(len(windows), bool)
     for channel, scaled in zip(_channels(found, windows), found.columns, strict=True):
@@ -111,7 +114,10 @@ def _raw_windows(found: FoundWindows, sample: Sample) -> tuple[np.ndarray, dict[
 
 
 def _predicts_dropped_rows(model: SavedModel, found: FoundWindows, series: RawSeries, rows: np.ndarray) -> bool:
-    """A detector learns only from normal rows, but answers all. `rows` has the rows of the training's windows."""
+    """Whether the program also predicted rows that it left out of the training.
+
+    An outlier detector learns only from normal rows, but answers all. `rows` has the rows of the training's windows.
+    """
     scaled = max(found.columns, key=lambda one: len(np.unique(one.column.values)))
     at = found.columns.index(scaled)
     is_kept = np.isin(np.arange(len(scaled.column.values)), found.order.rows)
@@ -157,7 +163,10 @@ def _add_target(
 def _add_labels(
     outcome: CheckOutcome, model: SavedModel, found: FoundWindows, table: RawTable, transformers: list[Transformer]
 ) -> list[int]:
-    """Try the label of each window's last row, then that of the next row, and then that of all its rows."""
+    """Find the column of the classes. Returns its distance from a window's last row in a list, or an empty list.
+
+    It tries the label of each window's last row, then that of the next row, and then only windows with one label.
+    """
     assert model.received.target
     ends = found.ends
     others = [column for column in table.columns if column.name not in outcome.signature["columns"]]
@@ -183,7 +192,7 @@ def _labels(outcome: CheckOutcome) -> list[str]:
 
 
 def _are_calm(found: FoundWindows, columns: list[RegisteredColumn]) -> np.ndarray:
-    """The windows in which no column of labels changes. For the others, many programs take the most frequent label."""
+    """For each window, whether no column of labels changes in it. Else many programs take the most frequent label."""
     is_calm = np.ones(len(found.starts), bool)
     for column in columns:
         values = column.values[found.order.rows]

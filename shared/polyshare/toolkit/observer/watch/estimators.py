@@ -1,4 +1,7 @@
-"""Watches scikit-learn and the boosting libraries. They have no hooks, so their public methods are wrapped."""
+"""Notes how a training program fits, calls and saves models of scikit-learn and of the boosting libraries.
+
+These libraries have no hooks, so their public methods are wrapped.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,7 @@ from polyshare.toolkit.observer.watch import hooks, predictions, saving, session
 
 _LIBRARIES = ("sklearn", "imblearn", "xgboost", "lightgbm")  # a user's class can be pickled with its methods
 _MODEL_LIBRARIES = (*_LIBRARIES, "catboost")
-_MAX_UNSAVED = 16
+_MAX_UNSAVED = 16  # the most recent fits of transformers, which are kept even if the program doesn't save them
 _MAX_PREDICTED = 1000  # rows
 
 
@@ -58,7 +61,10 @@ def watch_sklearn(base: ModuleType) -> None:
 
 
 def watch_predictions(validation: ModuleType) -> None:
-    """Another process or training may have fitted an estimator. Then the rows that it gets here show its inputs."""
+    """Sample the rows that an estimator gets to predict or transform, if its fit was not seen.
+
+    Another process or an earlier training may have fitted it.
+    """
 
     def validated(
         _: object, estimator: object, /, X: Any = None, *__: object, reset: bool = True, **___: object
@@ -173,7 +179,7 @@ def _trained(booster: object, /, *args: object, **kwargs: object) -> None:
 
 
 def _fitting(estimator: Any, X: Any = None, y: Any = None, *_: object, **options: Any) -> hooks.After:
-    """The rows are copied before the fit, which may change them."""
+    """Sample the rows before a fit, which may change them. Returns the function that records the finished fit."""
     _received[estimator] = InputSamples()  # an earlier fit no longer counts
     predictions.changed(estimator)
     received = _sampled(X, y)

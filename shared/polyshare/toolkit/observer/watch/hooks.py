@@ -1,4 +1,7 @@
-"""Hooks into other libraries. An error in a hook never reaches the program."""
+"""Wraps functions and methods of other libraries, so that the observer sees the calls of a user's training program.
+
+An error in a hook never reaches the program.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,7 @@ class Scope(threading.local):
         return True
 
     def __reduce__(self) -> tuple[type, tuple[()]]:
-        """A program can send a bound method to another process."""
+        """Make a scope picklable, because a program can send a watched bound method to another process."""
         return Scope, ()
 
 
@@ -98,7 +101,10 @@ def _wrapped(original: Callable[..., Any], before: Before, scope: Scope) -> Call
 
 
 class _Method:
-    """Unlike a wrapper, a descriptor adds no frame to calls that aren't watched. TorchScript saves those frames."""
+    """Watches a method as a descriptor, which adds no stack frame to calls that aren't watched.
+
+    A wrapper function would add one, and TorchScript saves those frames in its files.
+    """
 
     __slots__ = ("__dict__", "_before", "_original", "_scope")
 

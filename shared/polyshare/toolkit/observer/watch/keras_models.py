@@ -1,4 +1,7 @@
-"""Watches Keras. Its callbacks don't get the data, so `fit` is wrapped."""
+"""Notes how a training program fits, calls and saves Keras models, and calls the saved ones when it has ended.
+
+Keras's callbacks don't get the data, so `fit` is wrapped.
+"""
 
 from __future__ import annotations
 
@@ -36,8 +39,8 @@ class _Use:
 
 _uses = saving.ByIdentity[_Use]()
 _models = saving.SavedModels()
-_datasets = saving.ByIdentity[dict[str, Any]]()  # those of a saved model, by its `received`
-_asked: dict[Path, tuple[SavedModel, Any, list[float]]] = {}  # with the live network, and its marks
+_datasets = saving.ByIdentity[dict[str, Any]]()  # the unread datasets of a saved model, by its `received`
+_asked: dict[Path, tuple[SavedModel, Any, list[float]]] = {}  # with the network in memory, and its `_marks`
 
 
 def watch_models(keras: ModuleType) -> None:
@@ -144,7 +147,7 @@ def _saved(network: Any, place: SaveLocation) -> None:
 
 
 def _marks(network: Any) -> list[float]:
-    """These tell the weights of different epochs apart."""
+    """The sums of the last two weight tensors, which tell the weights of different epochs apart."""
     return [float(np.sum(one.numpy(), dtype=np.float64)) for one in network.trainable_weights[-2:]]
 
 
@@ -218,7 +221,7 @@ def _read(dataset: Any) -> tuple[list[Sample], Sample | None]:
 
 
 def _note_generator(dataset: Any) -> None:
-    """An iterator of ImageDataGenerator knows its files and classes."""
+    """Note the files, the resizing and the classes of a dataset that is an iterator of ImageDataGenerator."""
     if hasattr(dataset, "filepaths"):
         session.notes.images += [str(dataset.filepaths[at]) for at in dataset.index_array[:_FIRST_IMAGES]]
         _note_resizing(dataset.target_size, dataset.interpolation)

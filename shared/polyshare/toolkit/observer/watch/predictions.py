@@ -1,6 +1,7 @@
-"""Notes how the program calls its estimators and boosters, and asks the saved ones in the same way.
+"""Notes how a training program calls its estimators and boosters, and repeats these calls on the saved models.
 
-Asking can change a model, so it waits until the program has ended. It takes only a few rows of each call.
+The answers are later compared with those of the models' translations. Repeating a call ("asking") can change a model,
+so it waits until the program has ended. It takes only a few rows of each call.
 """
 
 from __future__ import annotations
@@ -22,14 +23,14 @@ from polyshare.toolkit.observer.sample import MAX_ASKED, MAX_ASKED_MODELS, MIN_R
 from polyshare.toolkit.observer.watch import saving, session
 
 METHODS = ("predict", "predict_proba", "decision_function", "inplace_predict")
-_MAX_CALLS = 4  # different ones, of a model
+_MAX_CALLS = 4  # distinct calls that are kept for a model
 # Arguments that can have a value for each row, but that only say how the model learns.
 _OF_LEARNING = re.compile(r"weight|label|group|qid|feature|pairs|position|timestamp|^[xy](_|$)", re.IGNORECASE)
 
 
 @dataclass(frozen=True)
 class BoosterRows:
-    """The rows in a booster's own container."""
+    """The notes about a booster's own data container, such as a DMatrix."""
 
     received: InputSamples
     count: int
@@ -53,7 +54,7 @@ class _Use:
 
     fit: _Call | None = None
     calls: dict[str, _Call] = field(default_factory=dict)  # by their options
-    fields: dict[str, Any] = field(default_factory=dict)  # of the description that makes XGBoost answer alike
+    fields: dict[str, Any] = field(default_factory=dict)  # of the description, so that XGBoost's translation matches
 
 
 datasets = saving.ByIdentity[BoosterRows]()
@@ -76,14 +77,14 @@ def row_arguments(data: Any, arguments: dict[str, Any]) -> set[str]:
 
 
 def fitted(model: Any, data: Any, received: InputSamples) -> None:
-    """Earlier calls say nothing about the new weights."""
+    """Note a fit, and forget the model's earlier calls, which say nothing about the new weights."""
     use = uses[model] = _Use(fields=_fields(model, data, {}))
     with suppress(Exception):  # such as a dataset that can't be sliced
         use.fit = _call("predict", [data], {}, received.training[0])
 
 
 def changed(model: object, *_: object, **__: object) -> None:
-    """The weights are no longer those of any file."""
+    """Note that a model's weights have changed, so that it no longer stands for the files that it was saved to."""
     if _saved_as.get(model):
         _saved_as[model] = []
 
@@ -107,7 +108,10 @@ def predicting(model: Any, received: InputSamples, method: str, args: list[Any],
 
 
 def saved(model: object, notes: SavedModel) -> None:
-    """A booster that is saved without its estimator may still be called through that estimator."""
+    """Link a saved model's notes to the model in memory, and for a booster also to its estimator.
+
+    A booster that is saved without its estimator may still be called through that estimator.
+    """
     reference = owners.get(model)
     for caller in (reference and reference(), model):
         if caller is not None:
@@ -117,7 +121,7 @@ def saved(model: object, notes: SavedModel) -> None:
 
 
 def complete() -> None:
-    """Give each saved model the answers of its live object."""
+    """Ask each saved model that is still in memory, and add the answers to its notes."""
     joblib = sys.modules.get("joblib")
     with joblib.parallel_backend("sequential") if joblib else nullcontext():  # Python starts no thread while it exits
         for model, saved_as in _saved_as.items():
@@ -145,7 +149,10 @@ def _describe(notes: SavedModel, model: object) -> None:
 
 
 def _fields(model: Any, data: Any, kwargs: dict[str, Any]) -> dict[str, Any]:
-    """The facts of a call that XGBoost's files lack. The last call decides, and the live answers confirm them."""
+    """The options of an XGBoost call that its model files lack, as fields of the description.
+
+    The last call decides, and the comparison with the model's recorded answers confirms the fields.
+    """
     if not type(model).__module__.startswith("xgboost"):
         return {}
     dataset = datasets.get(data)

@@ -1,4 +1,7 @@
-"""Measures how far a half type moves a live model's answers from those of the same weights in float32."""
+"""Measures how far a half type (float16 or bfloat16) moves a model's answers from those of its weights in float32.
+
+The result widens the tolerance when the model is compared with its translation.
+"""
 
 from __future__ import annotations
 
@@ -14,9 +17,10 @@ _MOST_JUMPS = 0.1  # of the rows. With more, the two are different models
 
 
 def measured(own: LiveAnswers, half_type: str, wide: Sequence[Sequence[np.ndarray]]) -> LiveAnswers:
-    """The model's `own` answers, with their rounding.
+    """The model's `own` answers, with the largest rounding error of each output.
 
-    `wide` has its outputs in float32: for the same inputs, and then for any inputs that round to the same ones.
+    `wide` has the model's outputs in float32: first for the same inputs, and then for any other inputs that round to
+    the same values.
     """
     pairs = [_of_output(output, others) for output, *others in zip(own.outputs, *wide, strict=True)]
     outputs, roundings = map(list, zip(*pairs, strict=True))
@@ -24,7 +28,10 @@ def measured(own: LiveAnswers, half_type: str, wide: Sequence[Sequence[np.ndarra
 
 
 def _of_output(own: np.ndarray, wide: list[np.ndarray]) -> tuple[np.ndarray, float]:
-    """The answers without their jumps, and the largest other difference."""
+    """One output with its jumps replaced by the float32 answers, and the largest remaining difference.
+
+    If too many rows jump, the output is returned unchanged, with a difference of 0.
+    """
     exact = wide[0]
     gaps = np.nan_to_num(np.abs(own.astype(np.float64) - np.array(wide, np.float64))).max(0)
     most = _MOST * np.nan_to_num(np.abs(exact)).max() if own.dtype.kind == "f" else 0

@@ -1,4 +1,4 @@
-"""Tells the watchers of the frameworks which objects the program saves, and where."""
+"""Tells the watchers of the frameworks which objects a user's training program saves, and where."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ _written: weakref.WeakSet[Any] = weakref.WeakSet()  # open files
 
 
 class ByIdentity(Generic[T]):
-    """A value for each of some objects. It neither changes them nor keeps them alive."""
+    """A weak dictionary whose keys are compared by identity. It neither changes its keys nor keeps them alive."""
 
     def __init__(self) -> None:
         self._entries: dict[int, tuple[weakref.ref[Any], T]] = {}
@@ -44,7 +44,7 @@ class ByIdentity(Generic[T]):
 
 
 class SavedModels(dict[tuple[Path, Key], SavedModel]):
-    """The model that each place has now. Of very many, the oldest are forgotten, unless they are named best."""
+    """The latest model at each path and key. Beyond a limit, the oldest are dropped, those named "best" last."""
 
     def add(self, model: SavedModel) -> None:
         self[model.place.path, model.place.key] = model

@@ -1,4 +1,4 @@
-"""The notes of this process, and their completion when the program has ended."""
+"""Holds the observer's notes in a process of the training program, and writes them when the process ends."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ _MAX_SECONDS = 60
 _LIBRARIES = (f"{sys.prefix}/lib/", f"{sys.base_prefix}/lib/")  # resolving their thousands of paths is slow
 
 notes = Notes()
-at_end: list[Callable[[], None]] = []  # steps that complete the notes, and that a running program would notice
+at_end: list[Callable[[], None]] = []  # steps that complete the notes; they would disturb a running program
 
 
 class _TooSlow(BaseException):
-    """Passes the handlers that ignore a failed step."""
+    """Completing the notes took too long. It is no Exception, so the handlers that ignore a failed step let it pass."""
 
 
 def finish(folder: Path) -> None:
@@ -36,7 +36,7 @@ def finish(folder: Path) -> None:
     import json  # late: most processes have no notes
     import pickle
 
-    with suppress(Exception), warnings.catch_warnings(action="ignore"):  # the notes can't be written
+    with suppress(Exception), warnings.catch_warnings(action="ignore"):  # it may be impossible to write the notes
         _complete()
         notes.failures += failures.found.items()
         (folder / f"{time.time_ns()}.notes").write_bytes(pickle.dumps(notes))
@@ -52,7 +52,7 @@ def _complete() -> None:
             with failures.noted("completing the notes"):
                 step()
     except _TooSlow:
-        notes.models.clear()  # the default one may be missing
+        notes.models.clear()  # the list is incomplete, and may lack the model that should be the default
         failures.note("completing the notes", TimeoutError())
     finally:
         signal.alarm(0)
@@ -60,7 +60,10 @@ def _complete() -> None:
 
 @contextmanager
 def asking_live_model() -> Iterator[None]:
-    """End the block at an error. If a model then has no live answers, its certificate names the error."""
+    """Catch and note an error in a block that calls the program's in-memory model.
+
+    If the model then has no recorded answers, its translation's certificate names the error.
+    """
     try:
         yield
     except Exception as error:
@@ -69,7 +72,7 @@ def asking_live_model() -> Iterator[None]:
 
 
 def watch_pandas(pandas: ModuleType) -> None:
-    """The program's call states the character set in which the observer reads the data too."""
+    """Note the character set that the program passes to pandas, so that the check reads the data in the same one."""
 
     def read(*_: object, encoding: str | None = None, **__: object) -> None:
         if encoding and not codecs.lookup(encoding).name.startswith("utf-8"):
@@ -87,7 +90,7 @@ def is_source(file: str | None) -> bool:
 
 
 def source_text() -> str:
-    """The program's files of Python, which the model's readers can fetch anyway."""
+    """The text of the program's Python files. The model's readers can fetch these, so names in it are not secret."""
     files = Path(os.environ["SM_MODULE_DIR"]).rglob("*.py")
     return "\n".join(file.read_text(errors="replace") for file in files if file.is_file())
 

@@ -1,4 +1,4 @@
-"""Notes the modules of PyTorch that the program calls or saves, and their inputs.
+"""Notes the PyTorch modules that a user's training program calls or saves, and samples their inputs and targets.
 
 PyTorch's hooks don't serve here. Those of a module are pickled with it. The global ones slow every layer down, and
 change the files of TorchScript.
@@ -34,12 +34,12 @@ from polyshare.toolkit.pickles.torch_weights import marks_of
 from polyshare.toolkit.precision import pytorch
 
 _MAX_BATCHES = 500  # for the training, and again for the evaluation
-_WHOLE_BATCHES = 2  # the first one can be made up
+_WHOLE_BATCHES = 2  # batches that keep some wide rows in full; the first batch can be made up
 _MAX_TOKEN_ROWS = 512
 _MAX_KEPT_BYTES, _MAX_KEPT = 256 * 1024 * 1024, 64  # of modules that the program may have dropped, besides the newest
 _MAX_OUTPUT = 2**22  # values of a batch that are compared with those of its loss
 _HALF_ROUNDING = 1e-2  # relative
-_MARKED_TENSORS = 4  # at each end of a module
+_MARKED_TENSORS = 4  # at each end of a module, whose last numbers (*marks*) identify a state of its weights
 _DISTANCES = ("mse", "l1", "smoothl1", "huber")  # the losses that give a model the units of its targets
 _LABELS = ("labels", "label", "targets", "target", "y")  # optional arguments that make a module return its loss
 
@@ -86,7 +86,10 @@ class Calls:
             self.reconstruction = _flat(inputs[0]), _flat(first)
 
     def note_reconstruction(self, loss: torch.Tensor) -> None:
-        """Many losses of autoencoders are written by hand, or have several terms. Then no targets are seen."""
+        """Note whether a loss compares the module's outputs with its inputs, as that of an autoencoder does.
+
+        Many such losses are written by hand, or have several terms, so that `_note_loss` sees no targets.
+        """
         if self.reconstruction is None:
             return
         (inputs, outputs), self.reconstruction = self.reconstruction, None
@@ -99,13 +102,13 @@ class Calls:
                 self.has_loss_of_inputs |= _flat(tensor).equal(inputs)
 
     def note_mask(self, loss: torch.Tensor) -> None:
-        """Only a cross-entropy has a whole number as the target of each pixel."""
+        """Note whether a loss has an integer class for each pixel, which only a segmenter's cross-entropy has."""
         if self.mask_shape and not self.has_loss_of_mask:
             targets = (tensor for tensor, is_difference in compared_in(loss) if not is_difference)
             self.has_loss_of_mask = any(one.dtype == torch.int64 and one.shape == self.mask_shape for one in targets)
 
     def samples(self) -> list[Sample]:
-        """If some batches had a loss, the others don't count: programs also predict in the mode for training."""
+        """A sample of each input. Only batches with a loss count, if any: programs also predict in training mode."""
         batches = [self.batches[at] for at in self.targets] or self.batches[self._first_batch() :]
         return [Sample.joined(samples) for samples in zip(*batches, strict=True)]
 
@@ -117,7 +120,10 @@ class Calls:
         return joined if len(joined) == len(self.samples()[0]) else None
 
     def _first_batch(self) -> int:
-        """Programs often try a new model on a few made-up rows, so a first batch of another size doesn't count."""
+        """The position of the first batch that counts: 1 if the first batch is smaller than the second, and else 0.
+
+        Programs often try a new model on a few made-up rows.
+        """
         return int(len(self.batches) > 1 and len(self.batches[0][0]) < len(self.batches[1][0]))
 
 
@@ -128,9 +134,9 @@ class ModuleNotes:
     has_weights: bool
     is_detector: bool = False
     calls: dict[bool, Calls] = field(default_factory=dict)  # by whether they trained the module
-    counts: list[int] = field(default_factory=lambda: [0, 0])  # of the calls, in the same way
+    counts: list[int] = field(default_factory=lambda: [0, 0])  # the numbers of calls: in evaluation, in training
     tokens: list[tuple[int, ...]] = field(default_factory=list)
-    marks: dict[frozenset[float], int] = field(default_factory=dict)  # of each state that was taken, with its order
+    marks: dict[frozenset[float], int] = field(default_factory=dict)  # for each state dict: its marks, and its time
 
     @cached_property
     def received(self) -> InputSamples:
@@ -176,8 +182,8 @@ class _AfterSample(_Eager):
 
 seen = saving.ByIdentity[ModuleNotes]()
 _kept: list[tuple[torch.nn.Module, int]] = []  # with their bytes; a program's main function drops its modules
-_awaiting_targets: list[Calls] = []  # at most one
-_awaiting_loss: list[Calls] = []  # likewise, but it stays until the whole loss is known
+_awaiting_targets: list[Calls] = []  # the calls whose newest batch has had no loss yet; at most one entry
+_awaiting_loss: list[Calls] = []  # the same entry, which stays here until `backward` is called
 _calls = _Eager()
 _direct = _Direct()
 
@@ -215,7 +221,10 @@ def _calling(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> hooks.Aft
 
 
 def _note_gradient(loss: torch.Tensor, /, *_: object, **__: object) -> None:
-    """The targets are in the result of a function such as mse_loss. TorchScript can't compile a wrapper."""
+    """A hook for `backward`, which finds the targets in the autograd graph of the loss.
+
+    Functions such as mse_loss can't be watched directly, because TorchScript can't compile a wrapper.
+    """
     for calls in _awaiting_targets:
         calls.note_reconstruction(loss)
     while _awaiting_loss:
@@ -226,7 +235,7 @@ def _note_gradient(loss: torch.Tensor, /, *_: object, **__: object) -> None:
 
 
 def _note_loss(loss: object, *tensors: torch.Tensor) -> None:
-    """The first loss after a sampled batch has that batch's targets."""
+    """Sample the targets of the newest batch, if this is the first loss after that batch."""
     if not _awaiting_targets:
         return
     calls = _awaiting_targets.pop()
@@ -270,7 +279,7 @@ def _note_call(module: torch.nn.Module, /, *args: Any, **kwargs: Any) -> hooks.A
 
 
 def _note_frames(module: torch.nn.Module, notes: ModuleNotes, images: list[torch.Tensor], *, trains: bool) -> None:
-    """Each image of a detector counts as a call, because their sizes can differ."""
+    """Sample the images of a detector's call. Each image counts as a separate call, because their sizes can differ."""
     for image in images:
         first = Calls(torch_detectors.TEMPLATE, ["image"], [torch.float32], [image.device], device_of(module))
         _add(notes.calls.setdefault(trains, first), [image])
@@ -332,7 +341,7 @@ def _arguments(module: torch.nn.Module, args: Any, kwargs: Any) -> tuple[Any, di
 
 
 def _add(calls: Calls, tensors: list[torch.Tensor]) -> bool:
-    """Returns whether the sample had room for this batch."""
+    """Note a batch's shapes, and sample its rows. Returns whether the sample had room for this batch."""
     calls.shapes.append([tuple(one.shape) for one in tensors])
     room = min(most_rows(one[0].numel()) for one in tensors) - calls.rows
     if room > 0:
@@ -342,7 +351,7 @@ def _add(calls: Calls, tensors: list[torch.Tensor]) -> bool:
 
 
 def _sample(batch: torch.Tensor, *, is_whole: bool = False) -> Sample:
-    """`is_whole` keeps some rows with all their values."""
+    """A sample of a batch. Wide rows keep only some values, but `is_whole` also keeps the first rows in full."""
     flat = batch.detach().reshape(len(batch), -1)
     shape, width = tuple(batch.shape[1:]), flat.shape[1]
     if width <= MAX_WIDTH:

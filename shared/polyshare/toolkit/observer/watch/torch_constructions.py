@@ -1,4 +1,7 @@
-"""Notes how the program constructs its modules, so that blueprint.rehearsal can repeat that."""
+"""Notes the arguments and random states with which a training program constructs its PyTorch modules.
+
+`blueprint.rehearsal` repeats the constructions without data, to show that a module's constants contain none.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What is particular to torchvision's detectors: they take a list of images of any size, and answer with dicts."""
+"""Helps the observer with torchvision's detectors, which take a list of images of any size, and answer with dicts."""
 
 from __future__ import annotations
 
@@ -34,14 +34,14 @@ def images_in(args: tuple[Any, ...], kwargs: dict[str, Any]) -> list[torch.Tenso
 
 
 def inputs(shape: tuple[int, ...]) -> list[dict[str, Any]]:
-    """As in signature.json, with the size at which the detector is traced."""
+    """A detector's `inputs` for signature.json, with the image size at which it is traced."""
     _, channels, height, width = shape
     sizes = {"height": [height], "width": [width]}
     return [{"name": "image", "dtype": "float32", "shape": [1, channels, "height", "width"], "sizes": sizes}]
 
 
 def answer(module: torch.nn.Module, image: torch.Tensor) -> list[torch.Tensor] | None:
-    """The boxes, the labels and the scores, as a batch of one; None if a wrapper changes its detector's."""
+    """The boxes, the labels and the scores, as a batch of one; None if a wrapper changes its detector's answers."""
     detector = inside(module)
     assert detector is not None
     own: dict[str, torch.Tensor] = {}

@@ -1,4 +1,8 @@
-"""When the program has ended, finds the module behind each file of PyTorch that it has left."""
+"""When a training program has ended, finds the PyTorch module in memory that each of its saved files belongs to.
+
+It adds a description of each such model to the observer's notes. *Marks* are the last numbers of a module's tensors,
+and identify a state of its weights.
+"""
 
 from __future__ import annotations
 
@@ -31,9 +35,8 @@ from polyshare.toolkit.precision import pytorch
 _MAX_FILES = 32
 _CONFIGURATIONS = ("config.json", "adapter_config.json")
 
-_onnx_files: list[
-    tuple[SaveLocation, int, torch.nn.Module, frozenset[float]]
-] = []  # the newest, with its order and marks
+# At most one entry, for the newest ONNX export: its file, its time, its module, and the module's marks at that time.
+_onnx_files: list[tuple[SaveLocation, int, torch.nn.Module, frozenset[float]]] = []
 
 
 def watch_torch(_: ModuleType) -> None:
@@ -81,13 +84,13 @@ def _complete(started: float) -> None:
 
 
 def _turn_off_tf32() -> None:
-    """A GPU would round the answers. Since PyTorch 2.9, cuDNN also inherits `fp32_precision`."""
+    """Keep a GPU from rounding the answers to TF32. Since PyTorch 2.9, cuDNN also inherits `fp32_precision`."""
     torch.backends.cudnn.allow_tf32 = torch.backends.cuda.matmul.allow_tf32 = False
     torch.backends.cudnn.fp32_precision = "ieee"
 
 
 def _files(started: float) -> list[Path]:
-    """The new files that can have weights. The newest come last, before those that are named best."""
+    """The files that were written since `started` and can have weights, oldest first. Those named "best" come last."""
     roots = [Path(os.environ[name]) for name in ("SM_MODEL_DIR", "SM_MODULE_DIR")]
     new = [path for root in roots for path in root.rglob("*") if path.is_file() and path.stat().st_mtime >= started]
     found = [path for path in new if format_of(path) in OF_TORCH]
@@ -114,7 +117,7 @@ def _is_pretrained(folder: Path) -> bool:
 
 
 def _of_folder(weights: Path, *, is_asked: bool) -> SavedModel:
-    """A folder of transformers describes itself, apart from the classes of an adapter."""
+    """The notes for a folder that transformers saved. It describes itself, apart from the classes of an adapter."""
     folder = weights.parent
     module, notes = max(torch_calls.seen.items(), key=lambda item: len(item[1].tokens))
     model = SavedModel(
@@ -151,7 +154,10 @@ def _of_same_weights(called: Called, file: Path) -> list[LiveAnswers]:
 
 
 def _of_program(place: SaveLocation, program: Any, rows: int = 2) -> SavedModel:
-    """TorchScript and exported programs can contain further steps. They count as a module if they answer like it."""
+    """The notes for a TorchScript file or an exported program.
+
+    Such a program can contain further steps, so it gets its module's notes only if it answers like that module.
+    """
     state = program.state_dict()
     with failures.noted("comparing an exported program with its module"):
         module, order = torch_modules.owner(state)

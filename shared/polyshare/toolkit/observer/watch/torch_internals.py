@@ -53,14 +53,17 @@ def map_leaves_with_path(change: Callable[[Any, Any], object], tree: object) -> 
 
 
 def _pytree() -> Any:
-    """Only this module knows the containers that libraries register with PyTorch, such as those of transformers."""
+    """PyTorch's private pytree module. Only it knows the containers that libraries such as transformers register."""
     from torch.utils import _pytree
 
     return _pytree
 
 
 def operands_of(loss: torch.Tensor) -> tuple[object, list[torch.Tensor]]:
-    """A loss such as mse_loss with its answers and its targets, by the names in PyTorch's notes on autograd."""
+    """The autograd node of a loss such as mse_loss, and a list with its answers and targets, or an empty list.
+
+    The attributes have the names from PyTorch's notes on autograd.
+    """
     node: Any = loss.grad_fn
     while type(node).__name__.startswith(_SCALINGS) and len(inputs := _inputs_of(node)) == 1:
         (node,) = inputs
@@ -68,7 +71,10 @@ def operands_of(loss: torch.Tensor) -> tuple[object, list[torch.Tensor]]:
 
 
 def compared_in(loss: torch.Tensor) -> Iterator[tuple[torch.Tensor, bool]]:
-    """The targets in the last steps of a loss, and the differences in a hand-written one; each with `is_difference`."""
+    """Yield the tensors that the last steps of a loss compare, each with a flag.
+
+    The flag is false for the targets of a built-in loss, and true for a difference in a hand-written loss.
+    """
     nodes: list[Any] = [loss.grad_fn]
     for node in itertools.islice(nodes, _LAST_STEPS):
         if hasattr(type(node), "_saved_target"):

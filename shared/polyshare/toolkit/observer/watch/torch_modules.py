@@ -1,4 +1,7 @@
-"""Finds the module that some saved weights belong to, and the way to call it. This runs after the program's end."""
+"""Finds the PyTorch module that some saved weights belong to, and calls it as the training program did.
+
+This runs in the program's process, after its end.
+"""
 
 from __future__ import annotations
 
@@ -32,13 +35,16 @@ class Called:
 
     @property
     def calls(self) -> Calls:
-        """Those of the evaluation, unless they lack the axis of the batch."""
+        """The calls in evaluation mode, or those in training mode if there are no others or these have more axes.
+
+        An evaluation can pass single rows without a batch axis.
+        """
         both = [self.notes.calls[trains] for trains in sorted(self.notes.calls)]
         return max(both, key=lambda calls: len(calls.shapes[0][0]))
 
     @property
     def dtypes(self) -> list[torch.dtype]:
-        """Of the translation's inputs."""
+        """The types of the translation's inputs, in which float32 replaces the half types."""
         return list(map(pytorch.widened_type, self.calls.dtypes))
 
     def check_rows(self) -> None:
@@ -118,7 +124,7 @@ class Called:
         if half_type and not pytorch.half_type(weight.dtype for weight in self.module.parameters()):
             autocast = getattr(torch, half_type)  # the program may have widened the weights before it saved them
         block = torch.autocast(calls.module_device.type, autocast) if autocast else nullcontext()
-        with suppress(RuntimeError):  # it has narrowed them after these calls
+        with suppress(RuntimeError):  # the program may have cast the weights to a half type after these calls
             with block, pytorch.NotedTypes() as noted:
                 own = _call(self.module, self.calls.template, self._tensors(rows, calls.dtypes))
             if computed_in := pytorch.half_type(noted.dtypes):
@@ -151,7 +157,7 @@ def tensors_in(values: object) -> list[torch.Tensor]:
 
 
 def are_close(first: list[torch.Tensor], second: list[torch.Tensor]) -> bool:
-    """`torch.testing` can't serve here, because its imports fail while Python exits."""
+    """Whether two lists of tensors are nearly equal. `torch.testing` can't be imported while Python exits."""
     if [(one.shape, one.dtype) for one in first] != [(one.shape, one.dtype) for one in second]:
         return False
     pairs = zip(first, second, strict=True)
@@ -159,7 +165,7 @@ def are_close(first: list[torch.Tensor], second: list[torch.Tensor]) -> bool:
 
 
 def owner(state: State) -> tuple[torch.nn.Module, int]:
-    """The module that had these weights, and when they were taken. Raises Undescribed."""
+    """The module that had these weights, and the time at which it had them, or 0 if unknown. Raises Undescribed."""
     fitting = [(module, notes) for module, notes in _known() if names_in(module, state)]
     marks = marks_of(state.values()) if fitting else frozenset()
     taken = [(module, order) for module, notes in fitting for own, order in notes.marks.items() if own <= marks]
@@ -199,7 +205,10 @@ def load(module: torch.nn.Module, state: State) -> dict[int, str]:
 
 
 def called(module: torch.nn.Module) -> Called:
-    """How to call a module. If the program never did, a copy, a part or a wrapper can show it. Raises Undescribed."""
+    """A module with the notes that show how to call it. Raises Undescribed.
+
+    If the program never called this module, the calls of a copy, a part or a wrapper serve instead.
+    """
     others = [Called(other, notes) for other, notes in _known() if notes.calls]
     for other in others:
         if other.module is module:

@@ -8,7 +8,7 @@ import torch
 
 
 def with_batch_second(module: torch.nn.Module, arguments: Sequence[object]) -> set[int]:
-    """The ids of the states, and of the series beside them unless that has its batch first."""
+    """The ids of the arguments whose second axis is the batch: the states, and the series unless it is batch-first."""
     tensors = [one for one in arguments if isinstance(one, torch.Tensor) and one.ndim > 1]
     if len(tensors) < 2:
         return set()

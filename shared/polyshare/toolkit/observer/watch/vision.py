@@ -1,4 +1,7 @@
-"""Watches torchvision's transforms and datasets. They run in a loader's workers, so only their construction is seen."""
+"""Notes the torchvision transforms and datasets of a training program, and describes the transforms as image steps.
+
+They run in the worker processes of a DataLoader, so only their construction is seen.
+"""
 
 from __future__ import annotations
 

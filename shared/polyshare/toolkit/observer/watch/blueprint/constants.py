@@ -1,4 +1,6 @@
-"""The list of the constants that a blueprint may contain. See docs/reference/model-privacy.md.
+"""Checks that a blueprint (the published code and constants of a PyTorch module) contains no training data.
+
+Only these constants are allowed (docs/reference/model-privacy.md):
 
 1. Single numbers and short texts, up to a limit.
 2. A few vectors with one number for each input or each unit of a layer, such as means, but no sampled row.
@@ -45,7 +47,10 @@ def library_weights(modules: Iterable[torch.nn.Module]) -> set[int]:
 
 
 def check(draft: BlueprintDraft, called: Called) -> set[str]:
-    """Returns the paths of the arrays that the code computes. Raises Undescribed for a constant that isn't listed."""
+    """Raise Undescribed if the draft has a constant that isn't allowed.
+
+    Returns the paths of the arrays that were shown to be computed by the program's code, without data.
+    """
     modules = [value for value in draft.values if isinstance(value, torch.nn.Module)]
     weights = library_weights(modules)
     arrays = {path: one for path, one in draft.arrays.items() if id(one) not in weights}
@@ -103,7 +108,10 @@ def _is_statistic(shape: tuple[int, ...], called: Called) -> bool:
 
 
 def _is_sampled(array: Any, called: Called) -> bool:
-    """Whether a vector is one row of the inputs, or a part of one column. A row that is also their bound is allowed."""
+    """Whether a vector is one sampled row of the inputs, or a part of one column.
+
+    A row doesn't count if it is also the minimum or the maximum of all columns.
+    """
     numbers = torch.as_tensor(array).detach().cpu().float().flatten().numpy()
     for sample in (*called.notes.received.training, *called.notes.received.evaluation):
         rows = sample.values.astype(np.float32)

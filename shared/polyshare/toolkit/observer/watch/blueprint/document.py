@@ -1,4 +1,7 @@
-"""The file of a blueprint. programs/translators/torch/skeleton.py loads it."""
+"""Writes the JSON file of a blueprint: the code and constants that rebuild a PyTorch module around its saved weights.
+
+polyshare.toolkit.programs.translators.torch.skeleton loads the file.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from polyshare.toolkit.observer.watch.blueprint.draft import Needs
 from polyshare.toolkit.observer.watch.torch_modules import Called
 from polyshare.toolkit.pickles.torch_weights import State, marks_of
 
-_PROBED = 64  # numbers of each answer
+_PROBED = 64  # numbers of each output that the file keeps, for the translator's check
 
 
 def of(called: Called, state: State) -> bytes:
@@ -30,10 +33,10 @@ def of(called: Called, state: State) -> bytes:
     needs = Needs(code, saved, constants.library_weights(modules))
     draft = probing.sufficient_draft(called, needs, probes)
     while computed := constants.check(draft, called) - needs.paths:
-        needs.paths |= computed  # whole, so that they serve for other sizes of inputs too
+        needs.paths |= computed  # store these arrays whole, so that they serve for other sizes of inputs too
         draft = probing.sufficient_draft(called, needs, probes)
     inputs, answers = probes[0]
-    if called.notes.is_detector:  # ties decide the order of its boxes, so only the gate compares them
+    if called.notes.is_detector:  # ties decide the order of its boxes, so only the translation's gate compares them
         answers = []
     content = {
         "python": sys.version_info[:2],
@@ -46,7 +49,7 @@ def of(called: Called, state: State) -> bytes:
 
 
 def _probes(called: Called) -> list[probing.Probe]:
-    """The second probe has other sizes, and so shows the values whose use depends on them."""
+    """Made-up inputs with the module's answers. A second input has other sizes, to reveal values that only they use."""
     if called.notes.is_detector:  # one image can take seconds
         return [(called.example(1), called.run(called.example(1)))]
     others = []

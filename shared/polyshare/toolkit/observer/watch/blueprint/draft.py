@@ -1,4 +1,9 @@
-"""Writes objects as the nodes of a blueprint. Code is written at once; a value only when it is known to be needed."""
+"""Serialises a PyTorch module and its code as the *nodes* of a blueprint, from which a translator rebuilds the module.
+
+Code is written at once. A variable may hold training data, so its value is *withheld* until it is known to be needed. A
+*term* is a plain value, or a list with the position of a node. A *path* says how the code reaches a value, such as
+`self.head.scale` or `Net.forward:X.shape`.
+"""
 
 from __future__ import annotations
 
@@ -35,14 +40,14 @@ Write = Callable[[Any, str], Term]  # gets a value and its path
 class Needs:
     """The parts of a program that a prediction needs."""
 
-    code: Container[CodeType] | None = None  # None for all
+    code: Container[CodeType] | None = None  # the functions that ran in a prediction; None stands for all
     saved: Mapping[int, str] = dataclasses.field(default_factory=dict)  # names in the model's file, by a tensor's id
     frozen: Container[int] = ()  # the ids of the weights of called layers, which that file may lack
-    paths: set[str] = dataclasses.field(default_factory=set)  # of other values
+    paths: set[str] = dataclasses.field(default_factory=set)  # of the other needed values
 
 
 class BlueprintDraft:
-    """A *path* says how the code reaches a value, such as `self.head.scale` or `Net.forward:X.shape`."""
+    """One attempt at a blueprint, which has only the values that `needs` lists."""
 
     def __init__(self, needs: Needs) -> None:
         self._needs = needs
@@ -50,12 +55,12 @@ class BlueprintDraft:
         self.nodes: list[Node] = []
         self.values: list[Any] = []  # of each node
         self.paths: list[str] = []
-        self.groups: dict[str, str] = {}  # for the path of an attribute, one that stands for all modules of its class
+        self.groups: dict[str, str] = {}  # maps an attribute's path to a path for it in all modules of that class
         self.scalars: set[object] = set()  # the numbers and texts that were written, apart from settings
         self.arrays: dict[str, Any] = {}  # and likewise the arrays, by their paths
 
     def call_of(self, called: Called) -> Term:
-        """The module, with its positional and its named arguments. A number among these can be one of the data."""
+        """Write the module with its arguments. Numbers among these may be data, so they are withheld unless needed."""
 
         def argument(value: Any, path: str) -> Term:
             if isinstance(value, torch.nn.Module):
@@ -67,7 +72,7 @@ class BlueprintDraft:
         return argument((called.module, *called.calls.template), "arguments")
 
     def variable(self, value: Any, path: str) -> Term:
-        """A value that is withheld unless it is needed."""
+        """Write a value if it is needed, and otherwise a node that withholds it."""
         if value is None or isinstance(value, bool):
             return value
         is_weight = id(value) in self._needs.saved or id(value) in self._needs.frozen
@@ -80,7 +85,7 @@ class BlueprintDraft:
         return self.whole(value, path) if is_code else self.variable(value, path)
 
     def whole(self, value: Any, path: str) -> Term:
-        """The parts of a container or an object are variables again. Raises Undescribed."""
+        """Write a value itself. The parts of a container or an object can still be withheld. Raises Undescribed."""
         term = self._add(value, path, self._node)
         (at,) = term
         if self.nodes[at][:1] == ["withheld"]:  # another path has led to it first
@@ -89,7 +94,10 @@ class BlueprintDraft:
         return term
 
     def needed_for(self, at: int) -> str:
-        """The path that a withheld node needs. A compiled method, such as `mask.repeat`, needs its whole object."""
+        """The path to add to the needs if the withheld node `at` is used.
+
+        For a compiled method, such as `mask.repeat`, this is the path of its whole object.
+        """
         value = self.values[at]
         owner = self._positions.get(id(value.__self__), at) if isinstance(value, BuiltinMethodType) else at
         return self.paths[owner if self.nodes[owner][0] == "withheld" else at]
@@ -125,7 +133,7 @@ class BlueprintDraft:
         return ["call", self.whole(type(value), path), [str(plain) if isinstance(plain, complex) else plain], {}]
 
     def _array(self, value: Any, path: str) -> Node:
-        """`with_numbers` completes the node of a constant, which can be large."""
+        """The node of a tensor or an array. A constant can be large, so `with_numbers` adds its numbers later."""
         dtype = str(value.dtype).removeprefix("torch.")
         is_parameter = isinstance(value, torch.nn.Parameter)
         if id(value) in self._needs.saved:
@@ -264,7 +272,10 @@ class BlueprintDraft:
 
 
 def reads_table(path: str) -> Undescribed:
-    """The refusal names the variable without its keys, which can be values of the data."""
+    """The error for a module that needs a value which may be training data.
+
+    The message names the variable without its keys, because these can be values of the data too.
+    """
     dotted = re.sub(r"_(?:modules|buffers|parameters)\[(\w+)\]", r"\1", path)
     name = re.split(r"[\[(]|<(?!locals|lambda)", dotted)[0].rpartition(":")[2]
     return Undescribed(

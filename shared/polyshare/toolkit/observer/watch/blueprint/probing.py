@@ -1,4 +1,8 @@
-"""Finds the values that a prediction needs, by running a draft in which stand-ins take their places.
+"""Finds which values of a training program a PyTorch module needs in order to predict.
+
+This runs in the program's process, after its end. A *draft* is a serialised copy of the module that withholds the
+program's variables, because they may hold training data. This module rebuilds the draft with a *stand-in* for each
+withheld value, and runs it on made-up inputs.
 
 A stand-in learns the answers to simple questions, such as `X.shape[1]`, `len(names)` or `X.mean(0)`. Any other use of
 it ends the run, and the next draft has that value.
@@ -37,6 +41,9 @@ def sufficient_draft(called: Called, needs: Needs, probes: Sequence[Probe]) -> B
     """The first draft that answers like the module. Its first node has the module and its arguments.
 
     Adds to the paths of `needs`. Raises Undescribed.
+
+    If a module's attribute is needed, its *group* is added too: the same attribute in all modules of that class. So a
+    network with many equal layers doesn't need a draft for each layer.
     """
     for _ in range(_MAX_DRAFTS):
         draft = BlueprintDraft(needs)
@@ -69,7 +76,7 @@ def _lacking(draft: BlueprintDraft, called: Called, probes: Sequence[Probe]) -> 
 
 
 def _handle_like_an_exporter(module: torch.nn.Module) -> None:
-    """A class can override these methods, and read further values in them."""
+    """Call the methods that an ONNX exporter calls. A class can override them, and read further values in them."""
     module.eval()
     module.state_dict(keep_vars=True)
     list(module.modules())
@@ -84,16 +91,20 @@ class Prober(BlueprintBuilder):
         self.is_learning = True
 
     def _own_value(self, at: int, *_: object) -> Any:
-        """Weights are not copied, and stay on their device."""
+        """The program's own object for a node. Weights are not copied, and stay on their device."""
         return self._draft.values[at]
 
     _weight = _tensor = _array = _device = _own_value  # type: ignore[assignment]
 
     def _unused(self, _: int, name: str) -> Any:
-        """A cache can have hidden that a function is needed."""
+        """A placeholder that raises Needed, for a function that the draft omits because it didn't run in the probes.
+
+        The function may be needed all the same, if a cache of the program had its result during these runs.
+        """
         return _needing(name)
 
     def _withheld(self, at: int, answers: Terms) -> Any:
+        """A stand-in for the withheld node `at`. Its class is named after the node, so that errors identify it."""
         need = _needing(self._draft.needed_for(at))
         uses = [*_OTHER_USES, *_ARITHMETIC, *(f"r{name}" for name in _ARITHMETIC)]
         members: dict[str, Any] = {f"__{name}__": need for name in uses}
@@ -103,6 +114,11 @@ class Prober(BlueprintBuilder):
         return kind(functools.partial(self._answer, at, answers))
 
     def _answer(self, at: int, answers: Terms, question: str, ask: Callable[[Any], Any]) -> Any:
+        """Answer a question to the stand-in for node `at`, and record the answer in the draft. Raises Needed.
+
+        `ask` gets the answer from the real value. Python requires a real integer from `len()`, so a length is written
+        in full. Any other answer is written only if it is code or already needed, and otherwise becomes a stand-in too.
+        """
         if question in answers:
             return self.build(answers[question])
         value = self._draft.values[at]

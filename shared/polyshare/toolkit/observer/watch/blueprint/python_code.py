@@ -1,4 +1,4 @@
-"""Inspects the functions and classes of a program."""
+"""Inspects the functions and classes of a user's training program, so that they can be serialised with its model."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def is_unused(function: FunctionType, executed: Container[CodeType]) -> bool:
 
 def compiled(function: FunctionType) -> bytes:
     """A function's code, with the same bytes in each run and in each sandbox."""
-    return marshal.dumps(_relocated(function.__code__), 2)  # later versions depend on the counts of references
+    return marshal.dumps(_relocated(function.__code__), 2)  # later marshal formats depend on reference counts
 
 
 def _relocated(code: CodeType) -> CodeType:

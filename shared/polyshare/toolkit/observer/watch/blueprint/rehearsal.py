@@ -1,4 +1,4 @@
-"""Shows that an array contains no data, by computing it again without any.
+"""Shows that a constant array of a PyTorch module contains no training data, by computing it again without any data.
 
 The constructors of modules and the program's top-level assignments run once more, as copies. Their arrays are zeros,
 their other containers are withheld, and they can't open a file.
@@ -63,7 +63,10 @@ def _rehearsals(draft: BlueprintDraft, called: Called) -> Iterator[Callable[[], 
 
 
 def _construct(construction: torch_constructions.Construction, called: Called) -> list[Any]:
-    """The attributes of a new module. A constructor that needs the data can have set some before it fails."""
+    """Repeat a module's construction without data, and return the values of its attributes.
+
+    A constructor that needs the data fails, but can have set some attributes before.
+    """
     blank = _Blanks().of
     kind = blank(construction.kind)
     module = kind.__new__(kind)
@@ -173,7 +176,7 @@ def _is_array(value: Any) -> bool:
 
 
 def _digest(array: Any) -> bytes:
-    """It doesn't depend on the array's type, shape or device."""
+    """A hash of an array's numbers, which doesn't depend on its type, shape or device."""
     tensor = array.detach().cpu() if isinstance(array, torch.Tensor) else torch.tensor(np.array(array))
     numbers = torch.view_as_real(tensor) if tensor.is_complex() else tensor
     return hashlib.sha256(numbers.float().numpy().tobytes()).digest()
@@ -181,7 +184,7 @@ def _digest(array: Any) -> bytes:
 
 @contextmanager
 def _without_files() -> Iterator[None]:
-    """Without file descriptors, even compiled code can't read the dataset or overwrite the model."""
+    """Allow no new file descriptors in the block. Even compiled code then can't open the dataset or the model."""
     _forbid_changes_of_files()
     limits = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (0, limits[1]))
@@ -194,7 +197,7 @@ def _without_files() -> Iterator[None]:
 
 @functools.cache
 def _forbid_changes_of_files() -> None:
-    """Calls such as os.remove need no descriptor."""
+    """Make calls such as os.remove fail inside `_without_files`. They need no descriptor, so its limit misses them."""
 
     def audit(event: str, _: object) -> None:
         if event.startswith("os.") and resource.getrlimit(resource.RLIMIT_NOFILE)[0] == 0:
