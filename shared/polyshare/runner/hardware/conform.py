@@ -1,4 +1,4 @@
-"""Checks whether a translation gives the answers that its certificate states on this machine's hardware.
+"""Checks whether a translation (an ONNX model) gives the answers of its certificate on this machine's hardware.
 
 The certificate's inputs are generated again in `uv:gate` and answered on the CPU, then on the requested execution
 provider. The certificate's tolerances decide whether the answers agree.
@@ -34,11 +34,11 @@ _FILES = ("inputs.npz", "answers.npz", "plan.json", "errors.json")
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """Between an output and the same output on the CPU, over all compared rows."""
+    """The difference between an output on the target and the same output on the CPU, over all compared rows."""
 
     name: str
     rows: int
-    rows_outside: int  # of the certificate's tolerance
+    rows_outside: int  # rows outside the certificate's tolerance
     labels_differ: int  # ties don't count
     max_absolute: float
     max_relative: float
@@ -181,7 +181,7 @@ def _certificate(path: Path) -> certificate.Certificate:
 
 
 def _signature(known: certificate.Certificate) -> dict[str, Any]:
-    """The signature.json of the gate's programs, from the certificate."""
+    """Rebuilds from the certificate the signature.json that the programs of `uv:gate` need."""
     return {
         "inputs": [
             {"name": one.name, "dtype": one.dtype, "shape": one.shape, **one.hints} for one in known.inputs.signature

@@ -45,7 +45,10 @@ class Target:
     gpu: bool = False
 
     def check_devices(self) -> None:
-        """Before a run in a sandbox. Raises Invalid on a wrong combination, Unavailable if there is no such device."""
+        """Check that the target's GPU can be used in a sandbox.
+
+        Raises Invalid if the GPU is too old or `gpu` is not set, and Unavailable if the machine has no GPU.
+        """
         if self.provider.needs_gpu:
             from polyshare.runner.sandbox import cuda  # late: Windows can't import it
 

@@ -26,14 +26,14 @@ FORMATS = ".csv", ".json", ".jsonl", ".ndjson", ".parquet", ".npz"  # the suffix
 
 @dataclass(frozen=True, slots=True)
 class InputPath:
-    """A file or folder with values for one input by name, or with name "" for several inputs."""
+    """A file or folder with the values of the input `name`. If `name` is empty, it has those of several inputs."""
 
     name: str
     path: Path
 
 
 class RunReport(msgspec.Struct, frozen=True):
-    """Reported by a run of an untrusted model: control characters, which a terminal would obey, are replaced."""
+    """A report from the run of an untrusted model. Control characters are replaced: a terminal would obey them."""
 
     def __post_init__(self) -> None:
         for name in self.__struct_fields__:
@@ -121,7 +121,7 @@ def request(
     keep: Sequence[str],
     pictures: Path | None,
 ) -> dict[str, Any]:
-    """The request to polyshare.toolkit.inference.running. `files` are the inputs, with the paths that it can open."""
+    """Builds the request for polyshare.toolkit.inference.running. `files` pairs each input with its path there."""
     saved = ""
     if output is not None:
         saved = f"outputs{output.suffix.lower()}"
@@ -158,7 +158,7 @@ def deliver_pictures(archive: Path, folder: Path) -> None:
 
 
 def limits_for(model: Path) -> Limits:
-    """The default limits, which follow the model's size."""
+    """Returns the default limits for a model. Time and memory grow with each 64 MiB of its files."""
     size = sum(path.stat().st_size for path in (model, *companions(model)))
     seconds = LIMITS.wall_seconds * (1 + size // 2**26)
     return replace(LIMITS, memory_bytes=LIMITS.memory_bytes + 5 * (size >> 26 << 26), wall_seconds=seconds)

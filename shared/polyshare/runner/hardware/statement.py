@@ -13,7 +13,7 @@ from polyshare.runner.sandbox.environment import resolve_environment
 
 
 def statement_of(found: HardwareComparison, folder: Path, target: Target) -> Statement:
-    """`folder` and `target` are the arguments with which `conform` returned `found`."""
+    """Builds the statement from the result of `check_conformance`, and the folder and target of that call."""
     return Statement(
         result="MATCH" if found.outcome == "MATCH" else "MISMATCH",
         reasons=found.reasons[:50],

@@ -1,4 +1,7 @@
-"""Runs a verified translation in this process, on a machine that has no sandbox. The gate admitted its operators."""
+"""Runs a verified translation (an ONNX model) in this process, on a machine that has no sandbox.
+
+Its operators were checked when the model was translated.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +51,7 @@ def run_unsandboxed(
     keep: Sequence[str] = (),
     pictures: Path | None = None,
 ) -> RunResult:
-    """Like hardware.run.run, with this Python's own ONNX Runtime and without limits. Raises NotRun."""
+    """Like `run_onnx`, with this Python's own ONNX Runtime and without limits. Raises NotRun."""
     if missing := [name for name in ("numpy", "pyarrow", "onnxruntime") if importlib.util.find_spec(name) is None]:
         raise Unavailable(f"without a sandbox, run needs {', '.join(missing)}: {install_extra('predict')}")
     from polyshare.toolkit.inference import ObservedSession, ProviderChoice, Refused, run_model

@@ -122,7 +122,10 @@ class Workbench:
 
 
 def _place(source: str | Path, target: str | Path) -> None:
-    """The sandbox can run as another user. A file that everybody may read needs no copy on the same file system."""
+    """Hard-link or copy a file to `target`, so that the sandbox can read it even as another user.
+
+    A link suffices if everybody may read the file, and both paths are on the same file system.
+    """
     file = Path(source).resolve()
     if file.is_file() and file.stat().st_mode & stat.S_IROTH:
         with suppress(OSError):

@@ -1,4 +1,8 @@
-"""The container contract of SageMaker, so that existing training images and scripts work.
+"""Builds the run of a training or scoring program: its command, mounts and variables.
+
+They follow SageMaker's container contract, so that existing training images and scripts work. A *channel* is a folder
+of inputs below /opt/ml/input/data. Each training records the *revision* of these rules, so that it can be repeated
+under the same rules. The *observer* watches a user's program, and describes the models that it saves.
 
 Source: "How Amazon SageMaker AI Provides Training Information" and the variables of the SageMaker Training Toolkit.
 As in SageMaker, hyperparameters.json contains strings; SM_HPS and SM_HP_* keep the types.
@@ -172,7 +176,7 @@ def _gpu_library_folders(environment: Prepared) -> list[str]:
 
 
 def _remove_repeated_folders(layout: JobFolders, inputs: Mapping[str, str]) -> None:
-    """If the dataset is an input of another channel too, its folder of that name is no part of the channel train."""
+    """If the dataset is also the input of another channel, remove its folder of that name from the channel train."""
     for role, asset in inputs.items():
         if role not in ("dataset", "test") and asset == inputs.get("dataset"):
             shutil.rmtree(layout.channel("train") / layout.channel(role).name, ignore_errors=True)
@@ -197,7 +201,11 @@ def _of_source(run: Run, layout: JobFolders, invocation: Invocation) -> Run:
 
 
 def _observer(environment: Prepared, layout: JobFolders, revision: int) -> str:
-    """The library with the observer of a revision. A new training gets the current one, in any environment."""
+    """Returns the sandbox's path of the package `polyshare` that has the observer for this revision.
+
+    If the environment's own observer is not the right one, this copies the right one to the launcher. A new training
+    gets the current observer in any environment.
+    """
     releases = sources.releases_with(environment.reference)
     is_before_revision_5 = any(release in _BEFORE_REVISION_5 for release in releases)
     if revision == 4 and "0.6.0" in releases:

@@ -1,4 +1,8 @@
-"""The run of an evaluation: our own program scores a translation on a dataset, in the gate's environment."""
+"""Builds the run of an evaluation, and reads its result.
+
+polyshare's own program scores a translation (an ONNX model) on a dataset, in the environment `uv:gate`. The optional
+channel CHAMPION has a second translation, the *rival*, with which the first is compared.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +39,7 @@ from polyshare.runner.sandbox.run import PROGRAMS, Finished, Mount, Prepared, Ru
 from polyshare.runner.translation import untrusted_files
 from polyshare.runner.translation.runs import REPEATABLE
 
-# These are apart from the result, which can then be repeated without the training's datasets.
+# These files are kept out of the result, so that it can be reproduced without the training's datasets.
 _UNSEEN_FILE, _COMMON_FILE = "unseen.json", "common.json"
 _COUNT_FILES = {SEEN_ROWS: "seen.json", EQUAL_ROWS: "equal.json"}
 _IN, _OUT = "/opt/ml/input", "/opt/ml/output"
@@ -117,7 +121,7 @@ def warnings_field(warnings: Sequence[str]) -> dict[str, Scalar]:
 
 
 def _as_text(common: CommonScores) -> str:
-    """If the scores of the classes don't fit a field, it has only the overall ones."""
+    """Returns the scores as JSON. If that is too long for a metadata field, the scores of each class are left out."""
     text = msgspec.json.encode(common).decode()
     if len(msgspec.json.encode(text)) <= LONGEST_VALUE:
         return text

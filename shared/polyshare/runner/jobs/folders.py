@@ -1,4 +1,4 @@
-"""A job's folders on the host."""
+"""Defines the layout of a job's folders on the host. A *channel* is the folder of one of the job's inputs."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class JobFolders:
 
     @property
     def source_stamps(self) -> Path:
-        """See `working_state`."""
+        """The file with the size and time of each file of the unchanged source. See `working_state`."""
         return self.state / "source.json"
 
     @property
@@ -62,7 +62,7 @@ class JobFolders:
 
     @property
     def shadowed(self) -> Path:
-        """A line for the report on the data."""
+        """The file that names the dataset's files which train/ has replaced. See `results.note_shadowed`."""
         return self.work / "shadowed.txt"
 
     @property

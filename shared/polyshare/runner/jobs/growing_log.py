@@ -1,4 +1,4 @@
-"""Keeps a training's log file and the registry's copy alike, so that the log outlasts its attempt."""
+"""Keeps a training's log file in sync with the registry's copy, so that the log outlasts its attempt."""
 
 from __future__ import annotations
 
@@ -10,10 +10,13 @@ from polyshare.runner.jobs.remote import Fenced, Remote
 
 
 class GrowingLog:
-    """Others append to the file. `mark` is their own note on how far they were, which the registry keeps too."""
+    """A log file to which other code appends.
+
+    `mark` is a text in which that code records its progress. The registry stores it with the log.
+    """
 
     def __init__(self, remote: Remote, path: Path) -> None:
-        """Add the bytes of earlier attempts and steps to the file."""
+        """Download the output of earlier attempts and steps that the file lacks."""
         self._remote, self.path = remote, path
         self._sent, self.mark = 0, ""
         path.parent.mkdir(parents=True, exist_ok=True)

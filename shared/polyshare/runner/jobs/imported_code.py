@@ -1,4 +1,4 @@
-"""Says whether loading an imported model can run its author's code. Only formats that have no code are listed."""
+"""Decides whether loading an imported model can run its author's code. Any unlisted format counts as code."""
 
 from __future__ import annotations
 

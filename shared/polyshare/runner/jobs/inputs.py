@@ -1,6 +1,7 @@
-"""Brings a job's verified inputs to its folders, from the store or from the runner's cache.
+"""Fetches a job's verified inputs into its folders, from the store or from the runner's cache.
 
-The registry decides the job's access before it lists the inputs. An entry of the cache is found only by such a list.
+The cache bypasses no access check. The registry checks the job's access before it lists an input's files, and that list
+is part of the cache's key.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ def entries_of(document: JobDocument, name: str) -> list[Entry]:
 
 
 def fetch(remote: Remote, document: JobDocument, layout: JobFolders, cache: FolderCache | None) -> list[str]:
-    """Returns the names of the channels that have files."""
+    """Fetch all inputs but a resumed training's files. Returns the names of the input folders (channels) with files."""
     channels = []
     for name in document.channels:
         if name in (RESUMED, RESUMED_WORK):
@@ -43,7 +44,11 @@ def fetch(remote: Remote, document: JobDocument, layout: JobFolders, cache: Fold
 
 
 def _is_cached(document: JobDocument, name: str) -> bool:
-    """A program can change its source, and other jobs arrange their model's files."""
+    """Whether an input may come from the cache.
+
+    A program's source may not, because the program can change it. Nor may the model of a translation or an evaluation,
+    because those jobs rearrange its files.
+    """
     if document.action == Action.TRAIN:
         return name != CODE
     return document.action == Action.TRANSLATE and name in ("dataset", "train", "test")

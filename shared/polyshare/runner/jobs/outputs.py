@@ -49,7 +49,7 @@ class OutputFile:
 
 @dataclass(slots=True)
 class Survey:
-    """What can be published of a folder. The folder is complete in `files` unless there are `problems`."""
+    """The files of a folder that can be published. Unless there are `problems`, `files` has all of them."""
 
     files: list[OutputFile] = field(default_factory=list)  # sorted by the bytes of their paths
     problems: list[str] = field(default_factory=list)
@@ -241,7 +241,7 @@ class _Walk:
 
 
 def _without_foreign_hard_links(walk: _Walk, found: Survey) -> list[OutputFile]:
-    """The files that have all their names in the folder. Another one may be a file of the host."""
+    """Returns the files whose hard links all lie in the folder. Any other file may belong to the host."""
     names = Counter(output.identity for output in walk.files)
     own = []
     for output in walk.files:
@@ -305,7 +305,10 @@ def _resolve(path: str, targets: Mapping[str, str]) -> str:
 
 
 def _portable_paths(folder: str, names: list[str]) -> dict[str, str]:
-    """A path for each name that is valid and unique on all systems. Valid names stay, in lower case first."""
+    """Returns a path for each name that is valid and unique on all systems.
+
+    Valid names stay. Of names that differ only in case, the one in lower case stays.
+    """
     paths, used = dict[str, str](), set[str]()
     for rename in (str, _without_special_characters, _with_digest):
         for name in sorted(set(names) - paths.keys(), reverse=True):

@@ -1,4 +1,8 @@
-"""A job's own packages: a dataset of wheels in the channel PACKAGES. The client adds a lock; pip's wheels have none."""
+"""Lists the packages of a job, and warns of requirements that are not installed.
+
+A job's own packages are a dataset of wheels in its input folder PACKAGES. polyshare's client adds a lock file to them.
+Wheels that were collected with pip have none.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +36,7 @@ def describe_here(image: str) -> Environment:
     if not image.startswith("uv:"):
         raise Invalid("only uv: environments take packages: set image to one, such as uv:sklearn")
     glibc = int((platform.libc_ver()[1] or "2.28").split(".")[1])
-    known = max((minor for minor in (28, *range(31, 41)) if minor <= glibc), default=17)  # to uv
+    known = max((minor for minor in (28, *range(31, 41)) if minor <= glibc), default=17)  # versions that uv knows
     target = f"{platform.machine()}-manylinux_2_{known}"
     return Environment(platform.python_version(), target, environment.versions(image), environment.omitted(image))
 
@@ -53,7 +57,7 @@ def installed(prepared: Prepared, layout: JobFolders) -> tuple[Wheel, ...]:
 
 
 def _unlocked(folder: Path, prepared: Prepared) -> tuple[Wheel, ...]:
-    """Wheels without a lock. Only the sandbox opens them, so each has the hash of its whole file."""
+    """Lists wheels that have no lock. Only the sandbox opens them, so each gets the hash of its whole file."""
     if prepared.image:  # an oci: image installs nothing
         return ()
     found = []

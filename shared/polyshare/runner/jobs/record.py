@@ -1,6 +1,8 @@
-"""The run record: an in-toto Statement v1 with a SLSA provenance v1 predicate (slsa.dev/spec/v1.0).
+"""Builds the run record, which states how a job ran, and reads parts of stored records.
 
-`comparable` extracts the parts that matter for reproducibility.
+The record is an in-toto Statement v1 with a SLSA provenance v1 predicate (slsa.dev/spec/v1.0). Its *class* lists the
+properties of the machine and the other conditions that two runs must share to give the same bytes. `comparable`
+extracts the parts that matter for reproducibility.
 """
 
 from __future__ import annotations
@@ -27,9 +29,11 @@ from polyshare.runner.sandbox.run import Finished
 
 STATEMENT = "https://in-toto.io/Statement/v1"
 PREDICATE = "https://slsa.dev/provenance/v1"
-START = "start"  # in the class of a run that nobody can repeat, because its first checkpoints are gone
-SANDBOX = "sandbox"  # in the class of a machine without namespaces
-CONTRACT = "contract"  # in the class of a run with a source: the revision of the rules by which it ran
+# Optional keys of the class.
+START = "start"  # set if nobody can repeat the run, because the checkpoints that it started from are gone
+SANDBOX = "sandbox"  # set if the job ran as a plain process, without namespaces
+CONTRACT = "contract"  # the revision of the rules by which a user's program ran (see `contract`), if it is above 1
+
 MACHINE_CORES = "machineCores"
 
 
@@ -55,84 +59,38 @@ class RunRecord:
     machine_cores: int | None = None  # os.cpu_count(), which a sandbox can't hide; None on a cluster
     wheels: Sequence[Wheel] = ()
     sandbox: str = ""
-    gaps: Sequence[str] = ()
+    gaps: Sequence[str] = ()  # the weaknesses of the sandbox's isolation
     warnings: Sequence[str] = ()  # for the user; not part of the statement
     resumed_from: str = ""  # the origin of the checkpoints that it started with: a model's id, or LOST_ATTEMPT
-    checkpoints: str = ""  # the content root of those that it left
-    spare_checkpoints: Mapping[str, str] | None = None  # see domain.saved
-    unrecognised: Sequence[str] = ()  # likewise
+    checkpoints: str = ""  # the content root of the checkpoints that the run left
+    spare_checkpoints: Mapping[str, str] | None = None  # by path, the digests of checkpoints left out of the model
+    unrecognised: Sequence[str] = ()  # files that joined the model only because no file was a known model
     finished: Finished | None = None
     is_searched_for_row_values: bool = False
     log: Path | None = None
 
     def begun(self) -> dict[str, Any]:
-        """The data from before the run as JSON, for `resume` in another process."""
-        lists = {"gaps": list(self.gaps), "wheels": list(map(asdict, self.wheels)), "warnings": list(self.warnings)}
-        return {"started": self.started, "sandbox": self.sandbox, "resumed_from": self.resumed_from, **lists}
+        """Returns the fields that were filled in before the run, as JSON, for `resume` in another process."""
+        return {
+            "started": self.started,
+            "sandbox": self.sandbox,
+            "resumed_from": self.resumed_from,
+            "gaps": list(self.gaps),
+            "wheels": [asdict(wheel) for wheel in self.wheels],
+            "warnings": list(self.warnings),
+        }
 
     def resume(self, begun: Mapping[str, Any]) -> None:
-        """Restore the data from `begun`."""
-        self.started, self.sandbox, self.gaps = float(begun["started"]), begun["sandbox"], begun["gaps"]
-        self.wheels, self.warnings = [Wheel(**one) for one in begun.get("wheels", ())], begun.get("warnings", ())
+        """Restore the fields that the method `begun` returned in another process."""
+        self.started = float(begun["started"])
+        self.sandbox = begun["sandbox"]
+        self.gaps = begun["gaps"]
+        self.wheels = [Wheel(**wheel) for wheel in begun.get("wheels", ())]
+        self.warnings = begun.get("warnings", ())
         self.resumed_from = begun.get("resumed_from", "")
 
     def statement(self, outputs: Sequence[Entry], *, now: float | None = None) -> dict[str, Any]:
-        """The statement about these outputs as JSON. `now` is the end of the run in Unix seconds."""
-        dependencies = dependencies_on(self.inputs)
-        if "@sha256:" in self.environment:
-            name, _, digest = self.environment.partition("@sha256:")
-            dependencies.append({"name": name, "digest": {"sha256": digest}})
-        internal: dict[str, Any] = {
-            "class": dict(self.machine),
-            "wheels": [{"name": w.name, "version": w.version, "sha256": w.sha256} for w in self.wheels],
-            "limits": self.limits.to_json() if self.limits else {},
-            "sandbox": {"name": self.sandbox, "gaps": list(self.gaps)},
-        }
-        if self.machine_cores:
-            internal[MACHINE_CORES] = self.machine_cores
-        if self.resumed_from:
-            internal["resumedFrom"] = self.resumed_from
-        if self.resumed_from == LOST_ATTEMPT:  # `reproduce` calls other bytes no proof then
-            internal["class"][START] = f"the checkpoints of {LOST_ATTEMPT}"
-        if self.sandbox == PLAIN_PROCESS:  # its paths differ in each run, and can end up in the files
-            internal["class"][SANDBOX] = PLAIN_PROCESS
-        if self.contract > 1:
-            internal["class"][CONTRACT] = str(self.contract)
-        external: dict[str, Any] = {"asset": self.asset, "parameters": dict(self.parameters), "program": self.program}
-        if self.arguments:
-            external["arguments"] = list(self.arguments)
-        if self.seed is not None:
-            external["seed"] = self.seed
-        details: dict[str, Any] = {
-            "builder": {"id": self.builder},
-            "metadata": {
-                "invocationId": f"{self.job}/{self.attempt}",
-                "startedOn": _time(self.started),
-                "finishedOn": _time(time.time() if now is None else now),
-            },
-        }
-        if self.log is not None and self.log.is_file():
-            with self.log.open("rb") as log:
-                digest = hashlib.file_digest(log, "sha256").hexdigest()
-            details["byproducts"] = [{"name": "log", "digest": {"sha256": digest}}]
-        if self.checkpoints:
-            left = {"name": "checkpoints", "digest": {"polyshareContentRoot": self.checkpoints}}
-            details.setdefault("byproducts", []).append(left)
-        if self.finished is not None:
-            details["metadata"]["polyshare"] = {
-                "status": self.finished.status,
-                "exitCode": self.finished.exit_code,
-                "seconds": round(self.finished.seconds, 3),
-                "cpuSeconds": round(self.finished.cpu_seconds, 3),
-                "peakMemory": self.finished.peak_memory,
-            }
-            if self.is_searched_for_row_values:
-                details["metadata"]["polyshare"][SEARCHED_FOR_ROW_VALUES] = True
-                details["metadata"]["polyshare"][SEARCHED_FOR_TABLES] = True
-            if self.spare_checkpoints is not None:
-                details["metadata"]["polyshare"][SPARE_CHECKPOINTS] = dict(self.spare_checkpoints)
-            if self.unrecognised:
-                details["metadata"]["polyshare"][UNRECOGNISED_FILES] = list(self.unrecognised)
+        """Returns the in-toto Statement about these outputs, as JSON. `now` is the end of the run in Unix seconds."""
         return {
             "_type": STATEMENT,
             "subject": [{"name": entry.path, **_descriptor(entry)} for entry in outputs],
@@ -140,13 +98,97 @@ class RunRecord:
             "predicate": {
                 "buildDefinition": {
                     "buildType": f"urn:polyshare:job:{self.action}:1",
-                    "externalParameters": external,
-                    "internalParameters": internal,
-                    "resolvedDependencies": dependencies,
+                    "externalParameters": self._external_parameters(),
+                    "internalParameters": self._internal_parameters(),
+                    "resolvedDependencies": self._dependencies(),
                 },
-                "runDetails": details,
+                "runDetails": self._run_details(time.time() if now is None else now),
             },
         }
+
+    def _external_parameters(self) -> dict[str, Any]:
+        """Returns the settings that come from the job's request."""
+        external: dict[str, Any] = {"asset": self.asset, "parameters": dict(self.parameters), "program": self.program}
+        if self.arguments:
+            external["arguments"] = list(self.arguments)
+        if self.seed is not None:
+            external["seed"] = self.seed
+        return external
+
+    def _internal_parameters(self) -> dict[str, Any]:
+        """Returns the conditions under which the platform ran the job."""
+        internal: dict[str, Any] = {
+            "class": self._machine_class(),
+            "wheels": [{"name": wheel.name, "version": wheel.version, "sha256": wheel.sha256} for wheel in self.wheels],
+            "limits": self.limits.to_json() if self.limits else {},
+            "sandbox": {"name": self.sandbox, "gaps": list(self.gaps)},
+        }
+        if self.machine_cores:
+            internal[MACHINE_CORES] = self.machine_cores
+        if self.resumed_from:
+            internal["resumedFrom"] = self.resumed_from
+        return internal
+
+    def _machine_class(self) -> dict[str, str]:
+        """Returns the machine's properties, and the other conditions that can change the bytes of the outputs."""
+        conditions = dict(self.machine)
+        if self.resumed_from == LOST_ATTEMPT:  # `reproduce` then doesn't count different bytes as a mismatch
+            conditions[START] = f"the checkpoints of {LOST_ATTEMPT}"
+        if self.sandbox == PLAIN_PROCESS:  # its paths differ in each run, and can end up in the files
+            conditions[SANDBOX] = PLAIN_PROCESS
+        if self.contract > 1:
+            conditions[CONTRACT] = str(self.contract)
+        return conditions
+
+    def _dependencies(self) -> list[dict[str, Any]]:
+        """Returns the inputs, followed by the environment if it is pinned."""
+        dependencies = dependencies_on(self.inputs)
+        if "@sha256:" in self.environment:
+            name, _, digest = self.environment.partition("@sha256:")
+            dependencies.append({"name": name, "digest": {"sha256": digest}})
+        return dependencies
+
+    def _run_details(self, ended: float) -> dict[str, Any]:
+        metadata: dict[str, Any] = {
+            "invocationId": f"{self.job}/{self.attempt}",
+            "startedOn": _time(self.started),
+            "finishedOn": _time(ended),
+        }
+        if self.finished is not None:
+            metadata["polyshare"] = self._outcome(self.finished)
+        details: dict[str, Any] = {"builder": {"id": self.builder}, "metadata": metadata}
+        if byproducts := self._byproducts():
+            details["byproducts"] = byproducts
+        return details
+
+    def _outcome(self, finished: Finished) -> dict[str, Any]:
+        """Returns polyshare's own metadata: how the run ended, and how the model's files were chosen and checked."""
+        outcome: dict[str, Any] = {
+            "status": finished.status,
+            "exitCode": finished.exit_code,
+            "seconds": round(finished.seconds, 3),
+            "cpuSeconds": round(finished.cpu_seconds, 3),
+            "peakMemory": finished.peak_memory,
+        }
+        if self.is_searched_for_row_values:
+            outcome[SEARCHED_FOR_ROW_VALUES] = True
+            outcome[SEARCHED_FOR_TABLES] = True
+        if self.spare_checkpoints is not None:
+            outcome[SPARE_CHECKPOINTS] = dict(self.spare_checkpoints)
+        if self.unrecognised:
+            outcome[UNRECOGNISED_FILES] = list(self.unrecognised)
+        return outcome
+
+    def _byproducts(self) -> list[dict[str, Any]]:
+        """Returns the digests of the log and of the checkpoints, if the run left them."""
+        byproducts: list[dict[str, Any]] = []
+        if self.log is not None and self.log.is_file():
+            with self.log.open("rb") as log:
+                digest = hashlib.file_digest(log, "sha256").hexdigest()
+            byproducts.append({"name": "log", "digest": {"sha256": digest}})
+        if self.checkpoints:
+            byproducts.append({"name": "checkpoints", "digest": {"polyshareContentRoot": self.checkpoints}})
+        return byproducts
 
 
 def dependencies_on(inputs: Mapping[str, str]) -> list[dict[str, Any]]:
@@ -192,7 +234,10 @@ def _time(seconds: float) -> str:
 
 
 def class_of(recorded: Mapping[str, str]) -> dict[str, str]:
-    """A stored class of any format. Formats 7 and 8 have words before the contract's revision: "revision 4"."""
+    """Returns a stored class in the current form.
+
+    In the data formats 7 and 8, words precede the contract's revision, as in "revision 4". Only the number is kept.
+    """
     found = dict(recorded)
     if CONTRACT in found:
         found[CONTRACT] = found[CONTRACT].rpartition(" ")[2]

@@ -1,4 +1,4 @@
-"""HTTP client of a job for complete_job and the store."""
+"""The HTTP client with which a job reaches the object store and complete_job, the registry's service for jobs."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ _TIMEOUT = httpx.Timeout(30, read=120, write=120)
 _PATIENCE = 90.0  # seconds of retries before the attempt returns to the queue; a request alone can take longer
 RESULTS_PATIENCE = 3600.0  # for a job's results: a new attempt would take longer than most outages
 _BACKOFF = Backoff(first=0.5, longest=8.0)
-_STOP = (401, 403, 404, 409, 410)
-_LATER = (408, 425, 429)
+_STOP = (401, 403, 404, 409, 410)  # statuses with which complete_job ends the attempt
+_LATER = (408, 425, 429)  # statuses below 500 that are retried
 _T = TypeVar("_T")
 
 
@@ -74,7 +74,7 @@ class Remote:
         return isinstance(answer, dict) and bool(answer.get("stop"))
 
     def exchange_log(self, start: int, data: bytes = b"", mark: str = "", *, patience: float = _PATIENCE) -> StoredLog:
-        """Add bytes to a training's log, and get those that follow them."""
+        """Send the bytes of a training's log from the offset `start` on. Returns the stored bytes that follow them."""
         body = ExchangeLog(attempt=self._job.attempt, start=start, data=data, mark=mark)
         return decoding.convert(self._post("log", msgspec.to_builtins(body), patience=patience), StoredLog)
 
@@ -193,7 +193,10 @@ def _check_encoding(headers: httpx.Headers, path: str) -> None:
 
 
 def _is_problem(answer: httpx.Response) -> bool:
-    """Whether complete_job itself answered. A proxy without a route to it has other bodies, also while it restarts."""
+    """Whether an error comes from complete_job itself, which sends a JSON object.
+
+    A proxy sends other bodies if it can't reach complete_job, for example during a restart.
+    """
     try:
         return isinstance(answer.json(), dict)
     except ValueError:

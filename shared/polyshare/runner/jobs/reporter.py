@@ -1,4 +1,4 @@
-"""Report the progress of a running job to complete_job."""
+"""Reports the stage and the log of a running job to complete_job, the registry's service for jobs."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from polyshare.errors import PolyshareError
 from polyshare.runner.jobs.remote import Fenced, Remote
 
 _LOG_SECONDS = 1.0  # between reports of new log output
-_HEARTBEAT_SECONDS = 4.0  # between reports without news; a cancelled training learns it from the answer
+_HEARTBEAT_SECONDS = 4.0  # between reports without news; the answer tells a training that it is cancelled
 
 
 class Reporter:
     """Reports progress from a separate thread.
 
-    `fenced` is set when this attempt has ended for complete_job, and `stopping` when it must save its work and end.
+    `fenced` is set when the registry no longer accepts this attempt, and `stopping` when it must save its work and end.
     Stages are reported immediately and in order, the end of the log at most once a second.
     """
 

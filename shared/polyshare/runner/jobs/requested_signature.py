@@ -1,4 +1,4 @@
-"""A model's description that comes with a translation's request, in the form of signature.json."""
+"""Loads and checks a *signature*: a model's description, as in signature.json, that a translation's request has."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _MAX_DEPTH = 20
 
 
 def load_signature(path: Path) -> dict[str, Any]:
-    """Read a file as editors save it. Raises Invalid."""
+    """Read a signature from a JSON file, which need not be in UTF-8. Raises Invalid."""
     try:
         with path.open("rb") as file:
             data = file.read(_MAX_FILE_BYTES + 1)
@@ -54,7 +54,10 @@ def check_signature(signature: Mapping[str, Any], file: str | None, *, own_outpu
 def laid_over(
     signature: Mapping[str, Any], sizes: Mapping[str, int], read: excerpts.ReadExcerpt
 ) -> tuple[Mapping[str, int], excerpts.ReadExcerpt]:
-    """A model's files for the search of its translator, with this signature in place of their own."""
+    """Returns `sizes` and `read` for a model's files, with this signature in place of their own signature.json.
+
+    They serve the search for the model's translator. So they stay unchanged if the signature doesn't affect that.
+    """
     if not chooses_translator(signature):
         return sizes, read
     data = json.dumps(signature).encode()

@@ -1,4 +1,8 @@
-"""Reads metrics, framework and the reason of a failure from the untrusted files of a training."""
+"""Reads the results of a training from the untrusted files that it left: metrics, framework, warnings and errors.
+
+All readers of a model see its metadata, but they may have no access to its data. So each text that can quote the data
+is kept apart from the texts that can't.
+"""
 
 from __future__ import annotations
 
@@ -21,8 +25,8 @@ from polyshare.runner.jobs.launcher.arguments import WARNING
 from polyshare.runner.sandbox.run import Finished
 from polyshare.toolkit.reports import MESSAGES, Line, Topic
 
-METRICS = "metrics.json"  # in the output folder, as is the next
-_DATA_REPORT = "data-report.txt"
+METRICS = "metrics.json"  # in the output folder
+_DATA_REPORT = "data-report.txt"  # in the output folder
 _MOST_METRICS = 128
 _MAX_BYTES = 1024 * 1024
 _MAX_WARNINGS = 1500  # bytes
@@ -55,7 +59,7 @@ def metadata(layout: JobFolders) -> dict[str, Any]:
 
 
 def public_report(layout: JobFolders) -> dict[str, str]:
-    """The field with a built-in trainer's report on its data, in the lines that quote nothing."""
+    """Returns the metadata field with a built-in trainer's report on its data, in the version that quotes no data."""
     lines = [line[:1000] for line in _lines(layout, _DATA_REPORT)[:200]]
     if not lines:
         return {}
@@ -73,13 +77,20 @@ def scored_on(layout: JobFolders) -> dict[str, str]:
 
 
 def reader_messages(layout: JobFolders) -> str:
-    """The whole report of a built-in trainer with its reader's error, or a program's own. It can quote the data."""
+    """Returns the full report on the training's data, which can quote the data. Empty if there is no report.
+
+    A built-in trainer's report includes any error of its data loader. A user's program can write its own report.
+    """
     lines = _lines(layout, MESSAGES) or _lines(layout, _DATA_REPORT)
     return "\n".join(_with_shadowed(layout, lines, with_names=True)) if lines else ""
 
 
 def note_shadowed(layout: JobFolders, paths: list[str]) -> None:
-    """Remember the files of the dataset that the training doesn't get, and so can't name in its report on the data."""
+    """Save the paths of the dataset's shadowed files, so that they can be added to the report on the data.
+
+    A training gets the dataset's top folder merged with its folder train/. So train/a.csv replaces, or *shadows*,
+    a.csv. The training never sees the shadowed file, and can't report it.
+    """
     if paths:
         layout.shadowed.write_text(few([printable(path)[:80] for path in paths], 8), "utf-8")
 
@@ -98,19 +109,22 @@ def warnings(layout: JobFolders) -> list[str]:
 
 
 class RunFailure(NamedTuple):
-    """Why a run did not succeed. `reason` quotes nothing of it, and has SEE_LOG in the place of its `cause`."""
+    """Why a run did not succeed. `cause` quotes the run's output. `reason` doesn't, and refers to the log instead."""
 
     reason: str
     cause: str = ""
 
 
 def failure(layout: JobFolders, finished: Finished, *, is_trainer: bool) -> RunFailure:
-    """If a run ended by itself, its text in /opt/ml/output/failure is the cause, or else its last output."""
+    """Explains why a run did not succeed. `is_trainer` says whether the program was a built-in trainer.
+
+    If the run ended by itself, the cause is the text that it wrote to /opt/ml/output/failure, or else its last output.
+    """
     if finished.status != "failed":
         return RunFailure(finished.reason)
     written = (outputs.read_small(layout.output, "failure", 4096) or b"").decode(errors="replace")
     text = "".join(c if c.isprintable() else " " for c in written).strip()[:2000]
-    if text and is_trainer:  # our own refusal, which quotes no data, unlike the errors of its reader
+    if text and is_trainer:  # our own refusal, which quotes no data, unlike the errors of the data loader
         errors = errors_in(reader_messages(layout))
         return RunFailure(text + SEE_LOG, errors) if errors else RunFailure(text)
     cause = text or finished.quote

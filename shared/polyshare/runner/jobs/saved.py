@@ -24,7 +24,10 @@ _MAX_LIST = 32 * 1024**2  # bytes
 
 
 def find(layout: JobFolders, prefixes: Iterable[str], most_bytes: int) -> Iterator[tuple[Path, Survey]]:
-    """The folders with these paths in a report, each with as many of its files as the limits allow."""
+    """Yields the folder for each of `prefixes`, with as many of its files as the limits allow.
+
+    A prefix is the folder's path in the training's report, which has the files that are kept beside the model.
+    """
     folders = {
         SAVED_CHECKPOINTS: (layout.checkpoints, contract.CHECKPOINTS),
         SAVED_MODEL: (layout.model, contract.MODEL),
@@ -41,7 +44,10 @@ def find(layout: JobFolders, prefixes: Iterable[str], most_bytes: int) -> Iterat
 
 
 def work(layout: JobFolders, most_bytes: int) -> Iterator[tuple[Path, Survey]]:
-    """The files for the readers of the data. An image has no working folder, and leaves its examples in the output."""
+    """Yields the folders with work files, which only the readers of the data get, each with its files.
+
+    An `oci:` image has no working folder, and leaves its examples of expected answers in the output folder.
+    """
     left = _left_in_working_folder(layout, most_bytes)
     yield layout.working, left
     if any(layout.output.glob(f"{EXAMPLES}*")) and not any(file.path in _Examples() for file in left.files):
@@ -61,7 +67,10 @@ class _NoExamples:
 
 
 def _left_in_working_folder(layout: JobFolders, most_bytes: int) -> Survey:
-    """If the program has succeeded, the launcher has listed the files that are no copies of its inputs."""
+    """Returns the files that the program has written to its working folder.
+
+    If the program has succeeded, the launcher has listed the files that are no copies of its inputs.
+    """
     paths = launchers_list(layout, WORK_LIST)
     if layout.has_state:
         return working_state.survey(layout, most_bytes, paths)
@@ -79,7 +88,7 @@ def not_kept(layout: JobFolders, kept: Iterable[outputs.OutputFile]) -> list[str
 
 
 def launchers_list(layout: JobFolders, name: str) -> set[str] | None:
-    """None if the list is missing or malformed."""
+    """Returns the paths in a list that the launcher wrote to the output folder; None if it is missing or malformed."""
     try:
         return decoding.decode(outputs.read_small(layout.output, name, _MAX_LIST) or b"", set[str])
     except ValueError:

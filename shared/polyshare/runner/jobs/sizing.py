@@ -55,7 +55,7 @@ class Capacity:
 
 
 def estimate_limits(unpacked_bytes: int) -> dict[str, int]:
-    """Limits for inputs of this size. It is rounded to a power of two: readers of a model see its limits."""
+    """Returns limits for inputs of this size. The size is rounded to a power of two: a model's readers see them."""
     units = (1 << (unpacked_bytes // _UNIT).bit_length()) // 2
     return {
         "memory_bytes": _SMALLEST.memory_bytes + 16 * _UNIT * units,
@@ -90,7 +90,7 @@ def for_translation(limits: Limits) -> Limits:
 
 
 def useful_cores(requested: Mapping[str, float], estimates: Mapping[str, int]) -> int:
-    """As many as suit a training's inputs and its GPUs."""
+    """Returns the number of cores that suits a training's inputs and its GPUs."""
     return max(estimates["cpus"], _CORES_PER_GPU * int(requested.get("gpus", 0)))
 
 

@@ -1,4 +1,4 @@
-"""A dataset's folder `validation` as a channel of its own, since revision 3 of the contract.
+"""Offers a dataset's folder `validation` to a training as a channel (an input folder) of its own, since revision 3.
 
 The folder arrives inside the channel train, where programs for earlier revisions look for it. A program that is
 written for two channels would learn from it there, so such a program gets the channel train without the folder.
@@ -19,7 +19,7 @@ _SUBFOLDER = re.compile(rb"""/ ?["']?validation["'/]|join(path)?\(.{0,200}["']va
 
 
 def supply(data: Path, code: Path, arguments: str) -> bool:
-    """Make the channel among those in `data`. Returns False if there is no such folder, or an input has the channel."""
+    """Create the channel in `data`. Returns False if the dataset has no such folder, or an input has that channel."""
     folder = data / "train" / NAME
     if not folder.is_dir():
         return False

@@ -1,4 +1,8 @@
-"""The working folder as a training's state, since revision 4 of the contract: all files that differ from its source."""
+"""Keeps the *state* of a training, so that a later attempt or training can resume from it.
+
+The state consists of the files in the working folder that differ from the source. Trainings have one since revision 4
+of the contract, the rules by which a program runs.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +63,10 @@ def begin(layout: JobFolders, staged: Path, paths: Sequence[str]) -> list[str]:
 
 
 def take_over(layout: JobFolders) -> bool:
-    """Whether a lost attempt has left files here. Its empty folders go, as they do when a state is uploaded."""
+    """Prepare the state that a lost attempt has left on this machine. Returns False if there is none.
+
+    The empty folders that the program made are removed, as they are when a state is uploaded.
+    """
     if not layout.has_state:
         return False
     reopen(layout)
@@ -79,7 +86,11 @@ def take_over(layout: JobFolders) -> bool:
 
 
 def reopen(layout: JobFolders) -> None:
-    """Undo the launcher's work on a training that is not finished. A program can exit with 0 after SIGTERM."""
+    """Move the model's files back to the working folder, and remove the launcher's other results.
+
+    This is for a training that is not finished. The launcher may have taken it for finished, because a program can exit
+    with 0 after SIGTERM.
+    """
     if not layout.has_state:
         return
     for file in _listed(layout.model):
@@ -92,7 +103,7 @@ def reopen(layout: JobFolders) -> None:
 
 
 def place_saved(layout: JobFolders, staged: Path) -> None:
-    """Move the downloaded folders of a report to their empty places."""
+    """Move the downloaded checkpoints, model and output of an earlier run to the job's empty folders for them."""
     places = {SAVED_CHECKPOINTS: layout.checkpoints, SAVED_MODEL: layout.model, SAVED_OUTPUT: layout.output / "data"}
     for prefix, place in places.items():
         if (staged / prefix).is_dir():
@@ -116,10 +127,10 @@ def changed_paths(layout: JobFolders) -> set[str]:
 
 
 def survey(layout: JobFolders, most_bytes: int, only: Container[str] | None = None) -> Survey:
-    """The files of the state that can be published.
+    """Returns the files of the state that can be published.
 
-    Of too many, whole folders are left out, the fullest first. A program can then unpack its data again, and won't
-    train on a part of them.
+    If there are too many, whole folders are left out, the fullest first. A program can then unpack its data again, and
+    won't train on a part of them.
     """
     by_folder: dict[str, set[str]] = {}
     for file in reversed(written(layout)):

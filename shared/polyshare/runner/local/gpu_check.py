@@ -85,7 +85,10 @@ _ERROR = re.compile(r"^(?:\[rank\d+\]: )?([\w.]+Error: .+)", re.MULTILINE)
 
 
 def examine_gpus(cache: Path, say: Callable[[str], None]) -> list[Finding]:
-    """`cache` is the folder of environments; `say` shows progress. Raises nothing: a check that fails is a finding."""
+    """Test this machine's GPUs, and return a finding for each check, even for one that fails.
+
+    `cache` is the folder of environments, and `say` shows the progress.
+    """
     cards = gpus.gpu_cards()
     if cuda.are_all_old(cards):
         return [Finding("GPUs", False, cuda.old_gpu_problem(cards), cuda.OLD_GPU_ADVICE)]
@@ -173,7 +176,7 @@ def _try_job(
                 return Finding(what, True, result[1])
     except PolyshareError as error:
         return Finding(what, False, error.message)
-    cause = _ERROR.search(output)  # the last line of torchrun names none
+    cause = _ERROR.search(output)  # the last line of torchrun names no cause
     return Finding(what, False, cause[1] if cause else finished.reason, _DRIVER)
 
 

@@ -45,7 +45,7 @@ def local_job(client: RegistryClient, *, allow_revoked: bool) -> Iterator[LocalJ
 
 
 class LocalJob:
-    """Add its inputs, run it, and read its outputs in `layout`."""
+    """A job on the user's machine. Add its inputs, run it, and then read its outputs in `layout`."""
 
     def __init__(self, client: RegistryClient, folder: Path, *, allow_revoked: bool) -> None:
         self._client = client
@@ -61,18 +61,18 @@ class LocalJob:
         self.layout.make()
 
     def note_code_of(self, asset: AssetDocument) -> None:
-        """Call this for each asset whose code the job runs."""
+        """Record that the job runs an asset's code. Code that is not the user's own needs full isolation."""
         self._note_code(is_own=is_own_code(PERSONAL_USER, asset.registrant, _origin_of(asset)))
 
     def _note_code(self, *, is_own: bool) -> None:
-        """Only a registry on this machine can vouch for its user."""
+        """Mark the job as untrusted, unless the code is the user's own according to a registry on this machine."""
         profile = self._client.profile
         is_personal = urlsplit(profile.url).hostname in ("127.0.0.1", "localhost") and profile.user == PERSONAL_USER
         if not (is_personal and is_own):
             self._is_trusted = False
 
     def sandbox(self, reference: str) -> Sandbox:
-        """Raises Unavailable."""
+        """Returns a sandbox that isolates the job's code well enough. Raises Unavailable if there is none."""
         return choose_sandbox(reference, trusted=self._is_trusted)
 
     def download(self, ref: str | AssetDocument, name: str) -> Path:
@@ -183,20 +183,24 @@ class LocalJob:
 
 
 def _origin_of(asset: AssetDocument) -> Origin:
-    """The registry states an origin only to its machine's user. Requests before format 8 record none."""
+    """Returns who wrote an asset's code, and whether it had inputs of other users.
+
+    The registry states this only to its machine's user, and requests before data format 8 don't record it. The
+    registrant is then assumed to be the only author.
+    """
     assumed = Origin(author=author_digest(asset.registrant), foreign_inputs=False)
     request = asset.request.request if asset.request else {}
     return asset.origin or request.get("origin") or assumed
 
 
 def some_cores(count: int) -> frozenset[int]:
-    """This many of the machine's cores, or all. They are random, so that several commands share few of them."""
+    """Returns `count` cores, or all if there are fewer. They are random, so that several commands share few of them."""
     available = sorted(os.sched_getaffinity(0))
     return frozenset(random.sample(available, min(count, len(available))))
 
 
 def first_gpus(count: int) -> tuple[Path, ...]:
-    """Raises Conflict if this machine has fewer."""
+    """Returns the device files of the first `count` GPUs. Raises Conflict if this machine has fewer."""
     found = gpus.gpus() if count else ()
     if len(found) < count:
         raise Conflict(f"this machine has {len(found)} GPUs, but the training needs {count}")

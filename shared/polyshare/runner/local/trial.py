@@ -125,7 +125,10 @@ def _is_empty_folder(path: Path) -> bool:
 
 
 def _make_folder(chosen: Path | None) -> Path:
-    """The default is outside the working folder, which may be the source of the next training."""
+    """Create the folder for the trial's files.
+
+    The default is a temporary folder, because the current folder may be the source of the next training.
+    """
     if chosen is None:
         return Path(tempfile.mkdtemp(prefix="polyshare-trial-"))
     try:
@@ -149,7 +152,7 @@ def _say(progress: Progress) -> Callable[[str], None]:
 
 
 def _add_inputs(client: RegistryClient, job: LocalJob, request: RegisterModel) -> dict[str, str]:
-    """Returns the ids of the inputs, by role."""
+    """Download the request's inputs and any checkpoints to resume from. Returns the ids of the inputs, by role."""
     ids = {}
     inputs = request.inputs if request.dataset is None else {"dataset": request.dataset, **request.inputs}
     for role, ref in inputs.items():
@@ -166,7 +169,7 @@ def _add_inputs(client: RegistryClient, job: LocalJob, request: RegisterModel) -
 
 
 def _document(request: RegisterModel, job: LocalJob) -> JobDocument:
-    """The limits that a registry without its own would give this job."""
+    """Returns a job document with the limits that a registry would set if its operator had configured none."""
     estimates = job.estimates()
     chosen = {
         "wall_seconds": time_limit(request.seconds) or estimates["wall_seconds"],

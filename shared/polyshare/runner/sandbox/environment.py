@@ -89,7 +89,7 @@ def versions(reference: str) -> dict[str, str]:
 
 
 def omitted(reference: str) -> list[str]:
-    """The requirements of its packages that a `uv:` environment leaves out on purpose."""
+    """Returns the dependencies that a `uv:` environment leaves out on purpose, although its packages require them."""
     file = environment_folder(_parts(resolve_environment(reference))[1]) / "overrides.txt"
     return re.findall(r"^([\w.-]+) ;", file.read_text("utf-8"), re.MULTILINE) if file.is_file() else []
 
@@ -142,9 +142,10 @@ def visible_cores() -> int:
 
 
 def machine_class(threads: int, cores: int | None = None, *, with_gpus: bool = False) -> dict[str, str]:
-    """The class of this machine. Results can be compared only within one class.
+    """Returns this machine's *class*: its properties that can change a result. Results are comparable within a class.
 
-    `cores` is the number that a run sees. Libraries size their thread pools by it, so another number is stated.
+    `cores` is the number of cores that a run sees. Libraries size their thread pools by it, so the class includes it if
+    it differs from the number of threads.
     """
     threads = min(threads, visible_cores())
     models = gpus.models() if with_gpus else None

@@ -48,7 +48,10 @@ def gpus(root: Path = _ROOT) -> tuple[Path, ...]:
 
 
 def granted(run: Run, chosen: tuple[Path, ...], root: Path = _ROOT) -> Run:
-    """A run with these GPUs, and with what all GPUs share. Raises Misconfigured if CUDA could not use them."""
+    """Returns the run with access to the `chosen` GPUs, and to the devices and folders that all GPUs share.
+
+    Raises Misconfigured if CUDA could not use them.
+    """
     own = {*gpus(root), root / "dev/dri"}
     devices = (*chosen, *(device for device in gpu_devices(root) if device not in own))
     is_nvidia = any(gpu.name.startswith("nvidia") for gpu in chosen)
@@ -62,9 +65,10 @@ def granted(run: Run, chosen: tuple[Path, ...], root: Path = _ROOT) -> Run:
 
 
 def for_image(devices: Iterable[Path], root: Path = _ROOT) -> Iterator[str]:
-    """Devices as a container engine names them. Raises Misconfigured.
+    """Yields the names by which a container engine knows these devices. Raises Misconfigured.
 
-    For NVIDIA's, its CDI adds the driver's libraries and the shared devices. Its indices are not the files' numbers.
+    NVIDIA's GPUs get names of the Container Device Interface (CDI), which adds the driver's libraries and the shared
+    devices. The names use UUIDs, because CDI's indices differ from the numbers of the device files.
     """
     for device in devices:
         if device.name == "dxg" and device in gpus(root):
@@ -122,7 +126,7 @@ def _nvidia_cards(root: Path) -> dict[str, Path]:
 
 
 def _create_nvidia_devices(root: Path) -> None:
-    """After a boot, CUDA's first use creates them with nvidia-modprobe. In a sandbox, it can't."""
+    """Create NVIDIA's missing device files. After a boot, CUDA's first use does that, but it can't in a sandbox."""
     if numbers := list(_nvidia_cards(root)):
         if not all((root / f"dev/nvidia{name}").exists() for name in (*numbers, "ctl")):
             _output("nvidia-modprobe", *(part for number in (*numbers, "255") for part in ("-c", number)))

@@ -20,7 +20,10 @@ from polyshare.runner.sandbox.supervision import scratch
 
 @dataclass(frozen=True, slots=True)
 class LocalEnvironment:
-    """`size` is in bytes on disk, None if it is not installed; `current` marks an environment of this release."""
+    """A `uv:` environment. `size` is in bytes on disk, or None if it is not installed.
+
+    `current` marks an environment of this release.
+    """
 
     name: str
     purpose: str

@@ -1,7 +1,8 @@
-"""The port of sandboxes, which run one command each, and its values.
+"""Defines the interface `Sandbox`, and the types that describe a command to run and its result.
 
 A command sees the machine's /usr, its environment, the mounted folders, and its own scratch folders. It has no network,
-no credentials, and sees no other process. It starts in its home folder. Each sandbox lists its `gaps` in this.
+no credentials, and sees no other process. It starts in its home folder. Each sandbox lists in `gaps` where it falls
+short of this isolation.
 """
 
 from __future__ import annotations

@@ -28,8 +28,8 @@ from polyshare.runner.sandbox.installer import make_readable
 from polyshare.runner.sandbox.supervision import scratch
 
 FOLDER = "sources"
-RELEASED = Path(__file__).with_name("released.json")  # by version, its environments
-ARCHIVE = RELEASED.with_suffix(".json.xz")  # all texts, and for each environment the numbers of its own
+RELEASED = Path(__file__).with_name("released.json")  # the environments of each release, by its version
+ARCHIVE = RELEASED.with_suffix(".json.xz")  # all files' texts, and for each environment the index of each of its files
 _PINNED = re.compile(rf"uv:({NAME.pattern})@sha256:([0-9a-f]{{64}})")
 
 Files = Mapping[str, str]  # texts by path
@@ -62,7 +62,10 @@ def library_of(release: str, packages: Iterable[str]) -> Files:
 
 
 def find_definition(cache: Path, reference: str) -> Path | None:
-    """The cache's folder with an environment's files. Those of a release are put there."""
+    """Returns the cache's folder with an environment's files, or None if they are unknown.
+
+    If a release has the environment, its files are first written there.
+    """
     folder = definition_folder(cache, reference)
     if _is_intact(folder, reference):
         return folder

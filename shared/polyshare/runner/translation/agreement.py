@@ -1,4 +1,9 @@
-"""Defines agreement: the tolerances, and the verdict on the measures (docs/reference/certificate.md)."""
+"""Decides whether an ONNX file agrees with the original, or *native*, model (docs/reference/certificate.md).
+
+The *gate*, a program in a sandbox, measures how their answers differ. This module defines those measures, the
+tolerances and the verdict. The compared rows are grouped by their *origin*, such as "test" for real rows and "random"
+for generated ones. A *jump* is a discontinuity of the model, where a rounding error can change the answer.
+"""
 
 from __future__ import annotations
 
@@ -280,7 +285,7 @@ def _excess_ties(output: Output, judged: Mapping[str, Measures]) -> int:
 
 
 def _rows_outside(judged: Mapping[str, Measures]) -> str:
-    """`3 of 2000 rows`"""
+    """Returns a text such as `3 of 2000 rows`, for the rows outside the tolerance."""
     return f"{sum(m.rows_outside for m in judged.values())} of {sum(m.rows for m in judged.values())} rows"
 
 
@@ -353,7 +358,10 @@ def lower_bound(agreeing: int, rows: int) -> float:
 
 
 def pretrained_tolerances(noise: float) -> dict[str, Tolerance]:
-    """Rounding errors grow in many layers. `noise` is the native model's own: the conversion has no part in it."""
+    """Returns the wider tolerances for a pretrained network, whose many layers amplify rounding errors.
+
+    `noise` measures the native model's own sensitivity to rounding, so the conversion can't influence it.
+    """
     return {**TOLERANCES, "float32": Tolerance(absolute=min(max(5e-4, round(1000 * noise, 4)), 5e-3), relative=1e-4)}
 
 

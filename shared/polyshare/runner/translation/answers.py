@@ -1,4 +1,8 @@
-"""Checks a translation's answers on examples, and on the answers of its live model, if there are any."""
+"""The inputs, results and errors of the check of a translation's answers.
+
+The check uses *examples*, which are inputs with their expected answers. It also uses the answers of the *live model*:
+the model object in the training program, which the observer called during the training.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +31,7 @@ class CheckedExamples(msgspec.Struct, frozen=True):
     differences: list[str] = []
     is_whole_answer: bool = False
     has_numbers: bool = False
-    labels: int = 0  # different ones that were compared
+    labels: int = 0  # the number of different labels that were compared
     scores: list[float] = []  # of the examples with such a label: the probability of the second of two classes
     columns: list[str] = []  # the examples' header, if the model took their columns by position
     refusal: str = ""
@@ -54,7 +58,7 @@ class Live(msgspec.Struct, frozen=True):
 
 
 class AnswerResults(msgspec.Struct, frozen=True):
-    """Of polyshare.toolkit.programs.gate.check_answers."""
+    """The result of the program polyshare.toolkit.programs.gate.check_answers."""
 
     checked: CheckedExamples | None = None
     live: Live | None = None
@@ -79,7 +83,10 @@ class OtherAnswers(TranslationFailed):
 
 
 def of_program(runs: Runs, work_files: Path | None) -> Path | None:
-    """A new folder with only the examples, from the training's work files or else from the model's own."""
+    """Copy the examples that the training left to a new folder, and return it; None if there are none.
+
+    They come from the training's work files, or else from the model's own files.
+    """
     for folder in filter(None, (work_files, runs.model)):
         tops = (top for top in folder.rglob(f"{EXAMPLES}*") if top.name != LIVE)
         paths = [path for top in tops for path in (top, *top.rglob("*")) if path.is_file()]

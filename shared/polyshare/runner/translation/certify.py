@@ -1,4 +1,7 @@
-"""Writes the certificate from the results of all runs, and the translation's metadata from the certificate."""
+"""Writes the certificate from the results of all runs, and the translation's metadata from the certificate.
+
+The *gate* is the sandboxed program that checks the ONNX file, and compares it with the original, or *native*, model.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,11 @@ class ConvertedSignature(ConvertedModel):
     allowed: dict[str, list[list[str | float | None] | None]] = field(default_factory=dict)
 
     def encoding(self, native: model_search.NativeModel) -> list[certificate.Feature]:
-        """The stated encoding, else one that finds the numbers of the only input by their names."""
+        """Returns the features that turn a table's columns into the model's only input.
+
+        The description's own encoding takes precedence. Otherwise, each number of the input gets the column of its
+        name.
+        """
         if native.certified:
             return native.certified.inputs.encoding
         described = native.signature

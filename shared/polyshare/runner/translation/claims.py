@@ -1,4 +1,8 @@
-"""Decides what a certificate claims about a translation's inputs and answers."""
+"""Decides what a certificate claims about a translation's inputs and answers.
+
+It states whether the translation takes raw data, and whether its outputs are the program's final answers. The *live
+model* is the model object in the training program, whose answers were recorded during the training.
+"""
 
 from __future__ import annotations
 
@@ -88,7 +92,7 @@ class Evidence:
         return [*self.native.signature.warnings, self.preprocessing().reason, *self._remarks()]
 
     def likely_causes(self) -> list[str]:
-        """Of answers that differ from the expected ones."""
+        """Returns the likely reasons why the translation's answers differ from those of the examples."""
         found = self.preprocessing()
         preparation = [found.reason] if found.takes == "prepared" or found.ambiguous else []
         return [*preparation, *self.missing_steps(), *self._remarks()]
@@ -111,7 +115,7 @@ class Evidence:
             is_raw = stated.takes == "raw"
             return msgspec.structs.replace(stated, takes=imported.takes, reason=imported.reason) if is_raw else stated
         if observed and (trained_by == "observed program" or observed.preprocessing.takes == "prepared"):
-            return observed.preprocessing  # anybody can import the claim `raw`
+            return observed.preprocessing  # an imported model could forge the claim "raw"
         return _UNOBSERVED["program" if trained_by == "trainer" and self.options.signature else trained_by]
 
     def _series(self) -> str:

@@ -31,7 +31,8 @@ _OPTIONAL = (
 
 # These lead from a model's outputs to the answers.
 AFTER_THE_MODEL = ("labels", "classes", "answer_scale", "threshold", "alarm", "boxes", "mask")
-_ONLY_VALID = ("rounds", "missing", "threshold", "alarm", "boxes", "mask")  # a translator gets only valid ones
+# A translator gets these fields only if they are valid.
+_ONLY_VALID = ("rounds", "missing", "threshold", "alarm", "boxes", "mask")
 _EXAMPLES = {"sound": '{"rate": 16000, "pad": true}', "boxes": '{"layout": "yolov8"}', "mask": '{"rule": "argmax"}'}
 ALARM = '{"error": "mse", "threshold": 0.25}'  # for messages
 _ERRORS = get_args(get_type_hints(Alarm)["error"])
@@ -160,7 +161,7 @@ class ParsedDescription(Description, frozen=True):
 
     @property
     def column_names(self) -> list[str]:
-        """A network needs only the names, so they count also if the columns have unknown fields."""
+        """The names of the stated columns, even if these have unknown fields: a network needs only the names."""
         columns = self.stated.get("columns")
         if not isinstance(columns, list):
             return []
@@ -183,7 +184,7 @@ class ParsedDescription(Description, frozen=True):
         return self.window.rows if self.window else 1
 
     def for_translator(self) -> dict[str, Any]:
-        """The document. A translator takes a window for one row, whose values have no names."""
+        """Returns the description as the translator gets it. A window of rows becomes one row of unnamed values."""
         ignored = {"window", *self.problems.keys() & _ONLY_VALID}
         stated = {name: value for name, value in self.stated.items() if name not in ignored}
         if self.boxes:
@@ -211,7 +212,10 @@ class ParsedDescription(Description, frozen=True):
 
     @property
     def warnings(self) -> list[str]:
-        """Stored models can have descriptions with these flaws, and must still translate."""
+        """Warnings about unknown or invalid fields.
+
+        They are no errors: stored models with them must still translate.
+        """
         found = [*_unknown(self.stated, Description), *_unknown(self.stated.get("series") or {}, Series)]
         for one in self.stated.get("inputs", ()):
             found += _unknown(one, StatedInput)
@@ -220,7 +224,7 @@ class ParsedDescription(Description, frozen=True):
 
     @property
     def mistakes(self) -> list[str]:
-        """The flaws that probably cost a step: a misspelt field, or a step that can't be applied."""
+        """The flaws that probably drop a step from the translation: a misspelt field, or a step that is invalid."""
         known = Description.__struct_encode_fields__
         unknown = self.stated.keys() - {"$schema", *known}
         misspelt = [field for field in unknown if difflib.get_close_matches(field[:50].lower(), known, 1, _MISSPELT)]
@@ -233,7 +237,7 @@ class ParsedDescription(Description, frozen=True):
 
 
 def parse(stated: Mapping[str, Any], origin: str = "signature.json") -> ParsedDescription:
-    """Raises ValueError or RecursionError."""
+    """Parse a description. Invalid optional fields are listed in `problems`. Raises ValueError or RecursionError."""
     problems = {}
     for field in _OPTIONAL:
         try:
@@ -247,7 +251,7 @@ def parse(stated: Mapping[str, Any], origin: str = "signature.json") -> ParsedDe
 
 
 def has_note_on_window(stated: Mapping[str, Any]) -> bool:
-    """A stored description can have a field such as "window": 24, so that is no error."""
+    """Whether "window" is only a note, such as "window": 24. Stored descriptions have these, so it is no error."""
     window = stated.get("window")
     return window is not None and not (isinstance(window, dict) and "rows" in window)
 

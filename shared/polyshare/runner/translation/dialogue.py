@@ -26,7 +26,7 @@ Start = Callable[[Path, Path, Callable[[], bool]], None]
 
 
 class Dialogue:
-    """A context manager: leaving it stops the program.
+    """A session of requests to one program. It is a context manager: leaving it stops the program.
 
     `limits` has the maximal size of an answer's files, by suffix. With `replays`, a program that starts again gets all
     earlier requests too, because its answers depend on them.

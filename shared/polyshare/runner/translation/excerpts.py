@@ -1,4 +1,4 @@
-"""Local excerpts of a stored model's files, in which `model_search.find` can search without a whole download."""
+"""Local excerpts of a stored model's files, in which `find_model` can search without a whole download."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _MAX_DEPTH = 16  # folders take disk space too
 def excerpt_folder(sizes: Mapping[str, int], read: ReadExcerpt, file: str | None = None) -> Iterator[Path]:
     """A temporary folder with small files whole, the end of large zip archives, and the beginning of other files.
 
-    Of many files it has the descriptions, those at `file`, and then the largest ones of the top folders.
+    If there are too many files, it prefers the descriptions, then the files at `file`, then large files near the top.
     """
 
     def rank(path: str) -> tuple[bool, bool, int, int]:

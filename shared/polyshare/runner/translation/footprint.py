@@ -16,7 +16,7 @@ _WEIGHTS = ("model.safetensors", "pytorch_model.bin", "model.onnx")
 
 @dataclass(frozen=True, slots=True)
 class Footprint:
-    """In bytes. `memory` is that of all runs together."""
+    """The needs of a translation, in bytes. `memory` is for all its runs together."""
 
     weights: int
     memory_of_run: int
@@ -25,7 +25,7 @@ class Footprint:
 
 
 def of(sizes: Mapping[str, int], file: str | None, dtype: str | None) -> Footprint:
-    """A lower bound: only files that are certainly the weights count."""
+    """Returns a lower bound of a translation's needs. Only files that are certainly the weights count."""
     models = Counter[str]()
     for path, size in sizes.items():
         models[_PART.sub("", path)] += size

@@ -29,7 +29,7 @@ _MAX_RECURSION = 400  # lower than the caller's, which encodes the result
 
 
 class _Found(msgspec.Struct):
-    """The result of `model_search.find`, or its error message."""
+    """The result of `model_search.find_model`, or its error message."""
 
     translator: str = ""
     file: str = ""
@@ -51,7 +51,7 @@ _SHARED_FIELDS = set(_Found.__struct_fields__) - {"translator", "refused"}  # wi
 def find_model_isolated(
     folder: Path, file: str | None = None, described: Mapping[str, Any] | None = None
 ) -> model_search.NativeModel:
-    """Like model_search.find, but raises Invalid also if the search exceeds its limits."""
+    """Like `model_search.find_model`, but also raises Invalid if the search exceeds its limits."""
     command = [sys.executable, "-P", "-m", "polyshare.runner.translation.isolated_find", str(folder), file or ""]
     given = msgspec.json.encode(described)
     try:

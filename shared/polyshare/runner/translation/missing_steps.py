@@ -1,6 +1,12 @@
-"""Collects the evidence that a program's answers need a step after its model, which the translation lacks.
+"""Finds evidence that a translation lacks a step that the user's program applies to its model's outputs.
 
-Mere ignorance is no evidence. docs/reference/checks.md lists both.
+A translation is the model in the ONNX format. Typical steps are a threshold, the names of classes, or the inverse of a
+scaler. The search runs after the conversion, and a finding makes the translation fail. If polyshare merely can't tell
+whether there is such a step, that is no finding. docs/reference/checks.md lists what counts as evidence, and what
+doesn't.
+
+The *live model* is the model object in the training program, whose answers were recorded during the training.
+*Examples* are inputs with their expected answers. A *place* locates a saved item, as model.pkl[threshold] does.
 """
 
 from __future__ import annotations
@@ -31,17 +37,22 @@ _STATE_SCALE = (
 
 @dataclass(frozen=True)
 class MissingSteps:
-    """Each finding says what was seen, and then the shortest way out."""
+    """The facts that are searched for evidence. Each finding states the evidence, and then the simplest remedy."""
 
     native: NativeModel
     converted: ConvertedModel
-    takes: str  # as in the certificate's `preprocessing`; ambiguous inputs count as prepared
+    # The values that the translation takes: "raw" ones, ones that the program had "prepared", or "unknown" if that
+    # was not determined. The caller also passes "prepared" if the training's inputs fit several ways to parse the data.
+    takes: str
     is_batchwise: bool  # whether the answer to a row depends on the other rows of its batch
-    live: Live | None
-    checked: CheckedExamples | None
+    live: Live | None  # the comparison with the live model
+    checked: CheckedExamples | None  # the comparison with the examples
 
     def findings(self) -> list[str]:
-        """Examples that agree refute only the steps that would have changed their answers."""
+        """Returns a message for each piece of evidence.
+
+        If the translation agrees with the examples, that refutes only the steps that would have changed their answers.
+        """
         agreed = CheckedExamples() if self.checked is None or self.checked.problem else self.checked
         if agreed.is_whole_answer:
             return []
@@ -49,7 +60,11 @@ class MissingSteps:
             return [*self._misspelt()] or [self._reconstructions()]
         found = list(self._thresholds(agreed.scores))
         if not agreed.has_numbers:
-            found += [*self._other_models(), *self._calls(), *self._left_out(), *self._windows()]
+            found += self._other_models()
+            found += self._calls()
+            found += self._left_out_transformers()
+            found += self._left_out_scales()
+            found += self._windows()
         if agreed.labels < 2:
             found += [*self._step_on_target(), *self._misspelt()]
         return found
@@ -74,12 +89,14 @@ class MissingSteps:
         )
 
     def _step_on_target(self) -> Iterator[str]:
+        """Reports that the model was fitted to codes or to a function of the target, so its outputs need decoding."""
         described, target = self.native.signature, self._target
         if target is None:
             return
         column = repr(target.column[:100]) if target.column else "a column"
         is_named = bool((described.labels or described.classes) and self.converted.classes)
-        has_codes = target.form == "codes" and self._is_for_tables and not is_named  # scores claim no label
+        # Only a model for tables answers with labels. A network answers with scores, which need no names.
+        has_codes = target.form == "codes" and self._is_for_tables and not is_named
         if has_codes and self.converted.classes:
             yield (
                 f"the model was fitted to the program's own codes for {column}. Name them in their order, with a "
@@ -91,7 +108,7 @@ class MissingSteps:
             yield f"the program computes with the model's outputs, to undo a step on its target. {_STATE_SCALE}"
 
     def _saved_thresholds(self) -> list[tuple[str, float | None]]:
-        """The place of each, with its number if that is known."""
+        """Returns the place of each threshold that the program may have saved, with its value if that is known."""
         saved = [*self.native.thresholds]
         may_be_any = len(self.converted.classes) == 2 and self._is_for_tables and not self.native.signature.threshold
         for place in self.converted.other_items:
@@ -102,6 +119,11 @@ class MissingSteps:
         return saved
 
     def _thresholds(self, scores: list[float]) -> Iterator[str]:
+        """Reports the first saved threshold that the translation doesn't apply.
+
+        `scores` are those of the examples that agree. A score between the saved and the applied threshold refutes the
+        saved threshold, because that example would have got another label.
+        """
         described = self.native.signature
         stated = described.alarm.threshold if described.alarm else described.threshold
         applied = stated or USUAL
@@ -144,6 +166,11 @@ class MissingSteps:
             )
 
     def _calls(self) -> Iterator[str]:
+        """Reports that the program passes further arguments to its model, or that the live model answers differently.
+
+        `rounding` is set for a live model in half precision. `rounding.most` is the largest change of its answers that
+        this precision explains. It is 0 if rounding explains none of the difference.
+        """
         if names := self.native.observed.row_arguments if self.native.observed else []:
             yield (
                 f"the program passes {_listed(names)} with a value for each row, which the saved model lacks. Make it "
@@ -162,9 +189,13 @@ class MissingSteps:
                 "without further arguments, fit its steps on float64, and train again"
             )
 
-    def _left_out(self) -> Iterator[str]:
-        """A step that belongs to the inputs only makes a model take prepared values."""
-        native, described = self.native, self.native.signature
+    def _left_out_transformers(self) -> Iterator[str]:
+        """Reports the fitted transformers that the program saved and the translation doesn't apply.
+
+        They are no evidence if the translation takes prepared values, because they then explain that preparation. Nor
+        are they if it takes raw values, and the model was fitted to a registered column or to its codes.
+        """
+        native = self.native
         transformers = {*native.unused, *self.converted.unused}
         if native.observed:
             transformers = {name for name in transformers if name.partition("[")[0] not in native.observed.used}
@@ -175,10 +206,18 @@ class MissingSteps:
                 f"the translation leaves out the fitted preprocessing in {_listed(sorted(transformers))}. State it in "
                 '"steps" or "labels", and translate with that --signature'
             )
+
+    def _left_out_scales(self) -> Iterator[str]:
+        """Reports the saved items that are named like numbers for a computation, unless a scale is described.
+
+        If the model's inputs are preprocessed, the items may belong to that preprocessing. They then count only if the
+        target was computed too.
+        """
+        described = self.native.signature
         has_input_steps = self.takes == "prepared" or bool(described.steps or described.image)
         has_computed_target = self._target is not None and self._target.form == "computed"
         if not described.answer_scale and (has_computed_target or not has_input_steps):
-            places = [place for place in self.converted.other_items if place.count("[") < 2]
+            places = [place for place in self.converted.other_items if place.count("[") < 2]  # no nested items
             if steps := [place for place in places if names_a_step(_name_in(place))]:
                 yield f"the translation leaves out {_listed(steps)}. {_STATE_SCALE}"
 

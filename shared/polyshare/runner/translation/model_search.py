@@ -1,6 +1,9 @@
 """Finds the model among an asset's files, and its translator.
 
 The search reads only file names and first bytes. Nothing here loads a model, because that would run its code.
+
+A *translator* converts the models of one framework to ONNX. A *signature* is a model's description, as in
+signature.json. An *observed* description comes from the observer, which watched the model's training.
 """
 
 from __future__ import annotations
@@ -52,7 +55,10 @@ class NativeModel:
 
     @property
     def boxes(self) -> Boxes | None:
-        """An imported translation has its steps in its file already, so only its certificate states them."""
+        """The rule that turns a detector's outputs into boxes.
+
+        An imported translation has it only in its certificate.
+        """
         return self.signature.boxes or (self.certified and self.certified.boxes) or None
 
     @property
@@ -117,7 +123,7 @@ def find_model(folder: Path, file: str | None = None, described: Mapping[str, An
 
 
 def with_own_outputs(native: NativeModel) -> NativeModel:
-    """A model without any step after it."""
+    """Returns the model without the steps after its outputs, such as a threshold or the names of labels."""
     stated = {name: value for name, value in native.signature.stated.items() if name not in AFTER_THE_MODEL}
     if native.signature.boxes and native.signature.boxes.layout == "torchvision":  # its own outputs are boxes
         stated["boxes"] = {"layout": "torchvision"}
@@ -126,7 +132,10 @@ def with_own_outputs(native: NativeModel) -> NativeModel:
 
 
 def _alternatives(default: ObservedModel, seen: list[ObservedModel]) -> list[str]:
-    """The files that are no checkpoints of a model in the default's file. A name such as "best" excuses none."""
+    """Returns the files of observed models that are not checkpoints of a model in the default's file.
+
+    They count even if the default has a name such as "best".
+    """
     origins = {model.origin for model in seen if model.file == default.file}
     others = [model for model in seen if model.file != default.file]
     folds = [model for model in others if model.merit == default.merit and _FOLD.search(str(model.file))]
@@ -226,7 +235,7 @@ def _only_model(
 
 
 def _choosing(folder: Path, file: str, signature: ParsedDescription) -> ParsedDescription:
-    """The description of the chosen model. One that names another model or framework does not apply."""
+    """Returns the description for the model in `file`. A description of another model or framework is discarded."""
     try:
         found = _recognised(_named_file(folder, file, "--file"), recognisable())
     except Invalid:

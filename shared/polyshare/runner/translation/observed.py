@@ -1,4 +1,7 @@
-"""Reads the descriptions that the observer left beside a model. They are as untrusted as any output of a job."""
+"""Reads the descriptions that the observer, which watches a training program, has left beside its model.
+
+They are as untrusted as any output of a job.
+"""
 
 from __future__ import annotations
 
@@ -18,21 +21,25 @@ FILE = f"{FOLDER}/models.json"
 _MAX_BYTES = 64 * 1024 * 1024
 # The fields of a description that lead from raw data to the model's input. They only make sense together.
 _WAY_IN = ("columns", "steps", "window", "image", "image_shape", "sound", "encoding", "max_length")
+# The fields that lead from the model's outputs to its answers.
 _WAY_OUT = ("labels", "classes", "answer_scale")
 _OTHER_WAY = Preprocessing("unknown", "preprocessing was not checked, because your description states it")
 
 
 class ObservedTarget(msgspec.Struct, frozen=True):
-    """The targets of the training: a registered `column`, its `codes`, or values that were `computed` from it or from
-    several. They are `inverted` if the program computes with the answers. An autoencoder's are its `inputs`. Only
-    stored models have `unseen` ones."""
+    """The values that the model was fitted to.
+
+    `form` says whether they are a registered `column`, its `codes`, or values that were `computed` from one or several
+    columns. It is `inverted` if the program computes with the model's outputs, and `inputs` for an autoencoder.
+    `unseen` occurs only in stored models.
+    """
 
     form: Literal["column", "codes", "computed", "inverted", "inputs", "unseen"]
     column: str = ""
 
 
 class ObservedModel(msgspec.Struct, frozen=True):
-    """A model's file, as its training has shown it."""
+    """The observer's description of a model's file."""
 
     signature: dict[str, Any]  # as in signature.json
     preprocessing: Preprocessing  # with that signature
@@ -47,7 +54,7 @@ class ObservedModel(msgspec.Struct, frozen=True):
     target: ObservedTarget | None = None
     row_arguments: list[str] = []  # of the program's calls, with a value for each row
     live: Annotated[str, msgspec.Meta(pattern="^[0-9a-f]*$")] = ""  # names the work file with its live answers
-    live_error: Annotated[str, msgspec.Meta(max_length=500)] = ""  # the type and the line of an error that prevented it
+    live_error: Annotated[str, msgspec.Meta(max_length=500)] = ""  # the type and line of an error in getting them
 
     @property
     def merit(self) -> str:

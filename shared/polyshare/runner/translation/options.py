@@ -30,8 +30,8 @@ class ConversionOptions:
     file: str | None = None  # the model's file or folder, if there are several
     max_loss: float | None = None  # of a reduced model
     signature: Mapping[str, Any] | None = None  # the model's description in the request
-    own_outputs: bool = False  # the user wants them, although the program's answers may need a further step
-    compares_files: bool = False  # the translation only shows whether two models are equal, and answers nobody
+    own_outputs: bool = False  # give the model's own outputs, even if the program applies a further step
+    compares_files: bool = False  # the translation only shows whether two models are equal, and is not for predictions
     trained_by: TrainedBy | None = None  # None for an imported model
     packages_last: bool = False  # the job's packages only fill in those that the translator lacks
 

@@ -1,4 +1,7 @@
-"""Translates a model to ONNX with a certificate: conversion, gate, native answers and comparison.
+"""Translates a model to ONNX, checks the result, and writes its certificate.
+
+A converter writes the ONNX file. The *gate* checks that file and chooses inputs. The original, or *native*, model
+answers them, and the gate compares both models' answers. Further *rounds* search for larger differences.
 
 This is the trusted side. It loads no model and no framework. It starts the runs, each in its own sandbox, carries files
 between them, and judges the measures.
@@ -77,7 +80,7 @@ def translate(
 ) -> Translated:
     """Translate the model in folder `model` and certify the translation; `work` is an empty folder.
 
-    Whatever the outcome, `work` gets the logs, and any errors of the data's reader in the file data.report.MESSAGES.
+    Whatever the outcome, `work` gets the logs, and any errors of the data loader in the file MESSAGES.
 
     `data` is a folder with rows like those that the model is used on: registered test data, else training data.
     `code` is the source of the model's training, and `bases` are the inputs of that training that an adapter needs.
@@ -123,7 +126,7 @@ def _translate(runs: Runs, options: ConversionOptions, work_files: Path | None) 
     path = result / "certificate.json"
     with ExitStack() as stack:
         gated, document, evidence = _certified(runs, options, path, stack)
-        if not standalone.can_have(document):  # it is large, and has nothing more to do
+        if not standalone.can_have(document):  # the gate uses much memory, and has nothing more to do
             gated.gate.end()
         evidence = _with_checked_answers(runs, evidence, document, result, work_files, gated.facts.has_answers)
         if (findings := evidence.missing_steps()) and not options.compares_files:
@@ -379,7 +382,7 @@ def _pass(
     document["window"] = described.window
     document["series"] = described.series
     document["preprocessing"] = Evidence(runs.native, converted, options).preprocessing()
-    if described.encoding or described.reading or described.window:  # only our own reader can make its inputs
+    if described.encoding or described.reading or described.window:  # only our own loader can make its inputs
         document["reads_cells"] = False
     signature = runs.write(f"signature-{attempt}.json", document)
     files = {path.name: path for path in (candidate, candidate.with_name(DATA)) if path.exists()}
@@ -398,7 +401,7 @@ def _pass(
 
 
 def _with_own_option(message: str) -> str:
-    """The reader advises a parameter, but `translate` has an option for the character set."""
+    """Reword the data loader's advice about the parameter charset, for which `translate` has an option."""
     return re.sub(r"(--param )?\bcharset=", "--charset ", message)
 
 

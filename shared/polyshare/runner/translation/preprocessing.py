@@ -1,4 +1,4 @@
-"""Chooses the rows on which the gate compares a model, by the inputs that its training has shown."""
+"""Chooses the rows on which a model and its ONNX file are compared, from the inputs that it got in its training."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from polyshare.toolkit.rules import preprocessing
 
 
 def takes_registered_rows(native: NativeModel) -> bool:
-    """Raw rows are no test of a model that has only seen quite different values."""
+    """Whether the registered rows can test a model. They can't if its training got quite different values."""
     observed = native.observed.preprocessing if native.observed else None
     return observed is None or not (observed.apart or observed.refuses_images or observed.removed)
 
 
 def with_ranges(inputs: list[dict[str, Any]], native: NativeModel) -> list[dict[str, Any]]:
-    """A model's inputs, with the ranges of their values where they have none."""
+    """Returns a model's inputs with the range of their values, from its image steps or else from its training."""
     if native.signature.image:
         pixels = preprocessing.pixel_range(msgspec.to_builtins(native.signature.image))
         return [{**one, "range": list(pixels)} for one in inputs]

@@ -1,4 +1,4 @@
-"""Compares what two translations need from their callers and give them, according to their certificates."""
+"""Compares the inputs and outputs of two translations (ONNX models), according to their certificates."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def _new_needs(before: Certificate, after: Certificate) -> list[str]:
 
 
 def _are_same(old: str, new: str) -> bool:
-    """Up to format 9, a unit was stored in lower case."""
+    """Whether two descriptions of values are equal. Up to data format 9, a unit was stored in lower case."""
     return old in (new, new.lower())
 
 

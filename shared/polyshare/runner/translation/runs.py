@@ -1,4 +1,8 @@
-"""The runs of a translation. Each has its own sandbox, which sees only its own inputs."""
+"""Starts the programs of a translation. Each run has its own sandbox, which sees only its own inputs.
+
+The *converter* writes the ONNX file. The *native* run gets answers from the original model. The *gate* checks the ONNX
+file, and compares it with those answers. A last run checks the translation on examples with expected answers.
+"""
 
 from __future__ import annotations
 
@@ -170,7 +174,7 @@ class Runs:
         environment = self.framework if role in ("converter", "native") else self.gate_environment
         command = ["python", f"{PROGRAMS}/{program}"]
         mounts = [Mount(out, _OUT, writable=True)]
-        # No argument names it: a job that was queued before an upgrade has the gate of its own release.
+        # No argument names this folder, because a job that was queued before an upgrade runs the older gate.
         if environment is self.gate_environment and any(self.processor.iterdir()):
             mounts.append(Mount(self.processor, f"{_IN}/processor"))
         if environment is self.framework:

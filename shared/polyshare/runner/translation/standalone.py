@@ -1,4 +1,7 @@
-"""Has the gate add standalone.onnx to a translation (polyshare.toolkit.programs.gate.standalone)."""
+"""Adds standalone.onnx to a translation: an ONNX file that includes the preprocessing, and so takes raw data.
+
+The *gate*, the sandboxed program that checks a translation, builds it (polyshare.toolkit.programs.gate.standalone).
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ _MOST_COLUMNS = 1024  # the time that ONNX Runtime needs to open a file grows wi
 
 
 def can_have(document: Certificate) -> bool:
-    """Of the pretrained models, only the classifiers of images get the file."""
+    """Whether a translation may get the file. Of the pretrained models, only the classifiers of images do."""
     processing = document.processing
     return processing is None or (processing.takes, processing.task) == (["image"], "classification")
 
@@ -37,7 +40,8 @@ def add(runs: Runs, gate: Dialogue, document: Certificate, result: Path, charset
     (runs.work / "certified").mkdir()
     names = ["model.onnx", *(document.processing.files if document.processing else ())]
     files = {
-        **{name: shutil.copyfile(result / name, runs.work / "certified" / name) for name in names},  # they get links
+        # `ask` hard-links these.
+        **{name: shutil.copyfile(result / name, runs.work / "certified" / name) for name in names},
         "rules.json": runs.write("standalone-rules.json", document.rules()),
         "json": runs.write("standalone-request.json", {"do": "standalone", "reading": reading}),
     }

@@ -43,7 +43,7 @@ def checked(stated: Mapping[str, Any], source: str) -> ParsedDescription:
 
 
 def rooted(folder: Path, stated: Any) -> Any:
-    """A description, or one of its steps, with whole paths."""
+    """Returns a description, or one of its steps, with `whole_path` applied to each of its paths."""
     if not isinstance(stated, Mapping):
         return stated
     whole = {name: whole_path(folder, value) if name in _PATHS else value for name, value in stated.items()}
@@ -53,7 +53,10 @@ def rooted(folder: Path, stated: Any) -> Any:
 
 
 def whole_path(folder: Path, path: Any) -> Any:
-    """Up to release 0.6.0, paths started inside a model's folder named `model`."""
+    """Returns a path with the prefix model/ if the file exists only there.
+
+    Up to release 0.6.0, paths started inside a model's subfolder named `model`.
+    """
     if not isinstance(path, str) or os.path.lexists(folder / path):
         return path
     return f"model/{path}" if os.path.lexists(folder / "model" / path) else path

@@ -15,7 +15,7 @@ from polyshare.runner.translation.recognition import jax, pretrained, sklearn
 from polyshare.toolkit.model_files import content, formats
 from polyshare.toolkit.model_files.formats import Format, format_of
 
-GATE = "uv:gate"  # the environment of the gate
+GATE = "uv:gate"  # the environment of the gate, the program that compares an ONNX file with the original model
 
 
 @dataclass(frozen=True, slots=True)
@@ -38,7 +38,7 @@ class Translator:
 def translator_named(framework: str | None) -> Translator:
     """The translator of a framework, by the name in a model's metadata. Raises Invalid listing the supported ones.
 
-    Without a name it is the first one: `model_search.find` looks at the files later.
+    Without a name it is the first one: `model_search.find_model` looks at the files later.
     """
     for translator in TRANSLATORS:
         if framework is None or framework.lower() in translator.frameworks:

@@ -1,4 +1,8 @@
-"""A job as one pod: which jobs can have that shape, and their cells, as a patch of the step `cells` in its template."""
+"""Decides whether a cluster's job can run as a single pod, and builds the patch for its template's step `cells`.
+
+In such a pod, each untrusted program runs in a *cell*: a sidecar container whose network a seccomp filter closes. Other
+jobs use *closed pods*: a separate pod without network for each run.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +17,7 @@ from polyshare.runner.sandbox.isolation.cell_folders import READ_ONLY, WRITABLE
 from polyshare.runner.sandbox.limits import Limits
 from polyshare.runner.sandbox.run import NO_GPUS
 
-CELLS = "cells"  # the folder of the job's volume with those of the cells
+CELLS = "cells"  # the folder on the job's volume that contains the cells' folders
 IMAGES = "<images>"  # the template replaces this with its prefix of the environments' images
 _SMALL = 6 * 1024**3  # bytes that a job may need of its node's own disk, which often has only 20 GB
 _FIRST_PROCESS = 32 * 1024**2  # bytes of memory
@@ -28,9 +32,9 @@ _TOKEN = {"name": "token", "projected": {"sources": _TOKEN_SOURCES}}
 
 
 def cells_of(job: Job) -> dict[Role, str]:
-    """The image of each cell; none if the job needs closed pods.
+    """Returns the image of each of the job's cells, by role. Empty if the job needs closed pods.
 
-    A later attempt has closed pods too, because the cells may be the reason why the first one was lost.
+    A job with GPUs needs them. So does a later attempt, because the cells may be the reason why the first was lost.
     """
     if int(job.requires.get("gpus", 0)) or job.attempt > 1:
         return {}
@@ -38,7 +42,10 @@ def cells_of(job: Job) -> dict[Role, str]:
 
 
 def patch_of(job: Job, cells: dict[Role, str], volume_class: str) -> dict[str, Any]:
-    """Each cell has the job's limits, but together they request only what one closed pod would."""
+    """Returns the pod patch that adds the cells and their volumes.
+
+    Each cell has the job's limits, but together they request only what one closed pod would.
+    """
     limits = Limits.from_json(json.loads(job.requires["limits"]))
     containers = [_container(role, image, limits, len(cells)) for role, image in cells.items()]
     shared_memory = {"medium": "Memory", "sizeLimit": limits.memory_bytes // 2}
@@ -58,7 +65,7 @@ def patch_of(job: Job, cells: dict[Role, str], volume_class: str) -> dict[str, A
 
 
 def _container(role: Role, image: str, limits: Limits, count: int) -> dict[str, Any]:
-    """A native sidecar. It must get no probe or hook, because those would run without the filter."""
+    """Returns a cell as a native sidecar. It must get no probe or hook: those would run without the seccomp filter."""
     mounts: list[dict[str, Any]] = [
         {"name": "own", "mountPath": path, "subPath": f"{CELLS}/{role}{path}", "readOnly": path in READ_ONLY}
         for path in (*READ_ONLY, *WRITABLE)

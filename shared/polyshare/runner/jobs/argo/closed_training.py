@@ -1,7 +1,8 @@
-"""A training in a closed pod: the step `perform` fetches its inputs, follows its run, and publishes what it has left.
+"""Runs a training on a cluster in a *closed pod*: a separate pod without network or credentials.
 
-The run survives the loss of the step's pod, because the repeated step finds its state on the volume. If the run's pod
-is lost, the step uploads its checkpoints for the next attempt.
+The workflow's step `perform` uses this module to fetch the inputs, follow the run, and publish its results. The run
+survives the loss of the step's pod, because the repeated step finds its state on the volume. If the run's pod is lost,
+the step uploads its checkpoints for the next attempt.
 """
 
 from __future__ import annotations
@@ -38,11 +39,11 @@ from polyshare.runner.jobs.sizing import limits_of
 from polyshare.runner.sandbox.limits import Limits
 from polyshare.runner.sandbox.supervision import scratch
 
-_DRAIN_SECONDS = 12.0  # after the step's SIGTERM, within which it sees that the same drain has reached the run
+_DRAIN_SECONDS = 12.0  # after its own SIGTERM, the step waits this long for the node's drain to reach the run too
 
 
 class ClosedTraining:
-    """`own` is a folder of the step's pod, which the run can't fill."""
+    """One attempt at a training. `own` is a folder of the step's pod, which the run can't fill."""
 
     def __init__(
         self, job: Job, client: httpx.Client, place: steps.Workspace, sandbox: ClusterSandbox, own: Path
@@ -53,7 +54,11 @@ class ClosedTraining:
         self._state = sandbox.volume.root / "state.json"  # the run does not mount it
 
     def perform(self) -> None:
-        """Raises Disrupted after the checkpoints of a lost run, and Unavailable if the step must be repeated."""
+        """Start the run unless it has started, wait for its end, and publish the results.
+
+        If the run is lost, uploads its checkpoints and raises Disrupted. Raises Unavailable if the step must be
+        repeated.
+        """
         if not self._state.exists() and not self._start():
             return
         state = json.loads(self._state.read_bytes())
@@ -132,14 +137,17 @@ class ClosedTraining:
         steps.publish(self._job, self._client, self._place, document, begun, finished, machine)
 
     def _pod_log(self, path: Path, limits: Limits) -> PodLog:
-        path.unlink(missing_ok=True)  # if the step is repeated, the file may be ahead of its mark
+        path.unlink(missing_ok=True)  # if the step is repeated, the file may be ahead of the registry's copy
         log = GrowingLog(Remote(self._job, self._client), path)
         return PodLog(self._api, self._name, log, limits.log_bytes)
 
 
 @contextmanager
 def _outlasting_sigterm() -> Iterator[Callable[[], bool]]:
-    """Use the pod's grace to upload what the run has saved. Yields whether the step should give up waiting for that."""
+    """Survive SIGTERM, so that the step can use its grace period to upload the run's checkpoints.
+
+    Yields a function that returns True once _DRAIN_SECONDS have passed since the signal. The step then stops waiting.
+    """
     signalled: list[float] = []
     before = signal.signal(signal.SIGTERM, lambda *_: signalled.append(time.monotonic()))
     try:

@@ -1,7 +1,8 @@
-"""The steps of a job with closed pods: `python -m polyshare.runner.jobs.argo.entrypoint place|perform`.
+"""The steps of a job's Argo workflow: `python -m polyshare.runner.jobs.argo.entrypoint place|perform`.
 
-`place` makes the job's volume where a node has room. `perform` does the whole job on that node, and each of its runs is
-a Kubernetes Job. An ingest has no runs, and needs only `perform`. Argo repeats a step whose pod is lost.
+They serve jobs with *closed pods*, in which each run of an untrusted program is a Kubernetes Job without network.
+`place` creates the job's volume where a node has enough free resources. `perform` does the whole job on that node. An
+ingest has no runs, and needs only `perform`. Argo repeats a step whose pod is lost.
 """
 
 from __future__ import annotations
@@ -61,7 +62,10 @@ class WorkflowStep:
         self._sandbox = ClusterSandbox(api, f"{workflow}-run", cluster, volume)
 
     def place(self) -> None:
-        """Output parameter: the node that has room, or nothing if the attempt has ended."""
+        """Create the job's volume, and wait for a node with enough free resources.
+
+        Writes the node's name to the output parameter `node`, which stays empty if the attempt has ended.
+        """
         api, sandbox, node = self._api(), self._sandbox, ""
 
         def wait(limits: Limits, reporter: Reporter) -> None:
@@ -74,7 +78,10 @@ class WorkflowStep:
         (self._out / "node").write_text(node if continues else "")
 
     def perform(self) -> None:
-        """Raises Disrupted if the cluster has ended a run, and Unavailable if the step must be repeated."""
+        """Do the job.
+
+        Raises Disrupted if the cluster has ended a run, and Unavailable if the step must be repeated.
+        """
         work = self._sandbox.volume.root / "work"
         place = self._place(work)
         if self._job.action == Action.TRAIN:
@@ -87,7 +94,10 @@ class WorkflowStep:
         steps.perform(self._job, self._client, place)
 
     def _place(self, work: Path) -> steps.Workspace:
-        """One run at a time: runs that wait for each other could all have only a part of a full node, for good."""
+        """Returns the job's workspace, which allows only one run at a time.
+
+        Concurrent runs wait for each other. On a full node, some could start and then wait forever for the others.
+        """
         sandbox = self._sandbox
         return steps.Workspace(
             work,

@@ -21,17 +21,17 @@ from polyshare.runner.sandbox.run import NO_PROGRAM, Finished, Status, ignore_lo
 from polyshare.runner.sandbox.supervision.log import JobLog
 
 _POLL, _SLOWEST_POLL = 0.5, 5.0  # seconds; the interval grows with the run's duration
-_PASSED_DEADLINE = 1  # seconds
+_PASSED_DEADLINE = 1  # seconds; a pod that gets this deadline is ended at once
 _TAIL_BYTES = 16 * 1024
 _LOG_FILE_BYTES = 10 * 1024**2  # a kubelet's default
 _IMAGE_PROBLEMS = ("ErrImagePull", "ImagePullBackOff", "RegistryUnavailable", "InvalidImageName", "ErrImageNeverPull")
 _PERMANENT = ("InvalidImageName", "ErrImageNeverPull", "CreateContainerConfigError")
-# The scheduler's words when no node could take the pod, even if nothing else ran there.
+# The scheduler's message when no node could take the pod, even if nothing else ran there.
 _TOO_LARGE = re.compile(r"preemption: 0/(\d+) nodes are available: \1 Preemption is not helpful")
-_PREEMPTION = "preemption: "  # starts its verdict on the other pods of the nodes
-_CORDONED = "were unschedulable"  # its words for nodes that may be back soon
+_PREEMPTION = "preemption: "  # starts the part of the scheduler's message about evicting other pods
+_CORDONED = "were unschedulable"  # in the scheduler's message, for nodes that may be back soon
 _GROWTH = 60.0  # seconds within which an autoscaler says that it adds a node
-_GROWS = ("TriggeredScaleUp", "Nominated")  # its events: of the Cluster Autoscaler, and of Karpenter
+_GROWS = ("TriggeredScaleUp", "Nominated")  # the events that say so: of the Cluster Autoscaler, and of Karpenter
 
 
 class NeverStarted(Disrupted):
@@ -52,7 +52,8 @@ class StartProblem:
     """The reason that keeps a run from starting."""
 
     text: str
-    is_awaited: bool = False  # without limit: a job that was registered before an upgrade must not get lost
+    # Whether to wait without a time limit: a job that was registered before an upgrade must not get lost.
+    is_awaited: bool = False
     lacks_node: bool = False
     is_busy: bool = False  # it would start if other work ended
 
@@ -73,20 +74,21 @@ def follow(
     images: str = "",
     stopping: Callable[[], bool] = never,
 ) -> PodOutcome:
-    """Wait until Job `name` has ended. Raises Disrupted if it must run again.
+    """Wait until the Kubernetes Job `name` has ended. Raises Disrupted if it must run again.
 
-    When its time is up or it is `stopping`, it gets SIGTERM and its grace. When it is `cancelled`, the caller
-    deletes it.
+    When its time is up or it is `stopping`, the run gets SIGTERM and its grace period. When it is `cancelled`, this
+    function returns, and the caller deletes the Job. `on_stage` gets "waiting" and "running".
 
-    While it can't start, `on_wait` gets the reason. After `patience` seconds it fails with that reason, or after a
-    minute if no node could ever take it and the cluster has not grown. If only other work is in its way, it never
-    fails: it waits for our other runs, and is otherwise disrupted, so that the jobs behind it get their turn. It waits
-    without limit for Kueue, and for the image of an earlier release's environment. `images` is their prefix.
-    `on_stage` gets "waiting" and "running".
+    While the run can't start, `on_wait` gets the reason. The run fails with that reason after `patience` seconds, or
+    after a minute if no node could ever take it and the cluster has not grown. If only other work is in its way, it
+    never fails: it waits for our other runs, and is otherwise disrupted, so that the jobs behind it get their turn. It
+    waits without limit for Kueue, and for the image of an earlier release's environment. `images` is the prefix of the
+    environments' images.
 
-    A run that `is_bound` to the zone of its volume is disrupted instead if it gets no node: another zone may have room.
-    A run that `has_fitted` a node in an earlier attempt is never too large: that node may return.
-    A run that `may_move` waits only a minute for other work on its node, because the next attempt can use any node.
+    `is_bound` means that the run's volume ties it to one zone. If it gets no node there, it is disrupted instead of
+    failing, because another zone may have room. `has_fitted` means that an earlier attempt got a node. The run then
+    never counts as too large, because that node may return. With `may_move`, the run waits only a minute for other work
+    on its node, because the next attempt can use any node.
     """
     reports = on_wait, on_log, on_stage
     watch = _Watch(api, name, limits, patience, *reports, is_bound, has_fitted, may_move, images, stopping)
@@ -213,7 +215,10 @@ def keep_log(api: KubernetesApi, pod: str, path: Path, limits: Limits) -> None:
 
 
 def last_lines(api: KubernetesApi, pod: str) -> str:
-    """Two, because stdout and stderr arrive by separate pipes: the line that matters may be the last but one."""
+    """Returns the last two lines of a pod's output.
+
+    stdout and stderr arrive by separate pipes, so the line that matters may be the last but one.
+    """
     tail = _tail(api, pod, most_bytes=_LOG_FILE_BYTES) if pod else ""
     lines = [line.strip() for line in tail.splitlines() if line.strip()]
     return " / ".join(line[:400] for line in lines[-2:])
@@ -323,7 +328,7 @@ def _is_disruption_target(pod: Object) -> bool:
 
 
 def _start_problem(api: KubernetesApi, job: str, pod: Object | None, images: str) -> StartProblem | None:
-    """None if a run has started or is about to."""
+    """Returns the reason why a Job's run can't start, or None if it has started or is about to."""
     if pod is not None:
         return start_problem(api, pod, images)
     refusal = _event(api, "Job", job, "FailedCreate")
@@ -335,7 +340,7 @@ def refusal_of_pod(refusal: str) -> StartProblem:
 
 
 def start_problem(api: KubernetesApi, pod: Object, images: str = "") -> StartProblem | None:
-    """None if a pod has started or is about to."""
+    """Returns the reason why a pod can't start, or None if it has started or is about to."""
     scheduled = condition_of(pod, "PodScheduled")
     if scheduled.get("status") == "False":
         cause = scheduled.get("message", "")
@@ -381,7 +386,7 @@ def _machine(first: Object) -> dict[str, str]:
 
 
 def _last_line(ended: Object) -> str:
-    """Of a container's termination message."""
+    """Returns the last line of a container's termination message."""
     return str(ended.get("message") or "").strip().rpartition("\n")[2]
 
 

@@ -12,7 +12,7 @@ _TAG_LENGTH = 32  # hexadecimal digits of the environment's digest
 
 @dataclass(frozen=True, slots=True)
 class EnvironmentImage:
-    """Its tag is the environment's digest, so an image built from another lock is never used."""
+    """The name of an environment's image. The tag is its digest, so an image from another lock is never used."""
 
     prefix: str
     name: str
@@ -29,7 +29,7 @@ class EnvironmentImage:
 
     @classmethod
     def parse(cls, image: str, prefix: str) -> EnvironmentImage | None:
-        """None for any other image."""
+        """Split an image's name. Returns None if it is not the image of a `uv:` environment under `prefix`."""
         if not prefix or not image.startswith(prefix) or "@" in image:
             return None
         name, _, tag = image.removeprefix(prefix).partition(":")
@@ -37,14 +37,14 @@ class EnvironmentImage:
 
     @property
     def is_current(self) -> bool:
-        """Whether this release builds it."""
+        """Whether this release of polyshare builds this image."""
         try:
             return self == self.of(environment.resolve_environment(f"uv:{self.name}"), self.prefix)
         except NotFound:
             return False
 
     def how_to_add(self) -> str:
-        """The commands that add it, with its translator if it has one."""
+        """Returns advice with the commands that build this image, and the image of its translator if it has one."""
         if not self.is_current:
             return f"an operator adds it with `{self._build(self.name)}` in a checkout of its release"
         commands = [self._build(self.name)]

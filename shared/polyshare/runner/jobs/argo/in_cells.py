@@ -1,8 +1,11 @@
 """The main container of a job that is one pod: `python -m polyshare.runner.jobs.argo.in_cells`.
 
-It has the job's token and the network, and its runs happen in the pod's cells. It has no access to the API server.
+It has the job's token and the network, but no access to the API server. Untrusted programs run in the pod's *cells*:
+sidecar containers whose network a seccomp filter closes.
+
 Exit status 0 means that the attempt has ended. After any other end, such as an eviction or a node that refuses the
-filter, the workflow does the job in closed pods. Nothing is lost then, because these jobs write no checkpoints.
+filter, the workflow does the job again with a separate pod for each run. Nothing is lost then, because these jobs write
+no checkpoints.
 """
 
 from __future__ import annotations
@@ -20,7 +23,7 @@ from polyshare.runner.sandbox.isolation.cell_sandbox import CellSandbox
 
 
 def perform(environ: Mapping[str, str], client: httpx.Client, root: Path = step_process.VOLUME) -> None:
-    """Raises Unavailable if the job can't go on here."""
+    """Do the job in this pod's cells. Raises Unavailable if it can't continue here."""
     job, cluster = step_process.job_and_cluster(environ)
     sandbox = CellSandbox(root / CELLS)
     work = root / "work"

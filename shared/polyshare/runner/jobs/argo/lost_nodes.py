@@ -1,4 +1,4 @@
-"""The pods of a job whose node is lost or drained."""
+"""Removes or diagnoses the pods of a job that are stuck because their node is lost or drained."""
 
 from __future__ import annotations
 

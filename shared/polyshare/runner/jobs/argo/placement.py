@@ -1,6 +1,7 @@
-"""Where a job's closed pods run. The first pod of a volume binds it to a zone, so it asks for as much as the run will.
+"""Finds the node on which a cluster's job runs, if each of its runs is a separate pod.
 
-That pod is the job's *room*: an empty run. The step `perform` and the real run then go to its node.
+The first pod that uses a volume binds it to a zone. So the job first starts a placeholder pod, its *room*, which does
+nothing but requests as many resources as the run will. The step `perform` and the real run then go to its node.
 """
 
 from __future__ import annotations
@@ -22,13 +23,13 @@ from polyshare.runner.sandbox.run import Prepared, Run
 
 _STEP = {"cpu": "60m", "memory": "256Mi"}  # what a step's pod requests, with Argo's container
 _SMALL = Limits()
-_HOLD = 300  # seconds at most, so that no GPU waits for a large download
+_HOLD = 300  # seconds for which the placeholder lives at most, so that no GPU idles during a large download
 _HOLDS = f"import signal, sys, time; signal.signal(signal.SIGTERM, lambda *_: sys.exit()); time.sleep({_HOLD})"
 _POD_SECONDS = 10.0  # for a Job to get its pod
 
 
 def make_claim(api: KubernetesApi, volume: JobVolume, job: Job, limits: Limits) -> None:
-    """Kubernetes deletes it with the workflow."""
+    """Create the PersistentVolumeClaim of the job's volume. Kubernetes deletes it with the workflow."""
     metadata = {"name": volume.claim, "labels": dict(volume.labels), "ownerReferences": [dict(volume.owner)]}
     spec = claim_spec(int(job.requires.get("volume", 0)), limits, job.requires.get("volume_class", ""))
     with suppress(Conflict):  # the step is repeated
@@ -90,9 +91,10 @@ def start_training(
 
 
 def _holds_room(job: Job, limits: Limits, cluster: Cluster) -> bool:
-    """Whether the room stays until the run exists. That takes seconds, and a small run fits almost anywhere.
+    """Whether the placeholder pod stays until the run's pod exists.
 
-    Kueue would admit the run only after its room.
+    The handover takes seconds, so a small run, which fits almost anywhere, does without it. So does a run under Kueue,
+    which would admit the run only after the placeholder has ended.
     """
     is_large = limits.gpus > 0 or limits.cpus > _SMALL.cpus or limits.memory_bytes > _SMALL.memory_bytes
     return job.action == Action.TRAIN and is_large and not cluster.queue

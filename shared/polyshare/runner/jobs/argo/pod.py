@@ -1,4 +1,4 @@
-"""A run in a closed pod, which is a plain Kubernetes Job: no network, no token, no privileges."""
+"""Builds the Kubernetes Job for a run in a *closed pod*: a pod without network, token or privileges."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from polyshare.runner.sandbox.supervision import scratch
 
 RUN = "run"  # the container of the run itself
 OFFLINE = "offline"  # the container before it, which waits until the network is closed
-RUNS = "polyshare.runs"  # the label of all pods that take the room of a run, with cells too
+RUNS = "polyshare.runs"  # the label of every pod that reserves a run's resources, including those of `cell_pod`
 UID = 65532  # of runs and of our own steps: they share a claim, of which a run mounts only its own folders
 GAPS = (
     "the kernel is shared with the node",
@@ -52,7 +52,7 @@ class Cluster:
     patience: float = 1800  # seconds that a run may wait for its image, or for room before others get their turn
     queue: str = ""  # Kueue's LocalQueue for trainings; {organisation} stands for the organisation's name
     runtime_class: str = ""  # of runs with GPUs, where the default runtime gives no access to them
-    placed_priority: str = ""  # the PriorityClass with which a run gets the room that was held for it
+    placed_priority: str = ""  # the PriorityClass with which a run replaces its placeholder pod
 
     def prepare(self, reference: str, _cache: Path = Path(), _say: Callable[[str], None] = ignore_log) -> Prepared:
         """The image of an environment: an `oci:` image itself, or the image built from a `uv:` environment."""
@@ -83,7 +83,7 @@ class JobVolume:
         return self.root / "temporary"
 
     def with_temporary_folders(self, run: Run) -> Run:
-        """Give a run empty ones. Runs use the volume one at a time."""
+        """Returns the run with an empty /tmp and an empty home on the volume. Runs use the volume one at a time."""
         self.remove_temporary_folders()
         mounts = Mount(self.temporary / "tmp", _TMP, writable=True), Mount(self.temporary / "home", HOME, writable=True)
         for mount in mounts:
@@ -95,7 +95,7 @@ class JobVolume:
 
 
 def manifest(run: Run, name: str, cluster: Cluster, volume: JobVolume) -> dict[str, Any]:
-    """The Job. It sees only `run.mounts`."""
+    """Returns the manifest of the run's Kubernetes Job. Of the volume, its pod sees only `run.mounts`."""
     limits = run.limits
     labels = {**volume.labels, RUNS: "closed", "polyshare.network": "none"}  # see infra/workflows/network.yaml
     spec: dict[str, Any] = {
@@ -151,7 +151,7 @@ def in_queue(described: dict[str, Any], cluster: Cluster, job: Job) -> None:
 
 
 def claim_spec(size: int, limits: Limits, volume_class: str) -> dict[str, Any]:
-    """A volume for a job whose inputs and outputs have this size."""
+    """Returns the spec of a claim for `size` bytes of inputs and outputs, and for the job's temporary files."""
     needed = size + limits.disk_bytes  # the latter for temporary files
     gibibytes = needed * 11 // 10 // _GIB + 1  # a file system needs some itself
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": f"{gibibytes}Gi"}}}
@@ -159,7 +159,7 @@ def claim_spec(size: int, limits: Limits, volume_class: str) -> dict[str, Any]:
 
 
 def cpu_request(limits: Limits) -> int:
-    """In thousandths of a core."""
+    """Returns the pod's CPU request in thousandths of a core, which is half of its limit."""
     return limits.cpus * 500
 
 

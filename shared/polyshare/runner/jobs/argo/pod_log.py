@@ -25,7 +25,10 @@ _LONGEST_LINE = 1024 * 1024  # bytes that are held back
 
 
 class PodLog:
-    """The mark of the log is the name of the Job and the time of its last line."""
+    """Appends a pod's output to a training's log.
+
+    The log's `mark` records the progress: the name of the Kubernetes Job, and the time of the last copied line.
+    """
 
     def __init__(self, api: KubernetesApi, job: str, log: GrowingLog, limit: int) -> None:
         self._api, self._job, self._log = api, job, log

@@ -22,14 +22,17 @@ def queue_of(job: Job, default_gpu_type: str) -> str:
 
 
 def gpu_queue(gpu_type: str) -> str:
-    """As in infra/terraform/modules/workflows. A cluster that describes no types has one queue for all its GPUs."""
+    """Returns the name of the queue for a type of GPU, as in infra/terraform/modules/workflows.
+
+    A cluster that describes no types has one queue for all its GPUs.
+    """
     return f"{GPUS}.{re.sub('[^A-Za-z0-9_-]', '-', gpu_type)}" if gpu_type else GPUS
 
 
 def priority_of(job: Job, now: float) -> int:
-    """Argo admits the highest first.
+    """Returns the priority of a job's workflow. Argo admits the highest priority first.
 
-    A job counts as submitted one hour later for each earlier job of its organisation that is unfinished. So a small
-    user passes a large backlog, and yet each job is the oldest in the end.
+    A job counts as submitted one hour later for each unfinished earlier job of its organisation. So an organisation
+    with few jobs overtakes another's large backlog, and yet each job eventually becomes the oldest.
     """
     return -int(now // 60) - _TURN_MINUTES * int(job.requires.get("backlog", 0))

@@ -65,7 +65,7 @@ class ArgoRunner:
         secret = {"metadata": {"name": name, "labels": labels}, "stringData": {"job": document}}
         try:
             self._api.create(SECRETS, secret)
-        except Conflict:  # of a call that ended before it had a workflow: the token is a new one
+        except Conflict:  # an earlier call ended before it had a workflow: replace its token
             self._api.patch(SECRETS, name, secret)
         try:
             described = ApiClient.sanitize_for_serialization(self._workflow(name, labels, job))
@@ -97,7 +97,10 @@ class ArgoRunner:
         return RunnerState(RunState.QUEUED, full if phase else _UNSEEN)
 
     def rescue(self, job_id: str) -> str:
-        """See job.Runner. If its cells can't start, the attempt is deleted, and the next one has closed pods."""
+        """See job.Runner. If the attempt's single pod (see `cell_pod`) can't start, the attempt is deleted.
+
+        The next attempt then uses a separate pod for each run.
+        """
         newest = self._newest(job_id)
         waiting = newest and WaitingCells.find(self._api, newest["name"])
         if waiting and waiting.is_hopeless(self._api):
@@ -114,7 +117,7 @@ class ArgoRunner:
         return max(attempts, key=lambda item: int(item["labels"][_ATTEMPT]), default=None)
 
     def _failure(self, name: str) -> RunnerState:
-        """The reason is the message of the first pod that failed, or else the workflow's own."""
+        """Returns the state of a failed workflow, with the message of the first pod that failed, or else its own."""
         status = (self._api.get(WORKFLOWS, name) or {}).get("status") or {}
         nodes = sorted((status.get("nodes") or {}).values(), key=lambda node: str(node.get("finishedAt")))
         failed = [node for node in nodes if node.get("type") == "Pod" and node.get("phase") in ("Failed", "Error")]

@@ -1,4 +1,4 @@
-"""The sandbox of closed pods: each run is a Kubernetes Job that mounts only its own folders of the claim."""
+"""A cluster's sandbox: each run is a Kubernetes Job without network, and mounts only its own folders of the volume."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ class ClusterSandbox:
 
     @property
     def room(self) -> str:
-        """The name of the Job with which `placement` finds a node."""
+        """The name of the placeholder Job with which `placement` finds a node."""
         return f"{self.prefix}-room"
 
     @property

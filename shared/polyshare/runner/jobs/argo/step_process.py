@@ -1,4 +1,4 @@
-"""What the processes of all steps share: their settings, their log and their exit status."""
+"""The code that all steps of an Argo workflow share: their settings, their logging and their exit status."""
 
 from __future__ import annotations
 
@@ -15,14 +15,15 @@ from polyshare.core.domain.job import Job
 from polyshare.errors import Unavailable
 from polyshare.runner.jobs.argo.pod import Cluster, Disrupted
 
-END, REPEAT = 3, 75  # exit statuses: the attempt is lost; Argo tries again. 75 is EX_TEMPFAIL of sysexits.h
+# Exit statuses. After END, the attempt is lost. After REPEAT (EX_TEMPFAIL of sysexits.h), Argo repeats the step.
+END, REPEAT = 3, 75
 BUILDER = "urn:polyshare:runner:argo:1"
 VOLUME = Path("/job")
 _log = logging.getLogger("polyshare.step")
 
 
 def job_and_cluster(environ: Mapping[str, str]) -> tuple[Job, Cluster]:
-    """The job, with its token, comes in a Secret."""
+    """Reads the job and its token from the mounted Secret, and the cluster's settings from a variable."""
     job = Job(**json.loads(Path(environ["POLYSHARE_JOB"]).read_bytes()))
     return job, Cluster(**json.loads(environ["POLYSHARE_CLUSTER"]))
 

@@ -1,4 +1,8 @@
-"""A job's pod with cells that can't start. Nothing of the job runs then, so the runner looks at it for `sweep`."""
+"""Detects that the pod of a single-pod job can't start. Its *cells* are its sandbox containers: see `cell_pod`.
+
+No code of the job runs then, so the job can't report the problem. The runner checks for it when the registry's function
+`sweep` asks about the job.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +26,7 @@ class WaitingCells:
 
     @classmethod
     def find(cls, api: KubernetesApi, workflow: str) -> WaitingCells | None:
-        """None unless something keeps the cells of a workflow from starting."""
+        """Returns the problem that keeps a workflow's pod from starting, or None if there is none."""
         status = (api.get(WORKFLOWS, workflow) or {}).get("status") or {}
         steps = (node for node in (status.get("nodes") or {}).values() if node.get("templateName") == _STEP)
         step = next((node for node in steps if node.get("phase") == "Pending"), None)
@@ -36,7 +40,10 @@ class WaitingCells:
         return cls(problem, seconds, pods[0]["metadata"]["name"]) if problem else None
 
     def is_hopeless(self, api: KubernetesApi) -> bool:
-        """Whether the job should try closed pods, whose steps can give up their turn, or fail it with advice."""
+        """Whether the job should stop waiting, and try again with a separate pod for each run.
+
+        The steps of such an attempt can return the job to the queue, or fail it with advice.
+        """
         if self.seconds <= _GROWTH:
             return False
         may_get_room = self.problem.is_busy or self.pod in pods_with_new_node(api)

@@ -1,6 +1,7 @@
-"""Copies the new and changed files, and puts many small files into packs on the way.
+"""Copies a dataset's new and changed files from the inbox, a bucket for uploads, to the registry's own bucket.
 
-Memory use does not depend on the number or size of the files, but for their names and digests.
+Many small files are combined into *packs*, which are tar archives. Only the names and digests of all files are kept in
+memory.
 """
 
 from __future__ import annotations
@@ -57,7 +58,7 @@ def ingest(
 
 
 class _Member(NamedTuple):
-    """A file of the pack that is being made: its bytes, or its place in the earlier version."""
+    """A file of the pack that is being made. `content` is its bytes, or its entry in the earlier version."""
 
     file: Dropped
     content: bytes | ListedFile
@@ -92,7 +93,10 @@ class _Copy:
             self._finish_pack()
 
     def _known(self, file: Dropped) -> ListedFile | None:
-        """The same file in the earlier version, unless it has to leave its pack."""
+        """Returns the entry of an unchanged file in the earlier version, or None if the file must be copied.
+
+        A file from a pack must also be copied if the new version has no packs.
+        """
         known = self._earlier.files.get(file.registered_path) if file.is_unchanged else None
         if known is not None and known.pack is not None and self.packer is None:
             return None
@@ -102,7 +106,7 @@ class _Copy:
         return self.packer is not None and file.size <= packs.LARGEST_FILE
 
     def _copy_new_files(self) -> Iterator[tuple[Hashed, bytes]]:
-        """The digests of each new file, and its last part: that is all of a small file."""
+        """Copy the new files. Yields the digests of each, with its last part, which is the whole of a small file."""
         whole, digests = hashlib.sha256(), list[bytes]()
         total, done = sum(file.size for file in self._new), 0
         for batch in part_batches(file.size for file in self._new):

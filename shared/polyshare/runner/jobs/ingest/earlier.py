@@ -1,4 +1,4 @@
-"""The files of the version that an ingest builds on."""
+"""Reads the previous version of a dataset, so that an ingest can reuse its unchanged files."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ from polyshare.runner.jobs.remote import Fenced, Remote
 
 
 class EarlierFiles:
-    """Whatever can't be read here is read from the inbox instead."""
+    """The files of the previous version. If a file can't be read here, the caller reads it from the inbox instead."""
 
     def __init__(self, remote: Remote, items: Sequence[Mapping[str, Any]], work: Path) -> None:
-        """`items` are those of its channel: none for a first version."""
+        """`items` are the manifest entries of the previous version. A first version has none."""
         self._remote = remote
         self.entries = {entry.path: entry for entry in map(Entry.from_json, map(dict, items))}
         self._packs = {entry.digest for entry in self.entries.values() if is_pack(entry.path)}
@@ -37,7 +37,7 @@ class EarlierFiles:
         return pack.digest in self._packs
 
     def read(self, file: ListedFile) -> bytes | None:
-        """The bytes of a small file. Read the files in their order: only one pack is kept."""
+        """Returns the bytes of a small file, or None if that fails. Read files in order: only one pack is cached."""
         path = file.path if file.pack is None else pack_path(file.pack)
         if self._last_object[0] != path:
             self._last_object = path, b""

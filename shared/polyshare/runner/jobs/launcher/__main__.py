@@ -1,10 +1,10 @@
-"""Installs the job's packages, and starts a program.
+"""The launcher's entry point in the sandbox: installs the job's packages, and starts a program.
 
-- `launcher python ARGUMENT…` becomes Python. With `python-packages-last`, the environment's own packages win.
+- `launcher python ARGUMENT…` executes Python. With `python-packages-last`, the environment's own packages win.
 - `launcher unpack` only unpacks the packages, for the runner's cache.
-- `launcher source PROGRAM` becomes a program of the source, as in revision 2 of the contract.
-- `launcher scorer PROGRAM` becomes the scoring program of an evaluation.
-- `launcher plan FILE` runs a program of the source as its child, and then completes the model, since revision 3.
+- `launcher source PROGRAM` executes a program of the source, as in revision 2 of the contract.
+- `launcher scorer PROGRAM` executes the scoring program of an evaluation.
+- `launcher plan FILE` runs a program of the source as its child, and then collects the model, since revision 3.
 """
 
 from __future__ import annotations
@@ -116,7 +116,7 @@ def _source_command(name: str, installed: Path, literal: Sequence[str], *, revis
     for file in code.rglob("*"):  # a manifest has no modes
         if not file.is_symlink():
             file.chmod(0o755)
-        if file.name == ".polyshare-folder":  # see disk.folder.empty_folders
+        if file.name == ".polyshare-folder":  # see core.disk.folder.empty_folders
             file.unlink()
     parameters = json.loads(os.environ["SM_HPS"])
     everything = arguments.as_sagemaker(parameters)

@@ -1,7 +1,7 @@
 """Chooses the arguments of a training script from its syntax tree.
 
-SageMaker calls an image with `train`, and a script with `--name value` for each parameter. A source can be written for
-either, and a strict parser refuses the other form.
+SageMaker calls an image with `train`, and a script with `--name value` for each parameter. A script can be written for
+either form, and a strict parser refuses the other. So the launcher inspects the script before it starts it.
 """
 
 from __future__ import annotations
@@ -16,7 +16,9 @@ from pathlib import Path
 
 from . import hydra_overrides
 
-WARNING = ".polyshare-warning"  # a file in the output folder
+# The file in the output folder to which `notices.warn` appends the launcher's warnings. The runner adds them to the
+# model's metadata.
+WARNING = ".polyshare-warning"
 _SIMILAR = 0.75  # as difflib measures it; alhpa and alpha have 0.8
 _OFF = ("", "0", "false", "no", "off")  # values that turn a switch off
 _TRUTH = {"True": True, "False": False, "'store_true'": True, "'store_false'": False}
@@ -51,9 +53,13 @@ def choose(
     *,
     revision: int = 2,
 ) -> tuple[list[str], list[str]]:
-    """The program's arguments, and the names of the parameters that it seems to ignore.
+    """Returns the program's arguments, and the names of the parameters that it seems to ignore.
 
-    `folders` are those of the source in which its imports search. The user's `literal` arguments replace `train`.
+    `folders` are the source's folders in which imports are searched. The user's `literal` arguments replace `train`.
+
+    `revision` is the version of these rules. Each training records it, so that a repetition gets the same arguments.
+    Revision 2, the default, is the first that passed parameters as options. From 3 on, Hydra gets overrides, and only a
+    script that relies on `train` gets it. From 4 on, a parameter can name the variable that a switch sets.
     """
     script = _Script([node for tree in _modules(folders, program) for node in ast.walk(tree)])
     if revision >= 3 and script.uses_hydra():
@@ -86,7 +92,7 @@ def choose(
 
 
 def misspelt(folders: Sequence[Path], program: Path, parameters: Mapping[str, object]) -> dict[str, str]:
-    """Each parameter that the program doesn't mention, with a similar name that it reads and doesn't get."""
+    """Maps each parameter that the program never mentions to a similar name that it reads but doesn't get."""
     script = _Script([node for tree in _modules(folders, program) for node in ast.walk(tree)])
     if script.has_unknown_options or script.uses_hydra():
         return {}
@@ -155,7 +161,7 @@ class _Option:
 
 
 class _Script:
-    """The use of the command line by a program and its modules."""
+    """Describes how a program and its modules use the command line."""
 
     def __init__(self, nodes: list[ast.AST]) -> None:
         self._nodes = nodes
@@ -210,7 +216,10 @@ class _Script:
         return [option for option in switches if option.variable == variable.replace("-", "_")]
 
     def wanted_names(self) -> list[str]:
-        """The options, and if the script reads its parameters itself, the keys that it looks up with a default."""
+        """Returns the names of the script's options.
+
+        If the script reads its parameters itself, the keys that it looks up with `get` or `getenv` are included.
+        """
         keys = [
             text for name, call in self._calls if name.endswith((".get", ".getenv")) for text in _texts(call.args[:1])
         ]
@@ -241,7 +250,7 @@ class _Script:
         return "train" in self._functions and commands > 1
 
     def _wraps_function(self, call: ast.Call) -> bool:
-        """Fire makes options from a single function, and subcommands from anything else."""
+        """Whether a call of Fire gets a single function. Fire then makes options, and otherwise subcommands."""
         return bool(call.args) and ast.unparse(call.args[0]) in self._functions
 
     def _looks_for_train(self) -> bool:
@@ -304,7 +313,10 @@ def _takes_train(positional: str, keywords: Mapping[str, str]) -> bool:
 
 
 def _modules(folders: Sequence[Path], program: Path) -> Iterator[ast.AST]:
-    """The program and the modules of the source that it imports, without those that are other programs."""
+    """Yields the syntax trees of the program and of the source's modules that it imports.
+
+    If the program runs argparse, a module that does so too counts as another program, and is left out.
+    """
     files, program_parses = [program], False
     for file in files:  # the loop appends the imported files
         try:

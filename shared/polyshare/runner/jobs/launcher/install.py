@@ -18,9 +18,9 @@ from importlib import metadata
 from pathlib import Path
 
 WHEELS = "/opt/polyshare/packages"  # in the sandbox
-UNPACKED = "/opt/polyshare/unpacked"  # their files, if the runner has cached them
-ROOT = os.environ.get("POLYSHARE_SANDBOX_ROOT", "")  # of a sandbox without mounts
-LOCK = "polyshare-packages.json"  # see jobs.requirements.Lock
+UNPACKED = "/opt/polyshare/unpacked"  # the unpacked wheels, if the runner has cached them
+ROOT = os.environ.get("POLYSHARE_SANDBOX_ROOT", "")  # precedes these paths in a sandbox without mounts
+LOCK = "polyshare-packages.json"  # see core.domain.requirements.Lock
 STARTUP = "sitecustomize.py"
 PACKAGES_LAST, UNPACK = "python-packages-last", "unpack"  # modes of the launcher
 
@@ -54,7 +54,10 @@ def unpack_all(folder: Path, *, last: bool = False) -> None:
 
 
 def _link_unpacked(folder: Path) -> None:
-    """The packages get the paths that they have without a cache. `set_up` adds to the commands and to STARTUP."""
+    """Link the cached packages into `folder`, so that they have the same paths as without a cache.
+
+    `bin` and STARTUP are copied instead, because `set_up` adds to them.
+    """
     for entry in Path(ROOT + UNPACKED).iterdir():
         if entry.name == "bin":
             shutil.copytree(entry, folder / entry.name, dirs_exist_ok=True)
@@ -115,13 +118,16 @@ def _unpack(wheel: Path, folder: Path) -> None:
 
 
 def _installed_path(name: str) -> str:
-    """The files in a wheel's folder NAME.data go where `pip install --target` puts them."""
+    """Returns the path at which `pip install --target` would put a wheel's member, even one from NAME.data."""
     name = re.sub(r"^[^/]+\.data/scripts/", "bin/", name)
     return re.sub(r"^[^/]+\.data/(purelib|platlib|data)/", "", name)
 
 
 def _write_commands(folder: Path) -> None:
-    """Also those of the environment, such as torchrun: its own scripts name an interpreter outside the sandbox."""
+    """Write a script to `folder`/bin for each console script of the job's and the environment's packages.
+
+    The environment's own scripts, such as torchrun, name an interpreter outside the sandbox.
+    """
     for package in reversed(list(metadata.distributions(path=[str(folder), *sys.path]))):
         for entry in package.entry_points.select(group="console_scripts"):
             script = folder / "bin" / entry.name

@@ -16,6 +16,6 @@ def say(text: str) -> None:
 
 
 def warn(text: str) -> None:
-    """Add a warning to the model's metadata. All its readers see that, so name no file but the model's own."""
+    """Add a warning to the model's metadata. All readers of the model see it, so it may name only the model's files."""
     with suppress(OSError), Path(os.environ["SM_OUTPUT_DIR"], WARNING).open("a", errors="replace") as file:
         print(text.replace("\n", " "), file=file)

@@ -1,4 +1,8 @@
-"""Starts the environment's `polyshare.toolkit.observer` in a training's processes, and lets it describe the model."""
+"""Starts the observer in a training's processes, and reads its results.
+
+The observer (`polyshare.toolkit.observer`) watches the user's program, and afterwards describes the models that the
+program saved. It gives each model an *origin*: a number that the checkpoints and copies of one model share.
+"""
 
 from __future__ import annotations
 
@@ -68,19 +72,22 @@ class Observation:
         return cls(package, records, startup, unobserved)
 
     def uses(self) -> Uses:
-        """Also passes the observer's warnings on."""
+        """Returns the files in which the program saved models and transformers, and reports the observer's warnings."""
         found = Uses()
         for file in self.records.glob("*.uses"):
             with suppress(ValueError):  # its process was killed
                 noted = json.loads(file.read_bytes())
                 found.models.update(map(Path, noted["models"]))
-                found.transformers.update(map(Path, noted.get("transformers", ())))  # not up to release 0.8.0
+                found.transformers.update(map(Path, noted.get("transformers", ())))  # new after release 0.8.0
                 for warning in noted["warnings"]:
                     notices.warn(warning)
         return found
 
     def finish(self, seconds_left: float, memory_bytes: int) -> None:
-        """Run the observer's program. It is stopped before it reaches a limit of the job, which would then fail."""
+        """Run the observer's final program, which describes the models.
+
+        It is stopped before it reaches a limit of the job, because the job would then fail.
+        """
         seconds = min(_MOST_SECONDS, seconds_left - _SPARE_SECONDS)
         try:
             self.startup.write_text(self.unobserved)
@@ -96,12 +103,15 @@ class Observation:
 
 
 def observed_networks(model: Path) -> dict[PurePath, frozenset[int]]:
-    """Those of the `observed_models` whose origin proves which network they are."""
+    """Like `observed_models`, but without the files in which different models can have the same origin."""
     return {path: origins for path, origins in observed_models(model).items() if not _can_share_origin(model / path)}
 
 
 def _can_share_origin(file: Path) -> bool:
-    """Different boosters have one origin if they share a dataset, and pipelines if they share their first step."""
+    """Whether a file has a booster or a pipeline.
+
+    Different boosters have one origin if they share a dataset, and pipelines if they share their first step.
+    """
     modules = content.member(file, "schema.json", content.HEAD) or content.unpacked_head(file)  # of skops, or a pickle
     return format_of(file) in BOOSTERS or bool(_BOOSTER_OR_PIPELINE.search(modules))
 

@@ -56,7 +56,10 @@ def _module(root: Path, program: Path) -> str:
 
 
 def _relative_level(tree: ast.Module) -> int:
-    """The number of packages that must be above the program. An import in `try` has a fallback for scripts."""
+    """Returns the number of packages that the program's relative imports need above it.
+
+    An import doesn't count if it has a fallback for scripts, as in a `try`.
+    """
     nodes = list(ast.walk(tree))
     guarded = {inner for node in nodes if _has_fallback(node) for inner in ast.walk(node)}
     return max((node.level for node in nodes if isinstance(node, ast.ImportFrom) and node not in guarded), default=0)

@@ -32,7 +32,10 @@ class Side:
 
 
 def paired(registered: Side, repeated: Side, has_known_format: Callable[[str], bool]) -> dict[str, str]:
-    """The repeated path of each registered one that has a partner. `has_known_format` takes a repeated path."""
+    """Maps each registered path to its counterpart in the repetition, if it has one.
+
+    `has_known_format` gets a path of the repetition.
+    """
     pairs = _Pairs(registered, repeated)
     pairs.by_path(str)
     pairs.by_bytes(_without_stamps)
@@ -50,12 +53,12 @@ def _without_stamps(path: str) -> bytes:
 
 
 def _portable(path: str) -> str:
-    """A job publishes a name without its special characters: see jobs.outputs."""
+    """Returns a path without the special characters that a job may replace when it publishes: see jobs.outputs."""
     return re.sub(r"[^\w/]", "_", path)
 
 
 def _name_in_folder(path: str) -> bytes | None:
-    """The folder can have a random name."""
+    """Returns a file's name without times, ids and its folder, whose name can be random. None for a top-level file."""
     return _without_stamps(path.rpartition("/")[2]) if "/" in path else None
 
 
@@ -73,7 +76,7 @@ class _Pairs:
         self._ours = set(repeated.paths)
 
     def by_path(self, key: _Key) -> None:
-        """If one side has more files with a key, any choice among them would be a guess."""
+        """Pair the files that have the same key, if both sides have equally many. Otherwise any choice is a guess."""
         ours = _grouped(self._ours, key)
         for value, theirs in _grouped(self._theirs, key).items():
             if len(theirs) == len(ours[value]):

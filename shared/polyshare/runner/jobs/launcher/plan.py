@@ -12,9 +12,11 @@ from . import install
 
 _SANDBOX_PATH = re.compile(r"(?<![\w/.-])/opt/(ml|polyshare)(?![\w.-])")
 FILE = "plan.json"
-WORK_LIST = "polyshare-work.json"  # the launcher's answer, in the output folder: the other files that the program left
-TAKEN = "polyshare-taken.json"  # likewise, if it took the model from the working folder: the spare checkpoints
-UNRECOGNISED = "polyshare-unrecognised.json"  # and the files that it took, only because none is a known model
+# The launcher writes these lists of paths to the output folder. It writes the last two only if it took the model from
+# the working folder.
+WORK_LIST = "polyshare-work.json"  # the files that the program left, apart from the model
+TAKEN = "polyshare-taken.json"  # the checkpoints that the model doesn't need
+UNRECOGNISED = "polyshare-unrecognised.json"  # the files that joined the model only because none is a known model
 
 
 class RegisteredResult(TypedDict):
@@ -32,7 +34,7 @@ class LaunchPlan:
     wall_seconds: float
     memory_bytes: int
     revision: int
-    restored: list[str] = field(default_factory=list)  # the working folder's state, the oldest file first
+    restored: list[str] = field(default_factory=list)  # files of an earlier attempt or training, the oldest first
     registered: RegisteredResult | None = None  # only in a repetition
 
     def write(self, file: Path) -> None:
@@ -40,5 +42,5 @@ class LaunchPlan:
 
     @classmethod
     def read(cls, file: Path) -> LaunchPlan:
-        """In a sandbox without mounts, the plan gets the real paths."""
+        """Read a plan. In a sandbox without mounts, paths such as /opt/ml are replaced by the real ones."""
         return cls(**json.loads(_SANDBOX_PATH.sub(lambda found: install.ROOT + found[0], file.read_text())))

@@ -23,7 +23,10 @@ _scandir = os.scandir
 
 
 def install(claims: str, revision: int, after_import: Callable[..., None]) -> None:
-    """`claims` is a folder that all processes of the training share. `after_import` is that of `import_hook`."""
+    """Seed this process's random generators, and fix the order in which it lists folders.
+
+    `claims` is a folder that all processes of the training share. `after_import` is the function of `import_hook`.
+    """
     _fix_order_of_files()
     generators = _Generators(_own_seed(int(os.environ.get(SEED, "0")), claims))
     seeders = {"numpy.random": generators.seed_numpy, "torch": generators.seed_torch, "tensorflow": generators.seed_tf}
@@ -39,7 +42,11 @@ def install(claims: str, revision: int, after_import: Callable[..., None]) -> No
 
 
 def _own_seed(seed: int, claims: str) -> int:
-    """The training's seed for its first process. The others, such as workers, must not draw the same numbers."""
+    """Returns this process's seed.
+
+    The first process gets the training's seed. The others, such as workers, get derived seeds, because they must not
+    draw the same numbers.
+    """
     if _claim(claims, "first"):
         return seed
     command = _digest(repr((sys.orig_argv, os.environ.get("RANK"))))  # workers start in any order
@@ -83,17 +90,20 @@ class _Generators:
         self._for_child = self._entropy.getrandbits(64)
 
     def after_fork(self) -> None:
-        """Python has just seeded `random` from the system, so that each child draws other numbers."""
+        """Seed a forked child repeatably. Python has just seeded `random` from the system, so that children differ."""
         self._entropy.seed(f"entropy {self._for_child}")
         random.seed(self._for_child)
 
     def take_seed_of_child(self) -> None:
-        """In plain Python, a library that each child loads for itself gets another seed in each."""
+        """Give a forked child its own seed for the libraries that it imports later, as it would get in plain Python."""
         self._seed = self._for_child % _SEEDS
 
 
 def _fix_order_of_files() -> None:
-    """Each file system lists a folder in its own order. A sorted order would change programs that split by position."""
+    """Make `os.listdir` and `os.scandir` order files by the hashes of their names.
+
+    Each file system has its own order. An alphabetical order would change programs that split their data by position.
+    """
     for function in (listdir, scandir):
         function.__module__ = "os"  # for pickle
         os.supports_fd.add(function)

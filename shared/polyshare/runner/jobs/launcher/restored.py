@@ -1,4 +1,4 @@
-"""The files that an earlier attempt, or a resumed training, has left in the working folder."""
+"""Handles the files that an earlier attempt, or a resumed training, has left in the program's working folder."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ sys.excepthook = _note_conflict
 
 
 class RestoredFiles:
-    """`paths` has the oldest first."""
+    """The restored files of the working folder. `paths` has the oldest file first."""
 
     def __init__(self, paths: Sequence[str], installed: Path) -> None:
         self._working, self._paths = Path(os.environ["SM_MODULE_DIR"]), paths
@@ -36,19 +36,22 @@ class RestoredFiles:
             install.at_startup(installed, _HOOK.format(mark=str(self._conflict)))
 
     def touch(self) -> None:
-        """Let the files count as written now, in their order. Programs find their last checkpoint by its time."""
+        """Set the files' times to now, keeping their order. Programs find their last checkpoint by its time."""
         if not self._paths:
             return
         notices.say(f"restored {len(self._paths)} of the working folder's files")
         os.environ[SINCE] = str(time.time())
         time.sleep(_TICK)
-        # A report keeps no times, so the numbers in the outputs' names decide.
+        # The stored files of the model folder have no times, so they are ordered by the numbers in their names.
         outputs = [str(path.relative_to(self._model)) for path in self._model.rglob("*")]
         _touch(self._model, sorted(outputs, key=lambda path: [int(number) for number in re.findall("[0-9]+", path)]))
         _touch(self._working, self._paths)
 
     def warn_of_unobserved(self, observed: Collection[PurePath]) -> None:
-        """Only with PyTorch can the observer describe a model that the program has not saved again."""
+        """Warn of each model file with "best" in its name that the observer has not described.
+
+        The observer can describe a restored model that the program has not saved again only if it is of PyTorch.
+        """
         if not self._paths:
             return
         for file in sorted(self._model.rglob("*best*")):

@@ -17,7 +17,10 @@ _NOTICE = (
 
 
 def watch(torch: ModuleType) -> None:
-    """The program still gets PyTorch's own wrapper, so its files have the same keys as with a compiler."""
+    """Patch `torch.compile`, so that the model runs uncompiled if there is no compiler.
+
+    The program still gets PyTorch's own wrapper, so its files have the same keys as with a compiler.
+    """
     if not hasattr(torch, "compile"):  # a user's own module, or PyTorch 1
         return
     original = torch.compile

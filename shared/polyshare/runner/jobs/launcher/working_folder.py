@@ -1,7 +1,8 @@
 """Keeps a model that a program has saved below its working folder instead of the model folder.
 
-The job keeps the program's other files there for the readers of the data. Their names can be private too, so
-only the log has them, and no warning.
+The program's other files there are its *work files*, which only the readers of the data get. Their names can be private
+too, so they appear only in the log, and never in a warning. *Examples* are files in which the program has left inputs
+with their expected answers.
 """
 
 from __future__ import annotations
@@ -31,16 +32,16 @@ _DEEPEST = 15  # as jobs.outputs.DEEPEST
 _MOST_NAMED = 40  # files in a line of the log
 _CLOCK_SKEW = 60  # seconds between this machine and a network volume
 _EXAMPLES = "polyshare-examples"  # as domain.channels.EXAMPLES
-_NEVER_A_MODEL = (_EXAMPLES, ".earlier-")  # see Restored.set_aside
+_NEVER_A_MODEL = (_EXAMPLES, ".earlier-")  # see RestoredFiles.set_aside
 
 Statuses = dict[PurePath, os.stat_result]
 
 
 class WorkingFolder:
-    """Create it before the program starts, and call `keep_model` after the program has succeeded.
+    """Tracks the files that a program writes. Create it before the program starts, and call `keep_model` on success.
 
-    `restored` are the files of an earlier attempt or training. A repetition passes `registered`, and then gets
-    the files that its training got, whichever rules chose them.
+    `restored` are the files of an earlier attempt or training. A repetition passes `registered`. Its model then gets
+    the same files as the registered model, whichever rules chose those.
     """
 
     def __init__(
@@ -141,7 +142,10 @@ class WorkingFolder:
         return list(found.values())
 
     def _note_threshold(self, model: Path) -> None:
-        """Tell the translation that it lacks a threshold. The model's readers learn neither its file nor its value."""
+        """Leave a marker in the model if a work file has a decision threshold, which the translation would lack.
+
+        The model's readers learn neither the file's name nor the value.
+        """
         mark = PurePath(observation.FOLDER, SET_ASIDE)
         if self._registered is not None and str(mark) not in self._registered["model"]:
             return
@@ -152,7 +156,10 @@ class WorkingFolder:
             (model / mark).write_text("The training saved a threshold in a work file.\n")
 
     def _gather_examples(self) -> None:
-        """Only work files whose paths start like examples are checked, and no example may join the model."""
+        """Move the examples from subfolders to a top folder whose name starts with _EXAMPLES.
+
+        The translation is checked only on work files with such paths, and no example may join the model.
+        """
         for path in self._written():
             if _is_example(path) and not str(path).startswith(_NEVER_A_MODEL):
                 target = self._folder / f"{_EXAMPLES}-of-folders" / path
@@ -176,7 +183,7 @@ class WorkingFolder:
 
 
 def _stamp(status: os.stat_result) -> tuple[int, int]:
-    """As in jobs.working_state."""
+    """Returns the size and the time by which a change of a file is detected, as in jobs.working_state."""
     return status.st_size, status.st_mtime_ns
 
 
@@ -193,7 +200,10 @@ def _answer(name: str, paths: Iterable[PurePath]) -> None:
 
 
 def _move(source: Path, target: Path) -> None:
-    """A copy would count towards the disk limit twice. The link keeps the program's path valid for the observer."""
+    """Move a file, and leave a link in its place, which keeps the program's path valid for the observer.
+
+    A copy would count towards the disk limit twice.
+    """
     target.parent.mkdir(parents=True, exist_ok=True)
     target.unlink(missing_ok=True)  # a broken link
     if source.stat().st_nlink > 1:  # the job publishes no file that has a name in another folder
@@ -205,7 +215,7 @@ def _move(source: Path, target: Path) -> None:
 
 
 def _summary(paths: Iterable[PurePath]) -> str:
-    """A few paths by name, and more by their top folders."""
+    """Lists paths for the log. If there are many, it lists only their top folders."""
     ordered = sorted(paths)
     if len(ordered) <= _MOST_NAMED:
         return ", ".join(map(str, ordered))

@@ -1,4 +1,7 @@
-"""The daemon of the local runner: starts a process for each job of the spool, and repeats those that crash."""
+"""The daemon of the local runner: starts a process for each job of the spool, and repeats those that crash.
+
+The *spool* is the folder in which each submitted attempt at a job is a file.
+"""
 
 from __future__ import annotations
 
@@ -93,8 +96,8 @@ class Daemon:
         self._entries: dict[str, SpooledJob] = {}  # by file name
         self._running: dict[str, ForkProcess] = {}  # by spool name
         self._tries: dict[str, _Tries] = {}  # by spool name
-        self._orphaned: dict[Path, float] = {}  # folders of checkpoints without a job, and since when
-        self._unprepared: dict[str, Job] = {}  # running trainings that will be translated, by spool name
+        self._orphaned: dict[Path, float] = {}  # for each folder of checkpoints without a job, the time since then
+        self._unprepared: dict[str, Job] = {}  # by spool name, trainings whose translator is still to be installed
         self._preparation: ForkProcess | None = None
 
     def run(self) -> None:
@@ -198,7 +201,10 @@ class Daemon:
             self._unprepared[name] = grant.entry.job
 
     def _prepare_translation(self) -> None:
-        """Prepare one translation at a time. The trainer is installed first, and the others reuse its packages."""
+        """Install the environments for one training's translation in the background, unless an installation runs.
+
+        This waits until the training's own environment is installed, because the others reuse its packages.
+        """
         if self._preparation and self._preparation.is_alive():
             return
         for name, job in self._unprepared.items():
@@ -249,7 +255,10 @@ class Daemon:
         return f"{self._owner}/{name.partition('.')[0]}"
 
     def _sandbox(self, entry: SpooledJob, reference: str) -> Sandbox:
-        """Raises Overloaded, so that the job waits, while a container of an earlier attempt remains."""
+        """Returns a job's sandbox.
+
+        While an earlier attempt's container remains, raises Overloaded, so the job waits.
+        """
         sandbox = choose_sandbox(reference, self._owner_of(entry.name), trusted=entry.job.is_trusted)
         if isinstance(sandbox, container.Container):
             container.remove_leftovers(sandbox.owner)

@@ -26,7 +26,10 @@ _log = logging.getLogger("polyshare.runner")
 
 
 def install(training: Job, cache: Path, parent: int) -> None:
-    """Install the gate and the trainer's translator, if that leaves the training its room. Needs its own process."""
+    """Install the environments that translate a training's model, if the disk keeps enough space for the training.
+
+    Call this in a process of its own.
+    """
     die_with(parent)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     os.nice(_NICENESS)

@@ -96,9 +96,10 @@ class JobSlots:
         return next(self._in_turn(overdue, running), None)
 
     def _in_turn(self, queue: list[SpooledJob], running: list[Allocation]) -> Iterator[SpooledJob]:
-        """Jobs of the organisation with the fewest running jobs come first, then of the one that waited longest.
+        """Yields the jobs in the order in which they should start.
 
-        Leaves out those that wait for GPUs, or for their organisation's other jobs.
+        The organisation with the fewest running jobs comes first, then the one whose last start is longest ago. Jobs
+        that wait for GPUs, or for their organisation's other jobs, are left out.
         """
         jobs = Counter(one.entry.organisation for one in running)
         for entry in sorted(queue, key=lambda e: (jobs[e.organisation], self._turns.get(e.organisation, 0), e.order)):
@@ -128,7 +129,7 @@ class JobSlots:
 
 
 def _is_within_maxima(entry: SpooledJob, running: list[Allocation]) -> bool:
-    """Whether the organisation may run this job now. One that alone exceeds the limit of GPUs runs alone."""
+    """Whether the organisation's limits allow this job now. A job that exceeds the limit of GPUs runs alone."""
     own = [one for one in running if one.entry.organisation == entry.organisation]
     most = entry.job.requires
     return not own or (

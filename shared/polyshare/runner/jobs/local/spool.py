@@ -56,7 +56,7 @@ class SpooledJob:
 
 
 class LocalRunner:
-    """The runner port on a spool folder. The folder is private, because it contains the jobs' tokens."""
+    """Implements job.Runner with files in a spool folder. The folder is private: it contains the jobs' tokens."""
 
     def __init__(self, spool: Path) -> None:
         self._spool = spool
@@ -96,7 +96,7 @@ class LocalRunner:
         return RunnerState(RunState.RUNNING if newest.path.stem in running else RunState.QUEUED)
 
     def rescue(self, job_id: str) -> str:
-        """See job.Runner. There is only this machine."""
+        """See job.Runner. It does nothing, because there is no other machine to move a job to."""
         return ""
 
 

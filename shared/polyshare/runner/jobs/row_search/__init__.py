@@ -24,9 +24,10 @@ _NOT_SEARCHED = RowValueFinding(Reveal.ROWS, "any values in the model's files, w
 def find_row_values(
     model: Path, channels: Path, metrics: Path | None, parameters: Mapping[str, str] | None = None
 ) -> list[RowValueFinding]:
-    """`channels` has a folder for each input. The model's readers get the names in the file `metrics`, if it exists.
+    """Returns the findings about values of the data's rows in the folder `model`. A failed search is a finding too.
 
-    The data are read with the training's `parameters`. If the search fails, that is a finding too.
+    `channels` has a folder for each input. The data are parsed with the training's `parameters`. The names in the file
+    `metrics` are searched too, because the model's readers see them.
     """
     environ = {name: value for name, value in os.environ.items() if name.startswith(("PYTHON", "LD_"))} | _SMALL_ARROW
     command = [sys.executable, "-P", "-m", __name__, str(model), str(channels), str(metrics or "")]

@@ -1,6 +1,8 @@
-"""`python -m polyshare.runner.jobs.row_search MODEL CHANNELS METRICS` prints the findings. It limits its resources.
+"""The child process that searches a model's files for values of its training rows, and prints the findings.
 
-Its standard input has the training's parameters as JSON.
+Its command is `python -m polyshare.runner.jobs.row_search MODEL CHANNELS METRICS`, and its standard input has the
+training's parameters as JSON. It limits its own CPU time and memory. A *suspect* is a group of values in the model that
+may come from rows.
 """
 
 from __future__ import annotations
@@ -73,7 +75,7 @@ def _reveals(suspect: SuspectValues, data: Data) -> bool:
 
 
 def _kind(suspect: SuspectValues, data: Data) -> Reveal:
-    """A few numbers of the data, such as one for each column, are usually its extremes."""
+    """Returns what a suspect reveals. A few numbers, such as one for each column, are usually the data's extremes."""
     is_short = suspect.origin is ValueOrigin.UNKNOWN and len(suspect.values) <= data.width
     are_numbers = all(isinstance(value, float) for value in suspect.values)
     return Reveal.EXTREMES if suspect.kind is Reveal.ROWS and is_short and are_numbers else suspect.kind
@@ -85,7 +87,7 @@ def _text(suspect: SuspectValues, data: Data) -> str:
 
 
 class _WithoutPandas:
-    """Arrow imports pandas if that is installed, which takes longer than a whole search."""
+    """An import hook that hides pandas. Arrow would import it, which takes longer than a whole search."""
 
     def find_spec(self, name: str, *_: object) -> None:
         if name == "pandas":

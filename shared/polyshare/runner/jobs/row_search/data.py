@@ -1,4 +1,7 @@
-"""A training's data: the number of rows that have a value, and the copies of its files."""
+"""Looks up a model's values and files in its training data, to find out whether the model reveals rows.
+
+A value is *common* if at least COMMON_ROWS rows have it, and *rare* if some rows have it, but fewer.
+"""
 
 from __future__ import annotations
 
@@ -76,11 +79,11 @@ class Data:
         return self.has_rare(cells) and sum(self.rows[cell] > 0 for cell in cells) >= _LEAST_FOUND * len(cells)
 
     def may_have_given(self, values: frozenset[Value]) -> bool:
-        """As `has_given`. Unread data can have any value that is not known to be common."""
+        """Like `has_given`. If some data were not read, any value that is not known to be common may come from them."""
         return self.has_given(values) if self.is_complete else not self.are_common(values - self.names)
 
     def copies_among(self, model_files: Iterable[Path]) -> list[Path]:
-        """Those that have the bytes of an input's file, and are not empty."""
+        """Returns the model's files that have the same bytes as a file of the inputs, and are not empty."""
         sizes = {file: size for file in model_files if (size := file.stat().st_size)}
         wanted = set(sizes.values())
         archives = {Source("archive", source.path) for source in self._files if source.member}
@@ -90,7 +93,7 @@ class Data:
         return [file for file, size in sizes.items() if size in shared and _digest(Source(file.name, file)) in digests]
 
     def _may_number_row(self, value: Value) -> bool:
-        """A size, a count or a code then equals a cell of the data's index by chance."""
+        """Whether a value could be a row's number. A size, a count or a code then equals a cell by chance."""
         return isinstance(value, float) and value.is_integer() and 0 <= value <= self._rows_read
 
     def _uncommon(self, values: set[Value]) -> set[Value]:
@@ -108,7 +111,7 @@ class Data:
         self.rows.update({Word(word): count for word, count in found.words.items()})
 
     def _parts(self) -> Iterator[TablePart | Arrays]:
-        """A file that can't be read leaves the data incomplete, unless it is a README or the like."""
+        """Yields the data in parts. A file that can't be parsed clears `is_complete`, unless it is a README or such."""
         documents: list[bytes] = []
         for source in filter(files.has_cells, self._files):
             try:
@@ -122,7 +125,11 @@ class Data:
             yield from self._of_documents(documents)
 
     def _of_file(self, source: Source, documents: list[bytes]) -> Iterator[TablePart | Arrays]:
-        """Adds to the `documents` a short .txt file that is one line, or that lies in a folder and is no table."""
+        """Yields the parts of a file's table.
+
+        A short .txt file is added to `documents` instead if it has one line, or if it lies in a subfolder and is no
+        table.
+        """
         from polyshare.toolkit.tables import read_text_rows  # late: it is slow, and an image can lack Arrow
 
         text = _short_text(source)
@@ -146,7 +153,7 @@ class Data:
 
 
 def _short_text(source: Source) -> bytes:
-    """Empty for any file but a short .txt file."""
+    """Returns the content of a short .txt file, and nothing for any other file."""
     if not source.name.lower().endswith(".txt") or files.size_of(source) > _DOCUMENT_BYTES:
         return b""
     with source.open() as file:
@@ -158,7 +165,10 @@ def _is_no_data(source: Source) -> bool:
 
 
 def _data_files(folder: str, prefix: str, *, is_of_model: bool) -> Iterator[Source]:
-    """A model's tokenizer and configuration have no rows, but a table in its folder has. There can be millions."""
+    """Yields the files below a folder that can have rows. There can be millions.
+
+    In the folder of a model, only tables count: a tokenizer or a configuration has no rows.
+    """
     for entry in sorted(os.scandir(folder), key=lambda entry: entry.name):
         name = prefix + entry.name
         if entry.is_dir(follow_symlinks=False):

@@ -1,4 +1,4 @@
-"""The files of a model or a dataset, in the form that the trainers' reader takes."""
+"""Prepares the files of a model or a dataset for the built-in trainers' data loader, which the search uses."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def members_or_itself(source: Source) -> list[Source]:
 
 
 def has_cells(source: Source) -> bool:
-    """Images, sounds and empty files have none."""
+    """Whether a file can be a table. Images, sounds, videos and empty files can't."""
     is_media = (mimetypes.guess_type(source.name)[0] or "").startswith(_MEDIA)
     return not is_media and size_of(source) > 0
 
@@ -34,7 +34,7 @@ def size_of(source: Source) -> int:
 
 
 def unpacked(source: Source) -> Source:
-    """The file without a compression that the reader lacks. Raises any of `content.BROKEN`."""
+    """Decompress a file if the data loader doesn't support its compression. Raises any of `content.BROKEN`."""
     if source.suffix not in _OTHER_COMPRESSIONS:
         return source
     with source.open() as file:

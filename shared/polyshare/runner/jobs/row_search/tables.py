@@ -1,4 +1,7 @@
-"""The tables among a model's files. A table counts as rows, unless its rows are about something else."""
+"""Finds the tables among a model's files, and decides whether they contain rows of the training data.
+
+A table counts as such rows, unless its rows are about something else, such as columns, words or epochs.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +53,7 @@ class TableHead:
 
     @cached_property
     def values(self) -> set[Value]:
-        """Those that `has_rows` needs counted."""
+        """The values that must be counted in the data before `has_rows` is called."""
         words = {Word(value) for key in self._keys for value in key if isinstance(value, str) and value.isalnum()}
         return words.union(*self._telling, *self._keys)
 
@@ -85,12 +88,15 @@ class TableHead:
 
     @cached_property
     def _telling(self) -> list[frozenset[Value]]:
-        """The header counts too, because a table can have a column for each person."""
+        """The values of each column that would not equal a cell of the data by chance.
+
+        The header counts as a column too, because a table can have a column for each person.
+        """
         return [telling_cells(cells) for cells in (self.names, *self.columns) if not are_codes(cells)]
 
     @cached_property
     def _keys(self) -> list[set[Value]]:
-        """The columns that have another text in each row."""
+        """The values of each column that has a different text in every row."""
         distinct = ({value_of(cell) for cell in column if isinstance(cell, str)} for column in self.columns)
         return [set(values) for values in distinct if len(values) == self.rows]
 
@@ -107,7 +113,7 @@ def tables_in(file: Path, path: str, charset: str | None) -> Iterator[TableHead 
     for source in filter(files.has_cells, files.members_or_itself(Source(path, file))):
         try:
             yield from _of_source(source, charset)
-        except Exception:  # a file can have any content, and an image can lack the reader
+        except Exception:  # a file can have any content, and an image can lack the parser
             yield UNREAD
 
 
@@ -137,7 +143,7 @@ def _of_source(packed: Source, charset: str | None) -> Iterator[TableHead | Susp
     for part in parts:
         if named_as_table and not part.is_whole:
             yield UNREAD
-        is_object = len(part) == 1 and head.lstrip().startswith(b"{")  # the reader takes any object of JSON for a row
+        is_object = len(part) == 1 and head.lstrip().startswith(b"{")  # the parser takes any JSON object for a row
         if named_as_table or not is_object:
             yield TableHead(part.names, part.first_rows(_ROWS), min(len(part), _ROWS), named_as_table)
 

@@ -68,7 +68,7 @@ class Attempt:
         self._work: list[Entry] = []
 
     def is_stopped(self) -> bool:
-        """Whether the runner has cancelled this attempt, or complete_job has fenced it."""
+        """Whether the runner has cancelled this attempt, or the registry no longer accepts it."""
         return self._cancelled() or self.reporter.fenced.is_set()
 
     def prepare(self) -> Prepared:
@@ -93,7 +93,10 @@ class Attempt:
         return self._probed
 
     def refuse_imported_code(self, has_code: Callable[[], bool]) -> None:
-        """A plain process is chosen before an imported model's files are known. Raises Stopped if they have code."""
+        """Raises Stopped if an imported model has code, and the sandbox is only a plain process.
+
+        This check is separate because the sandbox is chosen before the model's files are known.
+        """
         is_exposed = self.record.sandbox == PLAIN_PROCESS and not trusts_all()
         if is_exposed and self.job.imported_roles and has_code():
             raise Stopped(f"the imported model can contain code, and {NEEDS_ISOLATION}. {remedy(installed=True)}")
@@ -115,12 +118,12 @@ class Attempt:
 
     @property
     def inputs_cache(self) -> FolderCache | None:
-        """Only read-only mounts keep a job from changing the cache, and a plain process has none."""
+        """The cache of inputs, or None if the job could change it because its sandbox has no read-only mounts."""
         return None if self.record.sandbox in ("", PLAIN_PROCESS) else self.place.inputs_cache
 
     @contextmanager
     def waiting_for_room(self) -> Iterator[None]:
-        """If a download fills the disk, the job waits."""
+        """If a download in this block fills the disk, report that the job waits, and raise Unavailable."""
         try:
             yield
         except OSError as error:
@@ -162,7 +165,7 @@ class Attempt:
             log.write(f"polyshare: {printable(line)}\n")
 
     def end_log_with(self, cause: str) -> None:
-        """Make the cause of a failure the last line of the log, and of its end in the status."""
+        """Make the cause of a failure the last line of the log, and of the excerpt in the job's status."""
         with self.log.open("a+b") as log:
             log.seek(max(0, log.tell() - _TAIL_BYTES))
             tail = log.read().decode(errors="replace")
@@ -193,7 +196,7 @@ class Attempt:
         return entries
 
     def publish_work(self, *, has_messages: bool = False) -> None:
-        """Keep the rest of the working folder. The model's readers see the warnings, so these name no file."""
+        """Upload the rest of the working folder. The warnings name no file, because the model's readers see them."""
         self._work = []
         kept = []
         renewed = {saved.NOT_KEPT, MESSAGES} if has_messages else {saved.NOT_KEPT}  # a resumed training has old ones
@@ -226,7 +229,7 @@ class Attempt:
         self.remote.keep_checkpoints(kept)  # also without files, because it ends the attempt
 
     def publish_privately(self, folder: Path, found: outputs.Survey) -> list[outputs.OutputFile]:
-        """Add to the files that only the readers of the data get. Returns those that were stored."""
+        """Upload further work files, which only the readers of the data get. Returns the files that were stored."""
         modified = {file.path: file.modified for file in found.files}
         try:
             entries = self._upload(folder, found.files, WORK_UPLOAD_PREFIX)
@@ -239,7 +242,7 @@ class Attempt:
         return found.files
 
     def publish_messages(self, folder: Path, logs: Iterable[str] = ()) -> str:
-        """Keep a folder's MESSAGES and these logs for the data's readers. Returns the end of a failure's reason."""
+        """Upload a folder's MESSAGES and these logs as work files. Returns advice to append to a failure's reason."""
         present = [name for name in (MESSAGES, *logs) if (folder / name).is_file()]
         if present:
             self.publish_privately(folder, outputs.survey(folder, most_bytes=self.limits.disk_bytes, only=present))
@@ -296,7 +299,7 @@ class Attempt:
         return self.failure(reason, self.publish_saved(saved.EVERYTHING))
 
     def _arrange_base(self, role: str) -> str:
-        """Give a translation the files that the training had in its channel. Returns the translation's channel."""
+        """Arrange an adapter's base model as the training saw it. Returns the name of its new input folder."""
         channel = self.document.bases[role]
         whole = self.layout.channel(role).rename(self.layout.work / role)
         seen = whole / channel if (whole / channel).is_dir() else whole

@@ -1,6 +1,9 @@
 """Starts an attempt at a job, takes its steps, and reports how it ended.
 
-Runners call `perform`. Only a training in a closed pod runs between `fetch` and `publish`, so it can outlive its step.
+Runners call `perform`. Only a training on a cluster is split into `fetch` and `publish`: it runs between them in a pod
+of its own, so it can outlive the workflow's step.
+
+An attempt is *fenced* if the registry no longer accepts it, because it is finished, cancelled or replaced.
 """
 
 from __future__ import annotations
@@ -45,7 +48,7 @@ def give_up(job: Job, client: httpx.Client, place: Workspace, reason: str) -> No
 
 
 def wait(job: Job, client: httpx.Client, place: Workspace, for_room: Callable[[Limits, Reporter], None]) -> bool:
-    """Wait for room for a job's limits. Returns False if that failed, or if the attempt is fenced."""
+    """Call `for_room`, which waits until the job's resources are free. False if it fails or the attempt is fenced."""
 
     def find_room(attempt: Attempt) -> bool:
         for_room(attempt.limits, attempt.reporter)

@@ -1,4 +1,4 @@
-"""What a runner provides to a job."""
+"""Defines the `Workspace`: the folders, cores, GPUs and sandbox that a runner gives to one attempt at a job."""
 
 from __future__ import annotations
 
@@ -12,8 +12,10 @@ from polyshare.runner.sandbox import environment
 from polyshare.runner.sandbox.choose import choose_sandbox
 from polyshare.runner.sandbox.run import Prepared, Sandbox
 
-TRANSLATION_RUNS = 3  # at a time, with one thread each: converter, gate, native run
-BUILDER = "urn:polyshare:runner:local:1"
+# A translation to ONNX runs up to three programs at once, with one thread each: the converter, the original model, and
+# the gate, which compares the ONNX file with the original. The job may use that many cores.
+TRANSLATION_RUNS = 3
+BUILDER = "urn:polyshare:runner:local:1"  # identifies the runner in the run record
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,13 +30,13 @@ class Workspace:
     prepare: Callable[[str, Path, Callable[[str], None]], Prepared] = environment.prepare_environment
     builder: str = BUILDER
     concurrent: bool = True  # whether runs of a job can be parallel
-    spare_cores: tuple[int, ...] = ()  # for a job that can use more than its own
+    spare_cores: tuple[int, ...] = ()  # idle cores that the job may borrow
     capacity: sizing.Capacity | None = None  # None on a cluster
     checkpoints: Path | None = None  # a folder beside `work` that the caller keeps for the job's next attempt
     inputs_cache: FolderCache | None = None
 
     def cores_for(self, count: int) -> frozenset[int]:
-        """The job's own cores, and spare ones up to this number."""
+        """Returns the job's own cores. If they are fewer than `count`, spare cores are added up to that number."""
         return self.cores.union(self.spare_cores[: max(0, count - len(self.cores))])
 
 

@@ -64,7 +64,10 @@ def prepare(attempt: Attempt) -> PreparedTraining:
 
 
 def _continue_log(attempt: Attempt) -> GrowingLog:
-    """The log lasts with the state, because a registry that stops doesn't receive its last lines."""
+    """Open the training's log, with the output of earlier attempts.
+
+    The file lies beside the checkpoints and outlasts the attempt, because a registry that stops misses the last lines.
+    """
     path = log_path(attempt.layout.state)
     for folder in path.parent.glob("scratch-*"):  # of a sandbox that was killed
         scratch.remove_scratch(folder)
@@ -134,7 +137,10 @@ def _restore(attempt: Attempt) -> str:
 
 
 def _download(attempt: Attempt, channel: str) -> tuple[Path, list[str]]:
-    """To a folder of its own, because an interrupted download must not pass for a training's state."""
+    """Download an earlier training's files. Returns their folder and their paths.
+
+    They get a folder of their own, because an interrupted download must not pass for a training's state.
+    """
     staged, entries = attempt.place.work / channel, inputs.entries_of(attempt.document, channel)
     with attempt.waiting_for_room():
         files.fetch(attempt.remote, [(channel, entry, staged / entry.path) for entry in entries])
@@ -209,7 +215,7 @@ def _reading(attempt: Attempt) -> dict[str, str]:
 
 
 def _publish_messages(attempt: Attempt, text: str) -> str:
-    """Keep the whole report on the data. Returns the end of a failure's reason."""
+    """Upload the full report on the data as a work file. Returns advice to append to a failure's reason."""
     folder = attempt.place.work / "messages"
     folder.mkdir(exist_ok=True)
     (folder / MESSAGES).write_text(text + "\n", "utf-8")
@@ -217,13 +223,13 @@ def _publish_messages(attempt: Attempt, text: str) -> str:
 
 
 def _publish_model(attempt: Attempt, finished: Finished, reason: str) -> list[Entry]:
-    """Raises Invalid if the run made no model."""
+    """Upload the model. Raises Invalid if the run made none."""
     if finished.status != "done":
         raise Invalid(reason)
     return attempt.publish(attempt.layout.model, saved.NO_MODEL, contract.MODEL)
 
 
 def _publish_report(attempt: Attempt, prefixes: Iterable[str]) -> list[Entry]:
-    """The log comes last, because it names the saved files that could not be kept."""
+    """Upload the saved files and then the log, which names the files that could not be kept."""
     entries = attempt.publish_saved(prefixes)
     return attempt.publish_log() + entries

@@ -1,4 +1,4 @@
-"""The steps of a translation."""
+"""The steps of a translation job, which converts a model to ONNX and checks the result against the original."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ class _Runs:
         return prepared
 
     def execute(self, run: Run, ended: Callable[[], bool] = never) -> Finished:
-        if run.environment.reference == self._translator:  # never the gate, which judges the others
+        if run.environment.reference == self._translator:  # the run that checks the result gets no packages of the job
             run = contract.with_packages(run, self._attempt.layout, last=self._options.packages_last)
         run = replace(run, cores=self._attempt.place.cores_for(TRANSLATION_RUNS))
         finished = self._attempt.execute(self._sandbox, run, ended, reports_log=is_public(run.log))
@@ -117,7 +117,7 @@ def _registered_data(layout: contract.JobFolders) -> Path | None:
 
 
 def _publish_differences(attempt: Attempt, work: Path, error: OtherAnswers) -> str:
-    """Keep the differing answers for the readers of the examples. Returns the end of the failure's reason."""
+    """Upload the differing answers as work files. Returns advice to append to the failure's reason."""
     if not error.details:
         return ""
     folder = work / "differences"

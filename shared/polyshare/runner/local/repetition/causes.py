@@ -1,4 +1,4 @@
-"""The likely causes of a mismatch, from a training's request and the text of its source."""
+"""Suggests why a repeated training gave other files, from the training's request and the text of its source."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _UNEXPLAINED = "nothing in the source explains it, so the registered files may n
 
 
 def likely(request: TrainingRequest, source: Path, limits: Limits) -> list[str]:
-    """At least one sentence, the likeliest first."""
+    """Returns the likely causes as sentences, the likeliest first. There is at least one."""
     causes = []
     signs = _SIGNS
     if request["environment"].startswith("oci:"):

@@ -1,4 +1,4 @@
-"""Gets the environment of a job that no known release has."""
+"""Fetches the files of a job's environment from the registry, if no release that this client knows has them."""
 
 from __future__ import annotations
 

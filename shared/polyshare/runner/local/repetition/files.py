@@ -62,7 +62,7 @@ class Pair:
 
 
 def compare(registered: Folder, repeated: Folder, stamps: Stamps) -> list[Pair]:
-    """All files of both folders. Only its content can excuse a file's other bytes."""
+    """Pair and compare all files of both folders. A difference counts as harmless only by content, never by name."""
     pairs = []
     for theirs, ours in _paired(registered, repeated):
         difference: FileDifference | None
@@ -83,7 +83,11 @@ def compare(registered: Folder, repeated: Folder, stamps: Stamps) -> list[Pair]:
 
 
 def may_be_log(repeated: Folder, pair: Pair) -> bool:
-    """A log can have times that two runs in a row share. So its name prevents an accusation, but confirms nothing."""
+    """Whether a file is named like a log, and has no model's format.
+
+    A log can contain times that two runs in a row share. So such a name prevents the outcome MISMATCH, but it doesn't
+    confirm a match.
+    """
     if format_of(repeated.root / pair.repeated):
         return False
     return is_named_as_log(PurePosixPath(pair.repeated))

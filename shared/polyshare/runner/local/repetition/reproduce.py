@@ -150,7 +150,7 @@ def _other_conditions(recorded: RecordedJob, repeated: Repeated, machine: Mappin
 
 
 def _as_set(value: str) -> set[str]:
-    """A class lists all GPUs of its machine, but a training sees only its own."""
+    """Split a property of a machine into a set. A machine lists all its GPUs, but a training sees only its own."""
     return set(value.split(", "))
 
 
@@ -176,7 +176,10 @@ def _by_models(recorded: RecordedJob, request: TrainingRequest, repeated: Repeat
 
 
 def _excuse(recorded: RecordedJob, repeated: Repeated, pairs: list[files.Pair]) -> str:
-    """Why the files that no translation covers are no evidence against the training. Empty if they are."""
+    """Returns a reason why the remaining differences don't prove a mismatch, or an empty text if there is none.
+
+    The remaining differences are in files that no comparison of translations covers.
+    """
     doubted = [pair for pair in pairs if pair.is_in_doubt and not pair.is_unpaired]
     if any(pair.is_unpaired for pair in pairs):  # the observer's descriptions then have other paths, or are missing
         doubted = [pair for pair in doubted if not pair.path.startswith(f"{OBSERVED}/")]
@@ -208,7 +211,7 @@ def _comparison(recorded: RecordedJob, request: TrainingRequest, repeated: Repea
 
 
 def _request_of_translation(recorded: RecordedJob) -> Mapping[str, Any]:
-    """Empty if the model has no translation that the user can read."""
+    """Returns the request of the model's registered translation; empty if it has none that the user can read."""
     with suppress(Erased, NotFound):
         if translated := recorded.client.translation(recorded.document):
             return job_request_of(translated) or {}
@@ -216,7 +219,7 @@ def _request_of_translation(recorded: RecordedJob) -> Mapping[str, Any]:
 
 
 def _varies_here(recorded: RecordedJob, repeated: Repeated, doubted: list[files.Pair]) -> bool:
-    """Whether all files in doubt get other bytes in each run. Then their bytes are no evidence against anybody."""
+    """Train once more, and return whether all `doubted` files differ again. Their bytes then prove nothing."""
     recorded.say("the training runs once more, to see whether these files differ each time")
     with recorded.repeated() as again:
         between_runs = files.compare(repeated.folder, again.folder, again.stamps)

@@ -57,19 +57,19 @@ class RecordedJob:
 
     @property
     def cores(self) -> int:
-        """As many as the job saw, if this machine has them."""
+        """The number of cores that the recorded job saw, or as many as this machine has if that is fewer."""
         machine = self.build["class"]
         return len(some_cores(int(machine.get("cores") or machine.get("threads") or self.limits.cpus)))
 
     @property
     def saw_unknown_cores(self) -> bool:
-        """Before revision 3, a cluster did not record how many cores a user's program saw."""
+        """Whether the record lacks the number of cores that a user's program saw, as on a cluster before revision 3."""
         run: Mapping[str, Any] = self.document.result.run if self.document.result else {}
         is_of_cluster = ":argo:" in run["predicate"]["runDetails"]["builder"]["id"]
         return is_of_cluster and self.request.get("program") is not None and "seed" not in self.request
 
     def check_gpus(self) -> None:
-        """Raises Conflict if this machine has too few."""
+        """Raises Conflict if this machine has fewer GPUs than the job had."""
         try:
             first_gpus(self.limits.gpus)
         except Conflict as error:
@@ -136,7 +136,10 @@ class RecordedJob:
             raise Conflict(f"the evaluation fails here: {with_cause(failure.message, failure.cause)}") from failure
 
     def _registered(self) -> RegisteredResult:
-        """The launcher takes these files from the working folder, so it needs no rules of earlier releases."""
+        """Returns the digests of the registered model's files and of its spare checkpoints.
+
+        The launcher takes the same files from the working folder, so it needs no selection rules of earlier releases.
+        """
         spare = spare_checkpoints(self.document.result.run if self.document.result else None) or {}
         return RegisteredResult(model={file.path: file.digest for file in files_of(self.document)}, spare=spare)
 

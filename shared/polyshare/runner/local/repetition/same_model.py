@@ -1,7 +1,7 @@
-"""Decides whether files with other bytes are the same model.
+"""Decides whether a repeated training gave the same model as the registered one, although their bytes differ.
 
-Stamps explain most differences. For the rest, both sides are translated here: translations are canonical, so equal
-ONNX bytes and equal preprocessing show the same model.
+Timestamps and random ids explain most differences. For the rest, both models are translated to ONNX on this machine.
+Translations are canonical, so equal ONNX bytes and equal preprocessing show the same model.
 """
 
 from __future__ import annotations
@@ -39,7 +39,10 @@ class ModelVerdict:
 
 @dataclass(frozen=True, slots=True)
 class ModelComparison:
-    """`file` and `signature` are those of the model's registered translation, if it needed any."""
+    """Compares a registered model with its repetition.
+
+    `file` and `signature` are the options of the model's registered translation, if it needed any.
+    """
 
     registered: Folder
     repeated: Folder
@@ -50,7 +53,10 @@ class ModelComparison:
     signature: Mapping[str, Any] | None = None
 
     def decide(self) -> ModelVerdict:
-        """Also updates the differences of the pairs. Raises Unavailable or LimitExceeded if this machine can't tell."""
+        """Returns the verdict, and updates the `difference` of the pairs.
+
+        Raises Unavailable or LimitExceeded if this machine can't decide.
+        """
         if not any(pair.is_unexplained for pair in self.pairs):
             return ModelVerdict(True, ["the model's files are equal, apart from times and random ids"])
         try:
@@ -146,7 +152,7 @@ def _is_part(path: str, native: NativeModel) -> bool:
 
 
 def _rules(certificate: Certificate) -> Rules:
-    """Without the warnings, which can name folders with times."""
+    """Returns a certificate's rules for the inputs, without the warnings, which can name folders with times."""
     rules = certificate.rules()
     if checked := rules["preprocessing"]:
         checked["warnings"] = []

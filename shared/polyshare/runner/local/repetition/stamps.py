@@ -62,7 +62,7 @@ class Stamps:
             check_directory(registered)
             check_directory(repeated)
             with zipfile.ZipFile(registered) as theirs, zipfile.ZipFile(repeated) as ours:
-                if theirs.infolist()[0].header_offset:  # another reader would take what stands before the archive
+                if theirs.infolist()[0].header_offset:  # another parser could use the bytes before the archive
                     return False
                 for their, our in zip(theirs.infolist(), ours.infolist(), strict=True):
                     if not self._are_like(f"/{their.filename}".encode(), f"/{our.filename}".encode(), ids):

@@ -159,7 +159,8 @@ class Bubblewrap:
             inherited.callback(os.close, output)
             inherited.callback(os.close, info_out)
             inherited.callback(os.close, alive)
-            # If `info` had no reader after our death, bubblewrap would fail to write, and leave its child waiting.
+            # If nobody held the reading end of `info` after our death, bubblewrap would fail to write, and leave its
+            # child waiting.
             fds = [info_out, info, alive]
 
             def pass_on(data: bytes) -> str:

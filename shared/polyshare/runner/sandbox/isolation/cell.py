@@ -1,8 +1,8 @@
-"""The first process of a cell: a container without network, in the pod of its job. `cell_sandbox` is the other side.
+"""The first process of a *cell*: a sidecar container without network, in which a job's pod runs untrusted programs.
 
-It connects to the job's main container, installs the seccomp filter, and then supervises one run after another. A run
-can't answer in its place, because the filter forbids new sockets, and nobody may look into this process. It runs in the
-image of an environment, so it imports only the standard library and MODULES.
+It connects to the job's main container (see `cell_sandbox`), installs the seccomp filter, and then supervises one run
+after another. A run can't impersonate this process, because the filter forbids new sockets, and no other process may
+inspect this one. It runs in the image of an environment, so it imports only the standard library and MODULES.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ MODULES = (
     "runner.sandbox.supervision.scratch",
     "runner.sandbox.supervision.supervise",
 )
-FOLDER = "/opt/polyshare/cell"  # read-only, with these three, which the main container makes
+FOLDER = "/opt/polyshare/cell"  # read-only; the main container creates LIBRARY, SOCKET and ORDER in it
 LIBRARY, SOCKET, ORDER = "library", "socket", "order.json"
 START, STOP = b"start", b"stop"  # START comes with a descriptor of the run's log
 # The cell starts before the main container, and waits for its program.
@@ -112,7 +112,7 @@ def _serve(link: socket.socket) -> None:
 
 
 def _run(link: socket.socket, log: int) -> Finished:
-    """Returns when all processes of the run have ended, and nothing of it is left in the container."""
+    """Run the command in the file ORDER. Returns when all its processes have ended, and its traces are removed."""
     order = json.loads(Path(FOLDER, ORDER).read_bytes())
     run = Run(
         Prepared("uv:"),
@@ -179,7 +179,7 @@ def _collect_orphans(program: int) -> None:
 
 
 def _kill_all() -> None:
-    """Process 1 signals all others of its container at once."""
+    """Kill all other processes of this container at once, which process 1 can do."""
     with suppress(ProcessLookupError):
         os.kill(-1, signal.SIGKILL)
 

@@ -1,4 +1,4 @@
-"""Brings the mounts of a run into a cell, whose own mounts were fixed when its pod was created.
+"""Provides the mounts of a run in a *cell*: a sandbox container whose own mounts were fixed with its pod.
 
 A read-only mount becomes hard links below one of the cell's read-only folders. A folder that changes during the run
 must be a mount point itself. So the cell's folder is renamed to take its place, and the mount follows it there.
@@ -35,7 +35,10 @@ class CellFolders:
         return self._root / inside.removeprefix("/")
 
     def mount(self, mounts: Sequence[Mount]) -> None:
-        """The changing folders of the cell's previous run become empty. Raises Unavailable for a path that it lacks."""
+        """Make a run's mounts appear in the cell. The changing folders of the cell's previous run become empty.
+
+        Raises Unavailable for a path that the cell has no folder for.
+        """
         self._take_back()
         for mount in mounts:
             if mount.writable:
@@ -47,12 +50,12 @@ class CellFolders:
                 _link(mount.host, self._new_input(mount.inside))
 
     def unmount(self) -> None:
-        """The changing folders stay where they are, because other threads may be using them."""
+        """Empty the cell's inputs and scratch folders. The changing folders stay: other threads may be using them."""
         for inside in (*_INPUTS, *SCRATCH):
             scratch.empty(self.outside(inside))
 
     def forget(self) -> None:
-        """After a restart of the cell, for which the kubelet has made new folders."""
+        """Forget the renamed folders. Call this after a restart of the cell, for which the kubelet makes new ones."""
         self._lent.clear()
 
     def _new_input(self, inside: str) -> Path:
@@ -80,7 +83,10 @@ class CellFolders:
 
 
 def _link(source: Path, target: Path) -> None:
-    """Unlike shutil.copytree, it leaves the mode of `target` alone, which can belong to the kubelet."""
+    """Recreate a file or folder with hard links.
+
+    Unlike shutil.copytree, this leaves the mode of `target` alone, because that folder can belong to the kubelet.
+    """
     if not source.is_dir():
         os.link(source, target)
         return

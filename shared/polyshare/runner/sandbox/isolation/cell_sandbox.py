@@ -1,4 +1,8 @@
-"""The sandbox in the main container of a job's pod. Each run happens in the cell of its role; see `cell`."""
+"""The sandbox of a cluster's job that is a single pod. This side runs in the pod's main container.
+
+It sends each run to a *cell*: a sidecar container without network (see `cell`). There is one cell for each role of a
+run, such as "converter".
+"""
 
 from __future__ import annotations
 
@@ -36,7 +40,7 @@ class CellSandbox:
     """
 
     def __init__(self, root: Path) -> None:
-        """Raises Unavailable unless every cell has closed its network."""
+        """Connect to the cells. Raises Unavailable unless every cell has closed its network."""
         self._cells = {folder.name: _Cell(folder) for folder in root.iterdir()}
         for one in self._cells.values():
             one.connect()
@@ -120,7 +124,10 @@ class _Cell:
         raise Unavailable(f"the cell {self._name} has not ended a run whose time is up")
 
     def _after_restart(self, run: Run, seconds: float) -> Finished:
-        """Only lack of memory kills a cell in a pod that goes on. The restart shows that the pod does."""
+        """Wait until a cell that died has restarted, and report its run as out of memory.
+
+        The restart shows that the pod still runs, and only lack of memory kills a cell in such a pod.
+        """
         self._link.close()
         self.connect()
         self._folders.forget()
@@ -150,7 +157,10 @@ def _listen(folder: Path) -> socket.socket:
 
 
 def _supply_program(folder: Path) -> None:
-    """The cell starts when the library appears. It is this release's, whatever the age of the cell's image."""
+    """Write the cell's program to its folder, which lets the cell start.
+
+    The program is always that of this release, however old the cell's image is.
+    """
     files = {"polyshare/__init__.py": ""}
     for module in cell.MODULES:
         files |= {path: data.decode() for path, data in definitions.library_files(f"polyshare.{module}").items()}

@@ -1,4 +1,8 @@
-"""The sandbox of container images: podman or docker. A `uv:` environment gets an empty image and the host's /usr."""
+"""A sandbox that runs each command in a podman or docker container. Also finds a working engine, and pulls images.
+
+It runs `oci:` environments, and `uv:` environments where bubblewrap doesn't work. A `uv:` environment gets an empty
+image with the host's /usr.
+"""
 
 from __future__ import annotations
 
@@ -160,7 +164,7 @@ class Container:
 
     engine: Engine
     version: str
-    capped: bool
+    capped: bool  # whether the engine can limit memory and processes with a cgroup
     pinned: bool = False  # whether it can keep a run on its cores: systemd does not delegate that to ordinary users
     owner: str = "none"
 
@@ -214,7 +218,8 @@ class Container:
                 if process.poll() is None and _call(self.engine, "kill", name).returncode:
                     process.kill()
 
-            def terminate(_handlers: list[int]) -> None:  # only the engine knows on which machine they run
+            def terminate(_handlers: list[int]) -> None:
+                # The PIDs of the processes that handle SIGTERM are of no use: the engine may be on another machine.
                 _call(self.engine, "kill", "--signal", "TERM", name)
 
             watched = Watched(process, readable_end, first, kill, writable, run.grace_seconds, terminate)
@@ -235,7 +240,7 @@ class Container:
         arguments += ["--hostname", "localhost"]  # torchrun must resolve it, which fails for an engine's random name
         arguments += ["--label", f"{LABEL}={self.owner.partition('/')[0]}", "--label", f"{_JOB_LABEL}={self.owner}"]
         arguments += ["--workdir", HOME]
-        # This also holds for a run with GPUs, which gets them as devices.
+        # NO_GPUS keeps NVIDIA's runtime from adding all GPUs. A run gets its own GPUs through --device instead.
         for key, value in {**run.environ, **NO_GPUS, "HOME": HOME}.items():
             arguments += ["--env", f"{key}={value}"]
         arguments += _shared_memory(self.engine, limits.memory_bytes // 2)

@@ -1,5 +1,7 @@
 """`python keeper.py SETTINGS COMMAND…`: confines a command, and ends all its processes, as a PID namespace would.
 
+The sandbox without namespaces starts each run through this program, the *keeper*.
+
 The keeper adopts the command's orphans. It kills them all when the command ends, or when its own standard input is
 closed: on purpose, or by the supervisor's death. It runs without packages; `process.py` writes the settings.
 """
@@ -89,7 +91,10 @@ def _wait(program: int) -> int:
 
 
 def _kill_all() -> None:
-    """The children of each killed process become ours. Killing whole groups outruns a program that keeps forking."""
+    """Kill all descendants. The children of each killed process become ours, so this repeats until none is left.
+
+    Killing whole process groups outruns a program that keeps forking.
+    """
     while children := _children():
         for child in children:
             os.kill(child, signal.SIGKILL)

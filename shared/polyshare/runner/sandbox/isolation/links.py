@@ -1,4 +1,7 @@
-"""Stands in for mounts: a folder of symbolic links, and the real paths for a command's arguments and variables."""
+"""Replaces mounts in the sandbox without namespaces.
+
+It builds a folder of symbolic links, and rewrites paths such as /opt/ml in a command's arguments and variables.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,10 @@ class Links:
             link.symlink_to(target)
 
     def real(self, text: str) -> str:
-        """Replace the sandbox's paths in a text. A plain path avoids the link if it can keep its name."""
+        """Replace the sandbox's paths in a text by paths that exist on the host.
+
+        A text that is only a path leads directly to the host's folder, if that has the same name. Others use the links.
+        """
         if any(map(Path(text).is_relative_to, self._unmoved)):  # such as a Python below /tmp
             return text
         for inside, target in self.targets.items():
@@ -37,7 +43,10 @@ class Links:
 
 
 def _with_whole_input(targets: dict[Path, Path]) -> dict[Path, Path]:
-    """Programs that walk through their inputs don't follow links. So one link serves if the host has that layout."""
+    """Replace the links below /opt/ml/input by a single link, if the host's folders have the same layout.
+
+    Programs that walk through their inputs don't follow links.
+    """
     inputs = {inside: target for inside, target in targets.items() if inside.is_relative_to(_INPUT)}
     folders = {str(target).removesuffix(f"/{inside.relative_to(_INPUT)}") for inside, target in inputs.items()}
     if len(inputs) < 2 or len(folders) > 1:

@@ -18,7 +18,7 @@ _WITHOUT_ROOT = "; assert os.getuid() != 0"
 
 
 def try_out(sandbox: Sandbox, timeouts: tuple[float, ...] = (20, 60)) -> None:
-    """After a timeout (seconds), try again with the next one.
+    """Run the test program in a sandbox. `timeouts` are in seconds: after a timeout, it runs again with the next one.
 
     Raises errors.Unavailable if the program fails, Overloaded if it never finishes.
     """

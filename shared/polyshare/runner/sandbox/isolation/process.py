@@ -131,9 +131,9 @@ def _start(run: Run, own: Path, group: Cgroup, stack: ExitStack) -> Watched:
 
 
 def _explained(finished: Finished, run: Run, started: float) -> Finished:
-    """Say so if a program has opened a socket, used /tmp, or spelt out the path of a mount.
+    """Add advice to a run's result if its program opened a socket, used /tmp, or hard-coded the path of a mount.
 
-    As root without Landlock, it can even create that path.
+    As root without Landlock, a program can even create that path. Its run then counts as failed.
     """
     if finished.status == "failed":
         end = run.log.read_bytes()[-_SEARCHED_LOG:].decode(errors="replace")

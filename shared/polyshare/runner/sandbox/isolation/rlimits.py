@@ -15,7 +15,10 @@ def open_files() -> int:
 
 
 def of(limits: Limits, *, shares_user: bool) -> list[tuple[int, int]]:
-    """Each resource with its limit, which is at most our own. With `shares_user`, our other tasks count too."""
+    """Returns pairs of a resource and its limit, which is at most this process's hard limit.
+
+    `shares_user` means that the job runs under our uid, so our other tasks count towards its limit of processes.
+    """
     wanted = {
         resource.RLIMIT_CORE: 0,
         resource.RLIMIT_FSIZE: limits.disk_bytes,

@@ -91,7 +91,10 @@ def filter_for(machine: str | None = None, *, has_own_network: bool = True) -> b
 
 
 def filter_for_cells(machine: str | None = None) -> bytes | None:
-    """A stricter filter, for a container that shares its pod with others. Its only sockets are connected pairs."""
+    """Returns a stricter filter for a *cell*: a sandbox container that shares its pod with other containers.
+
+    The only sockets that it allows are connected pairs.
+    """
     common = filter_for(machine, has_own_network=False)
     if common is None:
         return None

@@ -1,4 +1,4 @@
-"""Unused uids for untrusted processes when we are root: another one for each job."""
+"""Chooses an unused uid for each job's untrusted processes, if the runner is root."""
 
 from __future__ import annotations
 

@@ -17,11 +17,11 @@ from polyshare.core.domain.progress_bars import Screen
 _TAIL = 16 * 1024  # bytes shown while it runs
 _RATE = 8 * 1024**2  # bytes read per second after the head is full, so that endless output uses little CPU
 _PIPE = 64 * 1024
-_REST = 9  # times the CPU time for collapsing progress bars, so that endless bars use little CPU too
+_REST = 9  # the pause after collapsing progress bars, as a multiple of its CPU time, so endless bars cost little
 
 
 class JobLog:
-    """Reads from a file descriptor. The file is complete after the log is closed."""
+    """Writes a job's output to a log file of at most about `limit` bytes. The file is complete once it is closed."""
 
     def __init__(self, path: Path, limit: int, *, appends: bool = False) -> None:
         """If the log `appends` to its file, the earlier content counts towards the limit."""

@@ -11,8 +11,10 @@ _BURST = 10.0  # seconds for which an unused share is kept
 class Pace:
     """Spaces measurements so that they cost a fixed share of a core, however many files or processes a job has.
 
-    A job can't use the pauses to exceed a limit: what it takes, the machine loses, and that is cheap to read. So a
-    measurement is also due when the machine has lost as much as the job had left. Amounts are in the order of `limits`.
+    A job can't use the pauses to exceed a limit. Its use reduces the machine's free resources, which are cheap to read.
+    So a measurement is also due when these have fallen by as much as the job had left below its limit. The arguments
+    `free` and `used` have one amount for each of `limits`, in the same order.
+
     Cheap measurements slow down too as the job ages, to one in `pause` seconds.
     """
 
@@ -20,7 +22,9 @@ class Pace:
         self._limits, self._pause, self._started = limits, pause, time.monotonic()
         self._left = list(limits)
         self._most_free = [0] * len(limits)
-        self._paid = self._next = 0.0  # monotonic times: the share covers all costs so far; the next measurement
+        # Monotonic times: `_paid` is when the share has covered all costs so far, and `_next` is when the next
+        # measurement is due.
+        self._paid = self._next = 0.0
 
     def is_due(self, *free: int) -> bool:
         """Whether to measure now, given the free amounts of the whole machine. Only their changes matter."""

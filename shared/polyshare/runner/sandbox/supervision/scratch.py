@@ -130,7 +130,7 @@ def _below(fd: int, usage: DiskUsage, limits: Limits, depth: int) -> DiskUsage:
 
 @contextmanager
 def beside(file: Path) -> Iterator[Path]:
-    """A new folder, which is removed afterwards."""
+    """Yields a new folder in the same folder as `file`, and removes it afterwards."""
     folder = Path(tempfile.mkdtemp(prefix="scratch-", dir=file.parent))
     try:
         yield folder
@@ -151,7 +151,7 @@ def remove_scratch(folder: Path) -> None:
 
 
 def empty(folder: Path) -> None:
-    """As `remove`, but the folder itself stays, as a mount point must."""
+    """Like `remove_scratch`, but the folder itself stays, as a mount point must."""
     with _removing(folder):
         top = _opened(str(folder))
         try:

@@ -76,7 +76,7 @@ def supervise(watched: Watched, run: Run, *, cancelled: Callable[[], bool], on_l
             on_log(kept.tail())
         seconds = time.monotonic() - started
         code = watched.process.returncode
-        verdict = interruption.verdict or verdict  # also if it ended in order: its work is unfinished
+        verdict = interruption.verdict or verdict  # even after a clean exit: the work is unfinished
         last_line = kept.last_line()
         status, reason, raisable = verdict or usage.disk.check() or _exit_verdict(code, last_line)
     seen = usage.processes.seen

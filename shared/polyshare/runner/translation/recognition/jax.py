@@ -1,4 +1,4 @@
-"""JAX and Flax: Python source that imports them."""
+"""Recognises a model of JAX or Flax: a Python file that imports one of them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""scikit-learn: skops archives, pickles and joblib files that name its modules."""
+"""Recognises the models of scikit-learn: skops archives, pickles and joblib files that name its modules."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ _MAX_SEARCHED = 32 * 1024 * 1024
 
 
 def recognises(path: Path) -> bool:
-    """Whether it has estimators or pipelines, without boosted trees of another package."""
+    """Whether a file has estimators or pipelines, without boosted trees of another package."""
     return _modules(path) is not None and booster(path) is None
 
 
@@ -43,7 +43,10 @@ def booster(path: Path) -> str | None:
 
 @lru_cache(1)  # each translator asks
 def _later_booster(path: Path, _state: tuple[int, int]) -> str | None:
-    """A pipeline's last step can follow a large vocabulary."""
+    """Search far into a file for a package of boosted trees: a pipeline's last step can follow a large vocabulary.
+
+    `_state` is only part of the cache's key, so that a changed file is read again.
+    """
     with path.open("rb") as file:
         saved = versions.saved_with(file, _MAX_SEARCHED)
     return next((name for name in saved if name in ("xgboost", "lightgbm", "catboost")), None)

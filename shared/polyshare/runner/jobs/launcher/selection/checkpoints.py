@@ -1,8 +1,9 @@
 """Finds the spare checkpoints among the files that were taken from the working folder for the model.
 
-A file is spare only if the observer saw that one network was saved several times. Even then, a program can have trained
-that object again for each fold or each site. So the files must also form a *series*, whose names differ only in a
-counter. A series keeps one member, or none if the chosen model is another save of the same network.
+A *spare* checkpoint is one that the model doesn't need. A file is spare only if the observer, which watches the
+training, saw that one network was saved several times. Even then, a program can have trained that object again for each
+fold or each site. So the files must also form a *series*, whose names differ only in a counter. A series keeps one
+member, or none if the chosen model is another save of the same network.
 """
 
 from __future__ import annotations
@@ -17,11 +18,11 @@ _LAST = re.compile(r"(?<![a-z])(last|latest)(?![a-z])|^(checkpoint|ckpt)\.", re.
 _NUMBER = re.compile(r"(?P<member>(fold|member|seed|rank|horizon|(?<![a-z])h)[-_= ]?\d+)|\d+", re.IGNORECASE)
 _PART = re.compile(r"(\.index|\.data-\d+-of-\d+|-\d+-of-\d+\.\w+|(?<=\.onnx)[._]data)$")  # of one checkpoint
 
-Origins = Mapping[PurePath, frozenset[int]]  # the networks that the observer has found; the chosen one comes first
+Origins = Mapping[PurePath, frozenset[int]]  # the ids of the networks in each file; the chosen file comes first
 
 
 def spare(paths: Iterable[PurePath], observed: Origins) -> list[PurePath]:
-    """Those of the model's files that it doesn't need."""
+    """Returns the paths that belong to spare checkpoints."""
     checkpoints = {path: _checkpoint_of(path) for path in paths}
     origins: dict[PurePath, frozenset[int]] = {}
     for path, networks in observed.items():
@@ -54,7 +55,10 @@ def _chosen_instead(observed: list[PurePath], origins: Origins) -> PurePath | No
 
 
 def _checkpoint_of(path: PurePath) -> PurePath:
-    """The file, its counted folder, or the common start of the files of one checkpoint."""
+    """Returns the path that identifies a file's checkpoint.
+
+    That is a folder such as checkpoint-500, the common start of the names of a checkpoint's parts, or the file itself.
+    """
     if not _COUNTED.search(path.name):
         for folder in path.parents:
             if _COUNTED.match(folder.name):
@@ -63,7 +67,7 @@ def _checkpoint_of(path: PurePath) -> PurePath:
 
 
 def _without_counters(checkpoint: PurePath) -> str:
-    """Numbers before a named counter, as in resnet18-epoch3.pt, belong to the name."""
+    """Returns a path with # for each counter. Numbers before a named counter, as in resnet18-epoch3.pt, stay."""
     counter = _COUNTED.search(checkpoint.name)
     start = counter.start() if counter else 0
     rest = _NUMBER.sub(lambda number: number["member"] or "#", checkpoint.name[start:])
@@ -71,5 +75,8 @@ def _without_counters(checkpoint: PurePath) -> str:
 
 
 def _members(checkpoint: PurePath) -> list[str]:
-    """Such as fold3. A program can train one object again for each member of an ensemble."""
+    """Returns the parts of a path that name a member of an ensemble, such as fold3.
+
+    A program can train one object again for each member.
+    """
     return [number["member"] for number in _NUMBER.finditer(str(checkpoint)) if number["member"]]

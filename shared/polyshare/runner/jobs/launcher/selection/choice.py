@@ -1,8 +1,8 @@
-"""The choice of a model's files.
+"""Chooses the files of the working folder that form the model, if the program saved none in the model folder.
 
-The model's readers may have no access to its data. So a file needs one of these reasons, and no name is a reason:
+The model's readers may have no access to its data. So a file's name never suffices. It needs one of these reasons:
 
-1. It is a model or a fitted transformer by its format, or the observer saw that it was saved as one.
+1. It is a model or a fitted transformer by its format, or the training's observer saw it saved as one.
 2. The format of such a file needs it, or the program's description of the model names it.
 3. No file is a known model. All new files then form the model, and count as unrecognised.
 """
@@ -31,8 +31,8 @@ class Written:
 
     folder: Path
     own: set[PurePath]
-    copies: set[PurePath]  # of inputs; they are not among the program's own files
-    backdated: set[PurePath]  # those of its own that have old times, as the members of an unpacked archive have
+    copies: set[PurePath]  # copies of inputs; they are not in `own`
+    backdated: set[PurePath]  # the files in `own` that have old times, as the members of an unpacked archive do
 
 
 @dataclass(frozen=True)
@@ -42,7 +42,7 @@ class ChosenFiles:
 
 
 def choose(written: Written, model: Path, present: Collection[PurePath], uses: Uses) -> ChosenFiles:
-    """`present` are the files that the program itself has saved in the folder `model`."""
+    """Returns the written files that join the model. `present` are the files that the folder `model` already has."""
     if any(_may_be_model(model, path, uses) for path in present):
         return ChosenFiles()
     models, transformers = _recognised(written, uses)
@@ -63,7 +63,7 @@ def choose(written: Written, model: Path, present: Collection[PurePath], uses: U
 
 
 def _may_be_model(folder: Path, path: PurePath, uses: Uses) -> bool:
-    """A model in the program's own format counts too, but a report, a plot or a scaler doesn't."""
+    """Whether a file may be a model, even in the program's own format. A report, a plot or a scaler is none."""
     file = folder / path
     saved_as = format_of(file)
     if saved_as is None:
@@ -102,7 +102,10 @@ def _described(written: Written, model: Path) -> tuple[set[PurePath], set[PurePa
 
 
 def _of_pretrained(written: Written) -> set[PurePath]:
-    """A fine-tuned model needs its configuration and its tokenizer, even if they equal those of its base."""
+    """Returns the files that belong to a folder that the library transformers has saved.
+
+    A fine-tuned model needs its configuration and its tokenizer, even if they equal those of its base.
+    """
     own_folders = {path.parent for path in written.own}
     beside_own = {path for path in written.copies if path.parent in own_folders}
     candidates = written.own | {path for path in beside_own if not PRETRAINED_WEIGHTS.fullmatch(path.name)}

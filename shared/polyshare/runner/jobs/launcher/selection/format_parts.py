@@ -68,7 +68,10 @@ def external_data(root: Path, path: PurePath) -> set[PurePath]:
 
 
 def _own_modules(configuration: dict[str, Any]) -> set[str]:
-    """`auto_map` names classes as MODULE.CLASS. A tokenizer has a list of two, for its slow and its fast class."""
+    """Returns the modules that a configuration's `auto_map` names.
+
+    It names classes as MODULE.CLASS. A tokenizer has a list of two, for its slow and its fast class.
+    """
     auto_map = configuration.get("auto_map")
     entries = auto_map.values() if isinstance(auto_map, dict) else [auto_map]
     classes = [name for entry in entries for name in (entry if isinstance(entry, list) else [entry])]
@@ -76,7 +79,7 @@ def _own_modules(configuration: dict[str, Any]) -> set[str]:
 
 
 def _json_object(file: Path) -> dict[str, Any]:
-    """Empty if the file has anything else."""
+    """Returns the JSON object in a file, or an empty one if the file has anything else."""
     try:
         found = json.loads(content.head(file, _MAX_JSON))
     except (OSError, ValueError, RecursionError):

@@ -1,6 +1,7 @@
 """Finds the copies of a training's inputs among the files that its program has written.
 
-`hashlib.file_digest` doesn't tell the size of an unpacked stream, which saves hashing most written files.
+The launcher uses this after the program has ended, so that copied or unpacked data are kept neither in the model nor as
+work files. Sizes are compared first, so most files need no hashing.
 """
 
 from __future__ import annotations
@@ -28,15 +29,16 @@ class InputDigest(NamedTuple):
 
 
 def copies(folder: Path, written: Mapping[Path, int], *, with_tar: bool) -> set[Path]:
-    """Those of the `written` files, given with their sizes, that have the bytes of an input or of a member of one.
+    """Returns the written files that have the same bytes as an input in `folder`, or as a member of an archive there.
 
-    A tar file has no index, so its search takes as long as unpacking it.
+    `written` has the size of each file. Tar files are searched only `with_tar`: they have no index, so a search takes
+    as long as unpacking them.
     """
     sizes = set(written.values())
     names = {file.name for file in written}
     known: set[InputDigest] = set()
     for path, status in regular_files(folder):
-        with suppress(*content.BROKEN, tarfile.TarError):  # what the program has unpacked then counts as its own
+        with suppress(*content.BROKEN, tarfile.TarError):  # files from a broken archive count as no copies
             if status.st_size in sizes and (whole := digest_of(folder / path)):
                 known.add(whole)
             if path.suffix.lower() == ".zip":
@@ -51,7 +53,7 @@ def copies(folder: Path, written: Mapping[Path, int], *, with_tar: bool) -> set[
 
 
 def digest_of(file: Path) -> InputDigest | None:
-    """None if the file can't be read."""
+    """Returns the size and the SHA-256 of a file, or None if it can't be read."""
     try:
         with file.open("rb") as opened:
             return _digest(opened)
@@ -60,6 +62,7 @@ def digest_of(file: Path) -> InputDigest | None:
 
 
 def _digest(file: IO[bytes]) -> InputDigest:
+    """Hashes a stream and counts its bytes. `hashlib.file_digest` would not give the size of an unpacked stream."""
     size = 0
     found = hashlib.sha256()
     while block := file.read(content.HEAD):

@@ -97,7 +97,10 @@ def _in_outline(outlined: Any) -> Iterator[Holds]:
 
 
 def _of_instance(instance: Instance) -> Holds | None:
-    """PyTorch marks its state dicts, and the modules of any class, with attributes of its own."""
+    """Classifies a pickled object, or returns None if its kind is unknown.
+
+    PyTorch marks its state dicts, and the modules of any class, with attributes of its own.
+    """
     attributes = instance.state if isinstance(instance.state, dict) else {}
     is_state_dict = instance.name == "collections.OrderedDict" and "_metadata" in attributes
     is_module = "_parameters" in attributes and "_modules" in attributes
