@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from polyshare.toolkit.data.columns import describe_columns
     from polyshare.toolkit.data.files.sources import BEGINNING, Source, find_sources, is_clutter
     from polyshare.toolkit.data.files.zips import check_directory, check_member
-    from polyshare.toolkit.data.layout import TABLES, find_tables, is_about_data, rank_table
+    from polyshare.toolkit.data.layout import IMAGES, TABLES, find_tables, is_about_data, rank_table
     from polyshare.toolkit.data.text_rows import (
         Arrays,
         OtherCharset,

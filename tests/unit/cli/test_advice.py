@@ -5,6 +5,7 @@ import sys
 
 import pytest
 
+from harness.samples.folders import write
 from harness.samples.parcels import HEADER, parcels, text
 from harness.worlds.served_model import REF
 from polyshare.cli import main
@@ -71,3 +72,12 @@ def test_alias_set_says_when_followers_have_no_translation(late, polyshare):
         "alias set acme/plain@1 live"
     )
     assert "warning" not in polyshare("alias set acme/late@1 live")
+
+
+@pytest.mark.parametrize(
+    ("files", "image"),
+    [(["README.md", "good/1.JPG", "rusty/2.png"], "uv:torch"), (["plot.png", "rows.csv"], "uv:sklearn")],
+)
+def test_the_hint_after_a_dataset_names_a_trainer_that_takes_it(late, polyshare, files, image):
+    write(late.home / "data", {file: file for file in files})
+    assert f"--image {image} " in polyshare("dataset add data --name new")

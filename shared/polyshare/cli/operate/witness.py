@@ -13,7 +13,7 @@ import click
 
 from polyshare.cli.output import Output, echo, following, table, with_json
 from polyshare.cli.stack_options import data_option
-from polyshare.errors import Invalid
+from polyshare.errors import Invalid, NotFound
 from polyshare.stack.folder import Layout
 from polyshare.verify.ledger import VerifierKey
 
@@ -41,7 +41,7 @@ def add(out: Output, url: str, key: str, data: str | None) -> None:
     if not url.startswith(("http://", "https://")):
         raise Invalid(f"{url} is not the URL of a witness")
     log = NodeFolder.of(Layout.find(data).data).log
-    added = Witness(url.rstrip("/").removesuffix("/add-checkpoint"), VerifierKey(key))
+    added = Witness(_base_of(url), VerifierKey(key))
     log.set_witnesses([*(one for one in log.witnesses() if one.key.key != added.key.key), added])
 
     def print_text() -> None:
@@ -107,7 +107,10 @@ def remove(out: Output, url: str, data: str | None) -> None:
     from polyshare.registry.ledger import NodeFolder
 
     log = NodeFolder.of(Layout.find(data).data).log
-    left = [one for one in log.witnesses() if one.url != url.rstrip("/")]
+    known = log.witnesses()
+    left = [one for one in known if one.url != _base_of(url)]
+    if len(left) == len(known):
+        raise NotFound(f"{url} is not a witness of this registry: polyshare witness list shows their URLs")
     log.set_witnesses(left)
     out.answer({"witnesses": [one.url for one in left]}, lambda: None)
 
@@ -146,3 +149,8 @@ def run(out: Output, logs: tuple[str, ...], folder: Path, name: str, host: str, 
             server.serve_forever()
         except KeyboardInterrupt:
             echo()
+
+
+def _base_of(url: str) -> str:
+    """A witness's URL without the path of its one route, which some operators publish with it."""
+    return url.rstrip("/").removesuffix("/add-checkpoint")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +26,8 @@ from polyshare.cli.register.options import (
 )
 from polyshare.cli.register.registered import print_registered
 from polyshare.core.domain.assets import Visibility, reference_of
+
+_FILES_TO_JUDGE = 200
 
 
 @click.group()
@@ -80,5 +83,20 @@ def add_dataset(
             progress=out.progress,
             **selection,
         )
-    train = f"polyshare model add --dataset {reference_of(registered)} --image uv:sklearn --name NAME --follow"
-    out.answer(registered, lambda: print_registered(registered, train))
+
+    def print_text() -> None:
+        train = f"--dataset {reference_of(registered)} --image {_trainer_for(Path(path))} --name NAME --follow"
+        print_registered(registered, f"polyshare model add {train}")
+
+    out.answer(registered, print_text)
+
+
+def _trainer_for(folder: Path) -> str:
+    """The environment whose built-in trainer suits a dataset, judged by its first files. Only uv:torch takes images."""
+    if not folder.is_dir():
+        return "uv:sklearn"
+    from polyshare.toolkit.tables import IMAGES
+
+    suffixes = [file.suffix.lower() for file in islice(folder.rglob("*.*"), _FILES_TO_JUDGE)]
+    images = sum(suffix in IMAGES for suffix in suffixes)
+    return "uv:torch" if images > len(suffixes) / 2 else "uv:sklearn"

@@ -141,7 +141,7 @@ def require(
     out.answer(found, lambda: _print(found))
 
 
-@alias.command(epilog="Example: polyshare alias unrequire acme/late@production")
+@alias.command()
 @click.argument("ref", metavar="ORG/NAME@ALIAS")
 @click.option("--dataset", metavar="REF", help="Only the requirement on this dataset.")
 @click.option("--approval", is_flag=True, help="Only the demand for approvals.")

@@ -2,12 +2,15 @@
 
 A copy is a downloaded version. A recall is the revocation of that version or of one of its sources.
 
-The follower alone decides which copy may be used. A copy may be used if it is verified, if the cache knows no recall
-of it, and if its newest proof is young enough. `driver` runs three steps, and none waits for another:
+The follower alone decides which copy may be used. A copy may be used if it is verified, if the cache knows no recall of
+it, and if its newest proof is young enough. `driver` runs three steps, and none waits for another:
 
 - `tick` applies the clock, and the recalls that other processes have learned. It needs no network.
 - `check_recall` gets a new proof of the copy in use. It needs no token.
 - `follow` downloads, verifies and prepares what the reference points to.
+
+Since `check_recall` needs only the saved document and a new proof, the registry can't conceal a recall by hiding the
+asset.
 """
 
 from __future__ import annotations

@@ -35,11 +35,11 @@ def _its_input(role: str, condition: Condition) -> Condition:
 
 
 _READS_MODEL = _its_input(TRANSLATION, READABLE)
-_RIVAL_IS_HIDDEN = _its_input(CHAMPION, sa.true()) & ~_its_input(CHAMPION, READABLE)
+_CHAMPION_IS_HIDDEN = _its_input(CHAMPION, sa.true()) & ~_its_input(CHAMPION, READABLE)
 _READS_DATASET = _its_input(TEST, READABLE)
 _GOVERNS_DATASET = _its_input(TEST, GOVERNABLE)
 
-READABLE_EVALUATION = _IS_EVALUATION & ((_READS_DATASET & _READS_MODEL & ~_RIVAL_IS_HIDDEN) | _GOVERNS_DATASET)
+READABLE_EVALUATION = _IS_EVALUATION & ((_READS_DATASET & _READS_MODEL & ~_CHAMPION_IS_HIDDEN) | _GOVERNS_DATASET)
 # Those who govern a dataset also govern its evaluations, which can quote it.
 GOVERNABLE_WITH_EVALUATIONS = GOVERNABLE | (_IS_EVALUATION & _GOVERNS_DATASET)
 # An evaluation that the caller's organisation requested by a grant.

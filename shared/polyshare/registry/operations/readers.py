@@ -176,8 +176,8 @@ def row_values_of_import(connection: sa.Connection, model: Asset) -> list[RowVal
     findings = row_values.in_unsearched_tables(row.path for row in rows)
     if model.origin_contracts:  # its origin has searched its tables
         findings = recorded_row_values(model)
-    consumers = sa.select(files.c.asset).where(files.c.digest.in_(WeightDigests.of(rows).digests))
-    originals = sa.select(assets).where(assets.c.id.in_(consumers), assets.c.kind == Kind.TRANSLATION)
+    with_weights = sa.select(files.c.asset).where(files.c.digest.in_(WeightDigests.of(rows).digests))
+    originals = sa.select(assets).where(assets.c.id.in_(with_weights), assets.c.kind == Kind.TRANSLATION)
     if any(map(is_calibrated, find_assets(connection, originals))):
         findings.append(row_values.in_calibration("its copy of a translation"))
     return findings

@@ -1,6 +1,8 @@
 """Keeps a model that contains values of its data's rows from the readers who can't read these data.
 
 The owner can prevent this by confirming the kinds of values with `--reveal`.
+
+The transaction that stores a trained model also withdraws these readers, so they never see a file of it.
 """
 
 from __future__ import annotations

@@ -3,6 +3,8 @@
 A waiting request holds its connection, but no thread and no connection to the database. While any request waits, one
 task polls the database for changes, and wakes only the requests for the changed assets. Each woken request then reads
 the current state, to find out whether it has news for its caller.
+
+PostgreSQL's LISTEN would need no polling, but it fails behind connection poolers.
 """
 
 from __future__ import annotations

@@ -41,6 +41,12 @@ class Array:
     # For a tensor: the key and the length of its storage.
     storage: tuple[str, int] | None = field(default=None, compare=False)
 
+    @property
+    def has_records(self) -> bool:
+        """Whether it is a structured array with several items. numpy also saves bfloat16 and float8 as V2 and V1."""
+        is_structured = self.dtype.startswith("V") and self.dtype not in ("V1", "V2")
+        return is_structured and len(self.shape) > 1 and self.shape[0] > 1
+
     def values(self) -> list[Any]:
         """The array's objects, or its first numbers or texts. The list is empty if they were not read."""
         if not isinstance(self.data, bytes | bytearray):

@@ -111,7 +111,7 @@ class Rpc:
             raise Unavailable(f"the ledger node at {self.url} answered HTTP {status}") from error
         except (httpx.TransportError, OSError, ValueError) as error:
             raise Unavailable(
-                f"the ledger node at {self.url} does not answer: {error or type(error).__name__}"
+                f"the ledger node at {self.url} does not answer: {str(error) or type(error).__name__}"
             ) from error
 
     def _nonsense(self) -> Unavailable:

@@ -1,6 +1,7 @@
 """The search for values of rows, on files that need no framework. See also tests/translation/test_row_values.py."""
 
 import gzip
+import io
 import json
 import pickle
 import unicodedata
@@ -150,6 +151,15 @@ def test_table_counts_without_any_value_of_the_data(search):
         "short.txt": scaled[:3].to_csv(index=False).encode(),
     }
     assert search(model, {"train/staff.csv": TABLE}) == ["rows: a table in long.csv, short.txt"]
+
+
+def test_record_array_is_a_table_whatever_its_width(search):
+    records = (PAY[["years", "salary"]] / 7).assign(third=0.5).to_records(index=False)
+    saved = io.BytesIO()
+    np.save(saved, records)
+    model = {"kept.pkl": pickle.dumps({"rows": np.asarray(records)}), "kept.npy": saved.getvalue()}
+    model["one.pkl"] = pickle.dumps(np.asarray(records[:1]))
+    assert search(model, {"train/staff.csv": TABLE}) == ["rows: a table in kept.npy, kept.pkl"]
 
 
 def test_without_the_reader_tables_and_uncounted_values_count(search, tmp_path, monkeypatch):

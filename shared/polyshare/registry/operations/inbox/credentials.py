@@ -36,7 +36,8 @@ def credentials(ports: Ports, caller: Caller, organisation: str | None) -> Inbox
 
 def key_principals(ports: Ports, organisation: str) -> list[str]:
     """The principals whose keys are still valid. The shared key ends when the first publisher leaves."""
-    valid = tokens.c.organisation == organisation, tokens.c.role != "reader", tokens.c.expires > ports.clock.now()
+    publishes = tokens.c.role.in_(("publisher", "admin"))
+    valid = tokens.c.organisation == organisation, publishes, tokens.c.expires > ports.clock.now()
     with ports.catalogue.reading() as connection:
         principals = [digest.hex() for digest in connection.scalars(sa.select(tokens.c.digest).where(*valid))]
         members = roles.members(connection, organisation)

@@ -1,4 +1,7 @@
-"""Lists the things in a model's file that may be values of rows."""
+"""Lists the *suspects* in a model's file: groups of values that may come from rows of the training data.
+
+The caller then looks the values up in the data. A value is *telling* if it is unlikely to equal a cell by chance.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +51,7 @@ _SAMPLED = 1000  # items from all over a longer collection
 class ValueOrigin(enum.Enum):
     """What is known of some values before they are counted in the data."""
 
-    CERTAIN = enum.auto()  # they count, whatever the data have
+    CERTAIN = enum.auto()  # they are a finding, whatever the data contain
     EXTREMES = enum.auto()  # they are a column's extremes
     LEARNT = enum.auto()  # they are a column's categories or words, apart from those that the program has added
     UNKNOWN = enum.auto()
@@ -65,7 +68,7 @@ UNREAD = SuspectValues(Reveal.ROWS, "any values that polyshare could not read")
 
 
 def suspects_in(file: Path, path: str) -> set[SuspectValues]:
-    """`path` is the file's place in the model."""
+    """Returns the suspects in a file, or UNREAD if it can't be parsed. `path` is its path within the model."""
     try:
         return {one for one in _of_file(file, path) if one.values or one.origin is ValueOrigin.CERTAIN}
     except Exception:  # a file can have any structure
@@ -73,7 +76,10 @@ def suspects_in(file: Path, path: str) -> set[SuspectValues]:
 
 
 def suspects_in_metrics(file: Path) -> Iterator[SuspectValues]:
-    """A program can report a score for each person. Only the names in nested objects are published, and no list."""
+    """Yields the suspects among the names in metrics.json, because a program can report a score for each person.
+
+    Lists are skipped: only the names in nested objects are published.
+    """
     waiting = [outline(file)] if content.is_file(file) else []
     while waiting:
         if isinstance(members := waiting.pop(), dict):
@@ -109,7 +115,7 @@ def _of_file(file: Path, path: str) -> Iterator[SuspectValues]:
 
 
 def _of_keras(file: Path) -> Iterator[SuspectValues]:
-    """A vocabulary that the program has stated is in the configuration, and an adapted one has a file."""
+    """Yields the suspects in a .keras file. A given vocabulary is in config.json, and an adapted one has a file."""
     with zipfile.ZipFile(file) as archive:
         for name in archive.namelist():
             if name == "config.json":
@@ -132,7 +138,7 @@ def _has_example(file: Path) -> bool:
 
 
 def _of_signature(signature: dict[str, Any], scalers: Sequence[str]) -> Iterator[SuspectValues]:
-    """`scalers` are those of its steps that have exact extremes, according to the observer."""
+    """Yields the suspects in a model's description. `scalers` names its steps that keep exact extremes."""
     features = signature.get("encoding") or ()
     yield _categories(feature["equals"] for feature in features if "equals" in feature)
     yield _words(feature["word"] for feature in features if "word" in feature)
@@ -155,7 +161,7 @@ def _of_signature(signature: dict[str, Any], scalers: Sequence[str]) -> Iterator
 
 
 def _constant(node: list[Any]) -> Any:
-    """The numbers of a blueprint's node, if it is a vector."""
+    """Returns the numbers of a node in the recorded structure of a network, or None if the node is no vector."""
     match node:
         case ["tensor" | "array", str(data), shape, "float32" | "float64" as dtype, *_] if math.prod(shape) > 1:
             return Array((math.prod(shape),), dtype="f4" if dtype == "float32" else "f8", data=base64.b64decode(data))
@@ -197,6 +203,8 @@ class _Walk:
                 parts = [value.items, value.state, *value.arguments]
             case Array() if value.dtype.startswith("O"):
                 parts = [value.values()]
+            case Array() if is_loose and value.has_records:
+                yield SuspectValues(Reveal.ROWS, "a table")
             case Array() if is_loose:
                 self._loose.add(value.shape)
                 yield from of_collection(_sample(value.values()))
@@ -234,7 +242,10 @@ class _Walk:
         yield from _of_dummy_columns(_leaves(state.get("feature_names_in_")))
 
     def _of_weights(self, weights: dict[Any, Any]) -> Iterator[SuspectValues]:
-        """For a slice such as X[:6], torch.save writes all of X."""
+        """Note the shapes of a state dict's tensors, and yield a suspect if a tensor is a slice of a larger one.
+
+        For a slice such as X[:6], torch.save writes all of X.
+        """
         tensors = [tensor for tensor in map(_plain, weights.values()) if isinstance(tensor, Array)]
         if not self._weights:
             self._widths.update([tensor.shape[1] for tensor in tensors if len(tensor.shape) > 1][:1])
@@ -254,7 +265,7 @@ def _of_lightgbm(text: str) -> Iterator[SuspectValues]:
 
 
 def _of_dummy_columns(names: Iterable[Any]) -> Iterator[SuspectValues]:
-    """A name such as `owner_Ada`, from get_dummies, contains a category."""
+    """Yields the categories in the names of one-hot columns, such as `owner_Ada` from get_dummies."""
     by_column = defaultdict(list)
     for column, _, category in (str(name).rpartition("_") for name in names):
         by_column[column].append(category)
@@ -265,14 +276,14 @@ def _of_dummy_columns(names: Iterable[Any]) -> Iterator[SuspectValues]:
 
 
 def _of_columns(columns: Sequence[Sequence[Any]]) -> Iterator[SuspectValues]:
-    """A rare text with several further fields is a person's record."""
+    """Yields the suspects of each column. A rare text with several further fields counts as a person's record."""
     for suspect in itertools.chain.from_iterable(map(of_collection, columns)):
         is_record = len(columns) >= _LEAST_FIELDS and suspect.kind is Reveal.CATEGORIES
         yield suspect._replace(kind=Reveal.ROWS, text="records of the data") if is_record else suspect
 
 
 def of_collection(cells: Sequence[Any]) -> Iterator[SuspectValues]:
-    """The program's own list or array. Only the data can show where their values come from."""
+    """Yields the suspects in a program's own list or array. Only the data can show where its values come from."""
     texts = {cell for cell in cells if isinstance(cell, str)}
     numbers: list[float] = [cell for cell in cells if isinstance(cell, float) and _has_many_digits(cell)]
     if len(texts) > 1:
@@ -318,7 +329,7 @@ def telling_cells(cells: Iterable[str | float]) -> frozenset[Value]:
 
 
 def _telling(categories: Iterable[Any]) -> frozenset[Value]:
-    """Without gaps and small codes."""
+    """Returns the telling values among some categories: all but empty texts, NaN and small numbers."""
     values = (value_of(one) for one in categories if isinstance(one, str | int | float))
     return frozenset(one for one in values if one and (isinstance(one, str) or abs(one) >= _LEAST_CODE))
 
@@ -334,7 +345,7 @@ def _are_weights(mapping: dict[Any, Any]) -> bool:
 
 
 def are_codes(cells: Sequence[Any]) -> bool:
-    """Whether the cells number some items, in any order."""
+    """Whether the cells are consecutive whole numbers from 0 or 1, in any order. They may repeat."""
     if not cells or not all(isinstance(cell, int | float) and cell % 1 == 0 for cell in cells):
         return False
     return min(cells) in (0, 1) and len(set(cells)) == max(cells) - min(cells) + 1

@@ -31,7 +31,7 @@ class CheckOutcome:
     signature: dict[str, Any] = field(default_factory=dict)
     without_steps: dict[str, Any] | None = None  # the `preprocessing` of the bare model, if the signature has steps
     used: list[Transformer] = field(default_factory=list)
-    target: dict[str, str] | None = None  # as polyshare.runner.translation.observed.Target
+    target: dict[str, str] | None = None  # as polyshare.runner.translation.observed.ObservedTarget
     before_steps: BeforeSteps | None = None  # if the signature has steps
 
     @classmethod

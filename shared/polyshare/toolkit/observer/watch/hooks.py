@@ -47,7 +47,7 @@ def on_import(watchers: Mapping[str, Callable[[ModuleType], None]]) -> None:
 
     after_import(watchers, watch)
     for name in watchers.keys() & sys.modules.keys():
-        watchers[name](sys.modules[name])
+        watch(sys.modules[name])
 
 
 def after(owner: Any, name: str, note: Callable[..., object]) -> None:

@@ -1,5 +1,7 @@
 """A person who is lowered or removed loses that role at the next request, in every form in which they held it."""
 
+from hashlib import sha256
+
 import pytest
 
 from harness.worlds.http_world import ISSUER, HttpWorld
@@ -9,6 +11,7 @@ from polyshare.errors import Forbidden
 from polyshare.registry.auth.tokens import AcceptedIssuer, TokenAuthenticator
 from polyshare.registry.catalogue.database import SqlCatalogue
 from polyshare.registry.catalogue.tables import webhooks
+from polyshare.registry.operations.inbox.credentials import key_principals
 from polyshare.registry.operations.recovery.rebuild import rebuild
 
 BOTH_ISSUERS = pytest.mark.parametrize("is_embedded", [True, False], ids=["embedded", "oidc"])
@@ -257,6 +260,14 @@ def test_an_admin_can_be_lowered_to_an_auditor(registry):
     assert [registry.role_of(token) for token in (login, *machines)] == ["reader"] * 3
     assert [audits(registry, token) for token in (login, *machines)] == [True, True, False]
     assert registry.people()["otto"] == "auditor"
+
+
+def test_a_token_that_becomes_an_auditors_loses_its_key_to_the_inbox(registry):
+    machine = registry.machine(log_in_as(registry, "otto", "admin"), "uploads", role="admin")
+    principal = sha256(machine.encode()).hexdigest()
+    assert principal in key_principals(registry.world.ports, "acme")
+    registry.set_role("otto", "auditor")
+    assert principal not in key_principals(registry.world.ports, "acme")
 
 
 def test_only_a_new_login_makes_or_ends_an_auditor(registry):
