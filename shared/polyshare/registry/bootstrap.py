@@ -90,7 +90,7 @@ def build(settings: Settings, inbox_keys: InboxKeys | None = None) -> Ports:
         runner=cache(lambda: _runner(settings)),
         ledger=cache(lambda: _ledger(settings)),
         inbox_credentials=partial(_inbox_credentials, settings, inbox_keys),
-        gather=Pacer().gather,
+        gather=Pacer().gather,  # pauses between batches of ledger writes, so that the next batch can fill
         free_bytes=lambda: _free_bytes(settings),
         count_request=RequestCounter().count,
         telemetry=telemetry,
@@ -99,7 +99,7 @@ def build(settings: Settings, inbox_keys: InboxKeys | None = None) -> Ports:
     )
     if settings.background:
         built = replace(built, wake=relay.wake, detach=_detach)
-    if settings.s3_public_endpoint:
+    if settings.s3_public_endpoint:  # it is for users; jobs need URLs that are signed for the store's internal address
         job_store = cache(lambda: _store(replace(settings, s3_public_endpoint="")))
         built = replace(built, job_store=job_store)
         if not settings.inbox_url:

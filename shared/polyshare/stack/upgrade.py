@@ -113,7 +113,8 @@ def _copy(source: Path, target: Path) -> None:
 def _deploy(draft: Layout, say: Say) -> None:
     """Deploys the new contracts beside the old ones.
 
-    They have the same owner's key, by which old profiles recognise the new contracts.
+    The old contracts' owner deploys them. A client's saved settings (its *profile*) still pin the old contracts, and
+    the client accepts new contracts only from that owner.
     """
     folder = NodeFolder.of(draft.data)
     supervisor = Supervisor(draft.log, on_change=lambda: None, say=say)

@@ -1,6 +1,6 @@
 """Makes processes start faster, by importing fewer modules and by importing them with less work.
 
-All environments contain this module, so their digests cover it.
+This file is copied into every `uv:` environment, in which jobs run. So any edit changes the digests that identify them.
 """
 
 from __future__ import annotations

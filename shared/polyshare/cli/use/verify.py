@@ -62,6 +62,8 @@ def verify(
     """
     root = chosen(trust)
     client = None if offline else _client(root)
+    # A profile of release 0.1.0 pins the contracts from before the registry's upgrade. `trusted` replaces them with
+    # their verified successors, and leaves other profiles unchanged. Any other root is used as the user stated it.
     if client is not None and root is not None and root == client.profile.trust_root():
         root = client.trusted().trust_root()
     disclosure = None if proof else _disclosure(path)
@@ -211,7 +213,7 @@ def _client(root: TrustRoot | None) -> Client | None:
         return None
     client, known = Client(profile), profile.trust_root()
     if root is not None and known is not None and known.registry != root.registry:
-        known = client.trusted().trust_root()
+        known = client.trusted().trust_root()  # `root` may have the successors of the profile's contracts
     return client if root is None or known is None or known.registry == root.registry else None
 
 

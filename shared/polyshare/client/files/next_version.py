@@ -98,6 +98,8 @@ class Edited:
         fetched = self.document.version
         try:
             document = read(registered.id)
+            # Only an asset with packs (archives of small files) uploads a separate list of its files. For any other
+            # asset, the document lists the files, and `save` ignores the empty list.
             listed = next((source.file for source in sources if source.path == LIST), os.devnull)
             with locked(self.folder, progress) as partial, open(listed, "rb") as file:
                 working_copy.save(self.folder, document, FileList.read(file), partial)

@@ -61,8 +61,8 @@ def _register_packages(
 ) -> str | None:
     """Register the requirements in `file`, and return the dataset's id, or None if the environment meets them all.
 
-    A failure raises Invalid. Unlike a training, a scoring program never runs without its packages, because it would get
-    another hash.
+    A failure raises Invalid, whereas a training may go on with a warning. The hash that identifies a scoring program
+    covers its packages. Without them, its scores would count as those of another program.
     """
     progress.note(f"resolving {file}")
     try:

@@ -35,11 +35,12 @@ class NodeFolder:
 
     @property
     def journal(self) -> Journal:
+        """The write-ahead log of signed transactions, from which the chain is restored after a restart."""
         return Journal(self.path / "journal")
 
     @property
     def log(self) -> HeaderLog:
-        """The log that vouches for the chain's blocks."""
+        """The signed, append-only log of block headers. Verifiers need it, because no validators sign these blocks."""
         return HeaderLog(self.path / "log")
 
     @property

@@ -81,6 +81,7 @@ def fetch_packed(
     channels: dict[str, None] = {}
 
     def packed(listing: FileList) -> Iterator[tuple[str, Path, ListedFile]]:
+        # Only this role merges the top folder with train/. So train/a.csv hides, or *shadows*, a.csv from the job.
         if role == "dataset":
             results.note_shadowed(layout, shadowed(listing, lambda file: file.path))
         for channel, path, file in channel_files(role, listing, lambda file: file.path, roles):

@@ -31,7 +31,9 @@ class Translator:
     recognises: Callable[[Path], bool]  # whether a file or folder is its model
     takes: str  # supported formats, for error messages
     opset: int  # the newest that both its converter and ONNX Runtime support
-    within: tuple[str, ...] = ()  # frameworks whose files may contain its models
+    # If a model's description states one of these frameworks, this translator is a candidate too. For example, a
+    # scikit-learn pipeline can end with an XGBoost model.
+    within: tuple[str, ...] = ()
     only_stated: bool = False  # used only if the model's description names it
 
 
@@ -75,12 +77,17 @@ def _booster(package: str, format: str) -> Translator:
 
 
 def _pretrained(library: str) -> Translator:
+    """The translator for the model folders of a Hugging Face library.
+
+    It must share PyTorch's environment. Earlier releases registered such folders with the framework pytorch, and a
+    model's registered framework selects the environment of its translation.
+    """
     return Translator(
         name=library,
-        environment="uv:translator-torch",  # that of PyTorch, which earlier releases detected in these folders
+        environment="uv:translator-torch",
         frameworks=(library,),
         recognises=lambda path: pretrained.library(path) == library,
-        within=("pytorch", "torch", "transformers"),
+        within=("pytorch", "torch", "transformers"),  # a folder of the other libraries can be stated as transformers
         takes="a folder with config.json and the weights",
         opset=20,
     )

@@ -44,7 +44,9 @@ def rebuild_database(layout: Layout, *, say: Say, is_restored: bool = False) -> 
     check_format(layout)
     with hold_data_folder(layout):
         stack = Stack(layout, listening.choose_port(listening.functions_port(layout), exactly=False), say=say)
-        if not is_restored:  # a restore can be undone: its backup stays
+        # Earlier releases can't open the rebuilt folder. So save a copy of a folder that has an earlier format, and
+        # mark the folder as current. A restored folder needs no copy, because its backup still exists.
+        if not is_restored:
             stack.leave_earlier_format()
         try:
             stack.start_servers()

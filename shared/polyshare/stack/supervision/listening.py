@@ -1,4 +1,7 @@
-"""Chooses free TCP ports on this machine, and reuses those of the last start if they are free."""
+"""Chooses free TCP ports on this machine, and reuses those of the last start if they are free.
+
+The *functions* are the handlers of the registry's HTTP API. They share one port, which the option --port sets.
+"""
 
 from __future__ import annotations
 

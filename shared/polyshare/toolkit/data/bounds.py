@@ -79,6 +79,8 @@ def unset_clocks(feature: Mapping[str, Any]) -> list[UnsetClock]:
         if not first - margin <= year <= last + margin:
             found.append(UnsetClock(year, start - 1, start + math.ceil(_YEAR)))
         elif year == UNIX_YEAR and year < first - _LEAST_YEARS:
+            # A long series has a wide margin, within which a date in 1970 can be real. But the day of Unix time 0 is
+            # still suspect.
             found.append(UnsetClock(year, start - 1, start + 1))
     return found
 

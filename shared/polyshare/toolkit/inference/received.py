@@ -127,14 +127,19 @@ class Tie:
         checked = rules.get("preprocessing") or {"takes": "unknown", "reason": ""}
         tied = checked.get("tied", {})
         names, columns = _aligned(checked.get("columns", []), inputs)
+        # `tied` maps each column to its constant. If a constant is unknown (None), no row can be checked.
         self._input = names[0] if len(names) == 1 and tied and None not in tied.values() else ""
         self.message = preprocessing.tie(tied) if self._input else ""
         self._values = np.array([tied.get(column.get("name", "")) for column in columns], float)  # NaN if not tied
-        if window := rules.get("window"):
+        if window := rules.get("window"):  # the input joins several consecutive rows, so it repeats each column
             self._values = (np.repeat if window.get("by_column") else np.tile)(self._values, window["rows"])
 
     def first_affected(self, feed: Feed, outputs: Feed, run: Callable[[Feed], Feed]) -> int | None:
-        """The first row whose answer depends on the order of the tied columns, or None. Trees ignore such columns."""
+        """The first row whose answer depends on the order of the tied columns, or None.
+
+        Some models, such as trees, ignore a column that was constant in their training. So this runs the model again
+        with other values in the tied columns, and a row counts only if its answer changes.
+        """
         given = feed.get(self._input)
         if given is None or given.size != len(given) * len(self._values):
             return None

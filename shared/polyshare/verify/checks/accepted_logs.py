@@ -1,7 +1,8 @@
 """Remembers the logs that the user accepted in place of pinned ones, with `polyshare trust accept`.
 
-A *log* is the operator's signed list of the ledger's blocks, and the trust root pins its key. After a restore from a
-backup, a new log replaces it. The new log has the same key, and differs only in the time at which it began.
+A *log* is the operator's signed list of the ledger's blocks. The trust root pins its *verifier key*, a text with the
+log's name and public key. After a restore from a backup, a new log replaces the old one. The public key stays the same,
+but the new name includes the time at which the new log began, so the verifier key differs.
 
 Accepted logs are part of the user's state, so they also apply to a read-only trust root, and to running programs.
 """

@@ -53,6 +53,7 @@ def read_former(data: bytes) -> FormerDocument | None:
         former = decoding.decode(data, FormerDocument)
     except msgspec.MsgspecError:
         return None
+    # Only the lineage's entries reveal the format. In format 1, the lineage is never empty: it starts with the asset.
     return former if former.lineage else None
 
 

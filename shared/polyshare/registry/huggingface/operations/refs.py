@@ -60,6 +60,7 @@ def create_tag(ports: Ports, caller: Caller, kind: str, name: str, revision: str
 
 def delete_tag(ports: Ports, caller: Caller, kind: str, name: str, tag: str) -> None:
     """Remove a tag's alias, even from a revoked version. Raises NotFound, Forbidden."""
+    # This raises NotFound for an unknown repository. RevisionNotFound only means that its newest version is unusable.
     with suppress(RevisionNotFound):
         find_version(ports, caller, kind, name, "main")
     try:

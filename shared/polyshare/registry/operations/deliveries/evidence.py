@@ -79,6 +79,7 @@ def prove(ports: Ports, address: str, move: str | None = None) -> LedgerProof:
     Raises Unavailable if the ledger lacks the contract.
     """
     try:
+        # The zeros mean that the verifier knows only the first block's validators, and has seen no entry of the log.
         return ports.ledger().prove(bytes.fromhex(address[2:]), 0, 0, bytes.fromhex(move[2:]) if move else None)
     except NotFound as error:
         raise Unavailable(error.message) from error
@@ -161,7 +162,7 @@ def _evaluations(
 def _scores(ports: Ports, evaluation: Asset) -> DeliveredScores:
     record, result = Metadata.from_json(evaluation.metadata), Metadata.from_json(evaluation.result_metadata)
     overall = [name for name in result.values() if name in _OVERALL or name.startswith(SCORE)]
-    digests = relative_result(evaluation)
+    digests = relative_result(evaluation)  # the result's outcome and hashes, against which `measured` is verified
     assert digests is not None
     return DeliveredScores(
         address=evaluation.on_ledger[1],

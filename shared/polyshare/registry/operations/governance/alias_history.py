@@ -30,6 +30,7 @@ def history(connection: sa.Connection, caller: Caller, asset: Asset, now: float)
         return found
     required = requirements.requirements_of(connection, asset)
     need_approval = requirements.needing_approval(connection, asset)
+    # An alias can require a version that another registry (its *origin*) delivered, with a proof of a limited age.
     max_origin_ages = requirements.max_origin_ages(connection, asset)
     if not (required or need_approval or max_origin_ages):
         return found
@@ -84,6 +85,7 @@ def _inputs(connection: sa.Connection, caller: Caller, version: Asset, now: floa
     linked = sa.select(parents.c.parent).where(parents.c.asset == version.id, parents.c.role != PACKAGES)
     query = sa.select(assets).where(assets.c.id.in_(linked), READABLE).order_by(assets.c.created)
     readable = find_assets(connection, query, caller_values(caller, now))
+    # `standing` keeps all assets, but hides the name of an erased one from callers outside its organisation.
     return [source.reference for source in standing(connection, caller, readable)]
 
 

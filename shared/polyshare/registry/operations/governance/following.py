@@ -36,7 +36,9 @@ def follow(connection: sa.Connection, ports: Ports, translation: Asset, model: A
         return
     change = VisibilitySet(at=ports.clock.now(), visibility=model.visibility, access=Access.MODEL)
     if current.access == Access.MODEL or current.state in UNACKNOWLEDGED:
-        change.apply(connection, current)  # the model's change, or the translation's registration, has it
+        # No journal entry is needed. The model's entry implies this change, or the entry of the translation's
+        # registration, which is still to be written, will include it.
+        change.apply(connection, current)
     else:
         journal.record(connection, ports, current, change)
 
@@ -45,7 +47,10 @@ def pass_on(connection: sa.Connection, ports: Ports, model: Asset, *, older: boo
     """Copy a model's visibility to its translations, for the index of public assets.
 
     With `older`, translations of format 2 begin to follow too, which can give them more readers.
-    `model` can itself be a translation that has just begun to follow. `withhold` then protects its int8 ranges.
+
+    Callers pass any asset whose readers have changed, so `model` can itself be a translation. An int8 translation
+    contains ranges of values that were measured on a dataset. `withhold` removes the readers who can't read that
+    dataset, unless the owner has agreed to reveal the ranges.
     """
     if model.kind == Kind.TRANSLATION:
         withhold(connection, ports, get_asset(connection, model.id))
@@ -58,8 +63,8 @@ def pass_on(connection: sa.Connection, ports: Ports, model: Asset, *, older: boo
 def pass_on_grants(connection: sa.Connection, ports: Ports, model: Asset) -> None:
     """Update or end the copied grants on a model's translations when the model's grants change.
 
-    If `withhold` has stopped a partner's translation from following its model, the translation has a copy of that
-    partner's grant on the model.
+    A *partner* is another organisation with a grant on the model, and it can request a translation. If `withhold` stops
+    that translation from following its model, the partner may keep its access through a copy of its grant.
     """
     now = ports.clock.now()
     requested = [translation for translation in translations_of(connection, model.id) if PARTNER in translation.fields]
@@ -98,7 +103,11 @@ def wider_translations(connection: sa.Connection, model: Asset, now: float) -> d
 
 
 def undecided_translations(connection: sa.Connection, now: float) -> list[tuple[str, str]]:
-    """The translations of format 2 that differ from their models, each with the command that its owner can run."""
+    """The translations of format 2 that differ from their models, each with the command that its owner can run.
+
+    The upgrade left them alone, because only an owner may decide to add readers or to delete files. `polyshare doctor`
+    lists them. Setting the model's visibility again, even to the same value, makes its translations follow it.
+    """
     shared = sa.exists().where(grants.c.asset == models.c.id).correlate(models)
     differs = assets.c.access.is_(None) & (shared | (models.c.visibility != assets.c.visibility))
     rows = find_assets(

@@ -33,7 +33,9 @@ def with_wheels(
     """The request of a training, with these wheels as its packages. Raises Invalid."""
     if PACKAGES in body.inputs:
         raise Invalid(f"send either wheels or the input {PACKAGES}")
-    placeholder = replace(body, inputs={**body.inputs, PACKAGES: staging.id})  # for an earlier training's packages
+    # The wheels are no dataset yet. Without a placeholder for them, `with_defaults` would inherit the earlier
+    # training's packages, and refuse the request if the caller can't read those.
+    placeholder = replace(body, inputs={**body.inputs, PACKAGES: staging.id})
     complete = with_defaults(ports, caller, placeholder, earlier_model(ports, caller, body))
     del complete.inputs[PACKAGES]
     if complete.image.startswith("oci:"):

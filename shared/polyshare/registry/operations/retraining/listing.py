@@ -48,7 +48,7 @@ def round_of_model(ports: Ports, caller: Caller, reference: str) -> RetrainingRo
 
 def _shown(ports: Ports, caller: Caller, rule: Rule) -> RetrainingRule:
     with ports.catalogue.reading() as connection:
-        like = get_asset(connection, rule.like)
+        like = get_asset(connection, rule.like)  # the model whose training each round repeats
         rounds = rounds_of(connection, rule, _MOST_ROUNDS)
         try:
             stopped = _hidden_data(connection, ports, caller, rule, acting_admin(connection, ports, rule))
@@ -80,7 +80,10 @@ def _hidden_data(connection: sa.Connection, ports: Ports, caller: Caller, rule: 
 
 
 def _explained(ports: Ports, caller: Caller, organisation: str, state: Round) -> RetrainingRound | None:
-    """A round with the details of its reason that can quote data, if the caller may read them. Webhooks get none."""
+    """A round whose reason includes details from a job's log or from certificates, if the caller may read them.
+
+    These details can quote data. So they are added here and not in `seen_round`, whose result also goes to webhooks.
+    """
     with ports.catalogue.reading() as connection:
         seen = seen_round(connection, caller, organisation, state, ports.clock.now())
     if seen is None or seen.reason is None:

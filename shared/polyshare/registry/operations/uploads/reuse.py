@@ -36,7 +36,11 @@ def reusable(
 def stored_already(
     connection: sa.Connection, ports: Ports, caller: Caller, organisation: str, manifest: Manifest
 ) -> dict[str, str]:
-    """Path → key of the files that are already in an asset of the organisation readable by the caller."""
+    """Path → key of the files that are already in an asset of the organisation readable by the caller.
+
+    A *pack* is a tar file of small files. Its digest is computed from their digests and positions, not from its bytes.
+    So a pack can only reuse a pack, and another file never does, even if the digests are equal.
+    """
     paths: dict[Digest, list[str]] = {}
     for entry in manifest.entries:
         paths.setdefault(entry.digest, []).append(entry.path)
@@ -50,8 +54,10 @@ def stored_already(
 def erased_blobs(connection: sa.Connection, upload: str, reused: Mapping[str, str]) -> set[str]:
     """The keys of the blobs that an upload reuses, and that were erased since its declaration.
 
-    Locks the assets that share the other blobs, so that none is erased before this transaction ends. A file that was
-    sent for another version, which then didn't use it, is kept as long as that one.
+    Locks the assets that share the other blobs, so that none is erased before this transaction ends.
+
+    A reused blob may be in no asset's list of files: a Hugging Face client can upload a file for one version, and
+    commit it in a later one. Such a blob counts as erased if the version that it was uploaded for is erased or failed.
     """
     wanted = {key for key in reused.values() if upload_of(key) != upload}
     if not wanted:
@@ -110,7 +116,9 @@ def _shared(
 ) -> Iterable[tuple[Digest, str | None]]:
     """For each digest the key of one matching blob: many assets may contain the same file.
 
-    The parts must be the same too. So nobody can claim the digest of a file for other bytes that others then reuse.
+    A large file is uploaded in parts. Their digests are checked, but the whole file's SHA-256 is only the uploader's
+    claim. So `parts_root`, the Merkle root of the parts' digests, must match too. Otherwise, somebody could store other
+    bytes under a file's SHA-256, and later uploads of that file would reuse them.
     """
     listed = {
         str(number): (str(digest), str(digest.size), digest.parts_root.hex()) for number, digest in enumerate(wanted)
@@ -131,7 +139,7 @@ def _query() -> sa.Select[Any]:
         .where(files.c.digest == digest, files.c.size == sa.cast(size, sa.BigInteger), files.c.parts_root == parts_root)
         .where(files.c.key >= sa.bindparam("first_key"), files.c.key < sa.bindparam("after_keys"))
         .where(assets.c.organisation == sa.bindparam("organisation"), NOT_ERASED, READABLE, ~IS_MARKED)
-        .where(files.c.part.not_in((WORK, REPORT)))  # a reader of the model may have no access to these
+        .where(files.c.part.not_in((WORK, REPORT)))  # a model's reader may have no access to its work files and report
         .order_by(files.c.key)
         .limit(1)
     )

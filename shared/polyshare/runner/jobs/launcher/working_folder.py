@@ -3,6 +3,9 @@
 The program's other files there are its *work files*, which only the readers of the data get. Their names can be private
 too, so they appear only in the log, and never in a warning. *Examples* are files in which the program has left inputs
 with their expected answers.
+
+The *observer* (polyshare.toolkit.observer) watches the program, and afterwards describes the models that it saved. The
+*translation* is the model's later conversion to ONNX.
 """
 
 from __future__ import annotations
@@ -32,13 +35,17 @@ _DEEPEST = 15  # as jobs.outputs.DEEPEST
 _MOST_NAMED = 40  # files in a line of the log
 _CLOCK_SKEW = 60  # seconds between this machine and a network volume
 _EXAMPLES = "polyshare-examples"  # as domain.channels.EXAMPLES
-_NEVER_A_MODEL = (_EXAMPLES, ".earlier-")  # see RestoredFiles.set_aside
+# RestoredFiles.set_aside moves an earlier attempt's files to .earlier-TIME/ if the program can't start among them.
+_NEVER_A_MODEL = (_EXAMPLES, ".earlier-")
 
 Statuses = dict[PurePath, os.stat_result]
 
 
 class WorkingFolder:
-    """Tracks the files that a program writes. Create it before the program starts, and call `keep_model` on success.
+    """Tracks the files that a program writes.
+
+    Create it before the program starts, and call `reveal_changes` when the program has ended. On success, call
+    `keep_model`, let the observer describe the models, and then call `finish_model` and `note_rest`.
 
     `restored` are the files of an earlier attempt or training. A repetition passes `registered`. Its model then gets
     the same files as the registered model, whichever rules chose those.
@@ -78,7 +85,11 @@ class WorkingFolder:
             _move(self._folder / path, model / path)
 
     def finish_model(self, model: Path) -> None:
-        """Move the spare checkpoints back, after the observer has described them. Raises OSError."""
+        """Move the spare checkpoints back to the working folder, after the observer has described them. Raises OSError.
+
+        A checkpoint is *spare* only if the observer saw that the model keeps another save of the same network. See
+        `checkpoints.spare` for the rules.
+        """
         if not self._taken:
             return
         is_described = any(model.rglob(format_parts.DESCRIPTION))  # it can name any of the checkpoints
@@ -144,7 +155,8 @@ class WorkingFolder:
     def _note_threshold(self, model: Path) -> None:
         """Leave a marker in the model if a work file has a decision threshold, which the translation would lack.
 
-        The model's readers learn neither the file's name nor the value.
+        The marker can make the translation fail until the user states a threshold. The model's readers learn neither
+        the file's name nor the value.
         """
         mark = PurePath(observation.FOLDER, SET_ASIDE)
         if self._registered is not None and str(mark) not in self._registered["model"]:
@@ -206,7 +218,8 @@ def _move(source: Path, target: Path) -> None:
     """
     target.parent.mkdir(parents=True, exist_ok=True)
     target.unlink(missing_ok=True)  # a broken link
-    if source.stat().st_nlink > 1:  # the job publishes no file that has a name in another folder
+    # The job publishes no file that has a hard link outside its output folder, because it may be a file of the host.
+    if source.stat().st_nlink > 1:
         shutil.copy2(source, target)
         source.unlink()
     else:

@@ -1,4 +1,12 @@
-"""Reads a column that must have dates or times, and reports or refuses the cells that don't fit."""
+"""Reads a column that must have dates or times, and reports or refuses the cells that don't fit.
+
+A column gives the model several inputs, its `features`: the date itself, and cycles such as the weekday. Each is a dict
+(see polyshare.toolkit.data.encoding). The first one records the training's `order` of day and month, its `zone` or
+`offsets`, and under `missing` its median, which fills empty cells.
+
+The training's conventions are *binding* (`options.trained.are_binding`) unless the model's certificate has format 5 or
+earlier. Some cells that contradict binding conventions are refused, whereas with an older model they are only reported.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +44,7 @@ def times_of(
     else:
         _note_zones(table, name, clocks, report)
     found = _with_times(table, name, days, clocks, first)
-    return np.floor(found) if "part" in first else found
+    return np.floor(found) if "part" in first else found  # only old models have `part`; they take whole days
 
 
 def with_stated_zone(feature: Mapping[str, Any], options: Options) -> Mapping[str, Any]:
@@ -57,7 +65,8 @@ def needs_time(features: Sequence[Mapping[str, Any]], options: Options) -> bool:
 
 def takes_days(features: Sequence[Mapping[str, Any]]) -> bool:
     """Whether the training data had dates without times."""
-    has_whole_days = features[0].get("missing", 0) % 0.5 == 0  # their median can lie halfway between two
+    # `missing` is the median of the training's dates. The median of whole days is a whole or a half day.
+    has_whole_days = features[0].get("missing", 0) % 0.5 == 0
     return has_whole_days and not any(feature.get("time") == "hour" for feature in features)
 
 
@@ -208,7 +217,9 @@ def local_time_of(tables: Sequence[Table], name: str, order: str | None, options
         return {"zone": names.pop()}
     offsets = sorted({offset for table in tables for offset in offsets_of(table, name, order, options)})
     if offsets == ["+00:00", "+01:00"] and all(_is_western_european(table, name, order, options) for table in tables):
-        return _WESTERN_EUROPE  # with these offsets alone, a time in UTC would count as local time in summer too
+        # A time with one of several recorded offsets is not converted. So without the zone's name, 12:00Z in July would
+        # stay 12:00 instead of becoming 13:00.
+        return _WESTERN_EUROPE
     return {"offsets": offsets}
 
 

@@ -129,7 +129,10 @@ def _joined(pieces: list[Piece]) -> Piece:
 
 
 def take(rows: Iterator[_T], size: int, length: Callable[[Any], int] = len) -> list[_T]:
-    """The next rows, of about `size` characters together. They are enough to show how the file writes its cells."""
+    """The next rows, of about `size` characters together, but at least `header.ROWS` if so many remain.
+
+    The minimum gives later steps enough cells to infer the file's conventions, such as its decimal mark.
+    """
     found: list[_T] = []
     while size > 0 and (more := list(itertools.islice(rows, header.ROWS))):
         found += more
@@ -208,7 +211,7 @@ def _start(
     """The start of the table, its rows, its separator, and whether spaces follow the separator."""
     csv.field_size_limit(max(MAX_LINE, csv.field_size_limit()))
     head = _head(file, text, options.skip)
-    if annotated.is_export(head):
+    if annotated.is_export(head):  # InfluxDB's CSV can contain several tables, which must have the same columns
         annotated.check_blocks(file, text)
     stated = _excel_separator(head)
     separator = options.separator or stated or _guess_separator(file, head, expected)

@@ -52,12 +52,16 @@ class Chooser:
             self.group = self._named.confirmed[0].column
 
     def choose(self, encoding: Encoding, x: np.ndarray, y: np.ndarray, *, classifies: bool) -> Split:
-        """Choose the split, and warn if its score may be too high. `x` has the first features of `encoding`."""
+        """Choose the split, and warn if its score may be too high.
+
+        `x` has a column for each feature of `encoding`, except for the words of free texts, which come last.
+        """
         self._check_other_groups()
         if self._options.split:
             return without_table(self._options, len(y))
+        # For each column of dates, the order of day, month and year, such as "dmy".
         orders = {one["column"]: one["order"] for one in encoding if "order" in one}
-        # The many waves of a date would outweigh the other features.
+        # A date has many sine and cosine features (*waves*), which would dominate the distances between rows.
         columns = {at: one["column"] for at, one in enumerate(encoding[: x.shape[1]]) if "wave" not in one}
         others = [name for name in self._names if name != self.group]
         if self._is_stated:

@@ -120,11 +120,15 @@ class ColumnMatch:
         return bool(np.isin(self.sampled, self.own).all())
 
     def places(self) -> np.ndarray:
-        """The position of each sampled row in the data; -1 if it is absent, or more frequent than others."""
+        """The position of each sampled row in the data; -1 if it is absent or ambiguous.
+
+        A dataset can contain a table and its splits too, so that every row occurs twice. A row is therefore ambiguous
+        only if it occurs in the data more often than the rarest of the sampled rows that were found.
+        """
         hashes, first, counts = np.unique(self.own, return_index=True, return_counts=True)
         at = np.searchsorted(hashes, self.sampled).clip(max=len(hashes) - 1)
         is_found = hashes[at] == self.sampled
-        copies = counts[at][is_found].min()  # a dataset can have a table, and its splits too
+        copies = counts[at][is_found].min()
         return np.where(is_found & (counts[at] == copies), first[at], -1)
 
     def first_place(self) -> int:
@@ -205,7 +209,7 @@ def find(sample: Sample, tables: Sequence[Sequence[RegisteredColumn]], *, is_com
         found = _tried(sample, columns, is_complete=is_complete)
         if found and holds(found):
             return found
-    if sample.width > MAX_WIDTH:
+    if sample.width > MAX_WIDTH:  # such a sample keeps only some of its columns, but the search needs all
         return None
 
     @cache
@@ -241,6 +245,7 @@ def _usual_choices(sample: Sample, tables: Sequence[Sequence[RegisteredColumn]])
 
 def _tried(sample: Sample, columns: list[RegisteredColumn], *, is_complete: bool) -> ColumnMatch | None:
     match = EMPTY
+    # A wide sample keeps only some columns. `positions` returns their positions in the whole row.
     for at, values in zip(positions(sample.width), sample.columns, strict=True):
         if not may_have(columns[at], values, is_complete=is_complete):
             return None

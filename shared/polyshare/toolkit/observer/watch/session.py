@@ -29,7 +29,11 @@ class _TooSlow(BaseException):
 
 
 def finish(folder: Path) -> None:
-    """Complete the notes, and write them to a new file in `folder`."""
+    """Complete the notes, and write two new files in `folder`.
+
+    The `.notes` file is for the observer's second phase, `check`. The `.uses` file lists the paths at which the program
+    saved models and transformers. The job's launcher reads it to choose the model's files.
+    """
     has_failed = hasattr(sys, "last_value")
     if has_failed or not at_end:
         return
@@ -62,7 +66,8 @@ def _complete() -> None:
 def asking_live_model() -> Iterator[None]:
     """Catch and note an error in a block that calls the program's in-memory model.
 
-    If the model then has no recorded answers, its translation's certificate names the error.
+    The observer records that model's answers, so that they can later be compared with those of its conversion to ONNX.
+    If no answers were recorded, the conversion's report (its *certificate*) names this error.
     """
     try:
         yield
@@ -72,7 +77,10 @@ def asking_live_model() -> Iterator[None]:
 
 
 def watch_pandas(pandas: ModuleType) -> None:
-    """Note the character set that the program passes to pandas, so that the check reads the data in the same one."""
+    """Note the character set that the program passes to pandas.
+
+    The observer's second phase reads the data again to compare them with the model's inputs, and needs the same one.
+    """
 
     def read(*_: object, encoding: str | None = None, **__: object) -> None:
         if encoding and not codecs.lookup(encoding).name.startswith("utf-8"):

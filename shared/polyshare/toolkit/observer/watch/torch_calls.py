@@ -48,7 +48,9 @@ _LABELS = ("labels", "label", "targets", "target", "y")  # optional arguments th
 class Calls:
     """The calls of a module for one purpose, with the same arguments apart from their tensors."""
 
-    template: Any  # (args, kwargs), as for polyshare.toolkit.pickles.blueprint.argument
+    # The call's (args, kwargs), from which polyshare.toolkit.pickles.blueprint repeats it. `...` stands for a tensor,
+    # BATCH_SECOND for a tensor whose second axis is the batch, and None for a value that was not kept.
+    template: Any
     names: list[str]
     dtypes: list[torch.dtype]
     devices: list[torch.device]
@@ -157,11 +159,19 @@ class ModuleNotes:
 
 
 class _Eager(hooks.Scope):
-    hides_frames = True
+    """Calls that PyTorch executes directly, and not in order to compile or trace a module.
+
+    A scope decides which calls of its hooked methods are watched. `wants` is asked before each call, unless the scope
+    `is_busy` because the thread is already inside one of its watched calls.
+    """
+
+    hides_frames = True  # calls that aren't watched get no wrapper, whose stack frame TorchScript would save
 
     def wants(self) -> bool:
         if torch.compiler.is_compiling() or torch.jit.is_tracing():
             return False
+        # Frame 1 is the hook, and frame 2 is the code that looks the method up. Through a subclass's `super().wants()`,
+        # frame 2 is the hook instead, so this check always passes.
         return not is_wrapped_by_compiler(sys._getframe(2))
 
 
@@ -330,7 +340,7 @@ def _arguments(module: torch.nn.Module, args: Any, kwargs: Any) -> tuple[Any, di
             tensors[own_name] = leaf
             return ...
         is_option = not path and isinstance(leaf, int | float | str)
-        return leaf if is_option else None  # other values can be the dataset's
+        return leaf if is_option else None  # other values may come from the dataset, and must not be published
 
     def template(name: str, value: object) -> object:
         if name in _LABELS and name not in required:

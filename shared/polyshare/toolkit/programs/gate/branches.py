@@ -55,6 +55,7 @@ class Branches:
 
     def cover(self, space: InputSpace | None, batches: Batches, seed: int) -> list[str]:
         """Add inputs that take further branches. Returns the comparisons that still have a single outcome, as text."""
+        # A batch with `uncast_of` is a copy of another batch, with numbers that were not cast to the graph's types.
         for one in batches.plan:
             if self.missing() and ORDINARY.issuperset(one["origins"]) and one["origins"] and not one["uncast_of"]:
                 self.watch({name: batches.arrays[f"{one['batch']}/{name}"] for name in self._inputs})
@@ -70,7 +71,7 @@ class Branches:
 
     def search(self, space: InputSpace, seed: int) -> Columns | None:
         """Rows for which a comparison has an outcome that it did not have yet; None if there are none."""
-        if space.batch is not None:
+        if space.batch is not None:  # the model fixes its batch size, but the search needs batches of other sizes
             return None
         random = np.random.Generator(np.random.PCG64(seed))
         found: list[Columns] = []

@@ -3,6 +3,7 @@
 
 `expected` is the output of reference_answers.py; the options are those of providers.observed and the tolerances.
 Writes conformed.json: the measures, the provider of each node, and the runtime. It does not judge.
+The command `polyshare conform` runs this program on the user's machine, and judges the result.
 """
 
 from __future__ import annotations

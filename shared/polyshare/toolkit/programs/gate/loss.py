@@ -1,6 +1,7 @@
 """Measures how far reducing a model to float16 or int8 changes its answers (the *loss*), and how fast it runs.
 
-Both are measured on registered rows, one row at a time.
+Both are measured one row at a time, and only on *registered* rows: real rows from a dataset in the registry. The
+batches also contain generated rows, and mark the registered ones with the origin "test".
 """
 
 from __future__ import annotations

@@ -26,7 +26,8 @@ from polyshare.toolkit.programs.gate.task import GateTask
 MIN_ROWS = 64  # in all
 BATCHES = ((1, 1), (2, 14), (3, 23), (7, 8))  # rows and tokens of generated batches
 MAX_TEXTS, MAX_FILES, MIN_REAL = 256, 48, 8
-REDUCED_FACTOR = 4  # a reduced model gets this many times as many registered rows
+# A model that is reduced to float16 or int8 gets this many times as many registered rows, to measure its loss on them.
+REDUCED_FACTOR = 4
 MAX_TOKENS, MAX_LOGITS = 8192, 2**26  # of the registered texts together
 Named = tuple[str, Row]
 
@@ -87,6 +88,7 @@ def make(model: Preprocessor, inputs: list[dict[str, Any]], real: list[Named], s
         for count, length in ((3, 17), (2, 131), (33, 5)):
             add(count, length, "edge", "left")
         add(2, 67, "edge")
+    # Repeat the first batch of several rows. A model that depends on chance or on earlier calls answers it differently.
     batches.again([batches.plan[1]["batch"]], names)
     for group in alike([row for _, row in real]):
         batches.add(stacked([real[at][1] for at in group]), ["test"] * len(group), names=[real[at][0] for at in group])
@@ -102,6 +104,7 @@ def _samples(model: Preprocessor, task: GateTask, folder: Path) -> list[media.Me
     files = sources.find_sources(folder)
     if not files or not all(one.suffix in layout.ARRAYS for one in files):
         return list(media.stream(files, model, ReadingReport(), task.reading, test_data.MAX_ROWS))
+    # With `example`, unreadable data raise Unreadable. `registered` then decides whether that is an error.
     arrays = test_data.read(folder, replace(task, example=True)).rows or {}
     rows = (dict(zip(arrays, row, strict=True)) for row in zip(*arrays.values(), strict=True))
     return [media.MediaSample("row", f"registered row {at}", row.copy) for at, row in enumerate(rows, 1)]

@@ -1,4 +1,8 @@
-"""Trains a model, and scores it on rows that it did not learn from."""
+"""Trains a model, and scores it on rows that it did not learn from.
+
+Only the readers of the data see a warning from `report.warn`. All readers of the model see one from `warn_publicly`, so
+such a warning must not quote the data.
+"""
 
 from __future__ import annotations
 
@@ -122,7 +126,8 @@ def _validate(fit: Fit, rows: Encoded, *, stops_early: bool) -> tuple[Fitted, di
         except Refused as error:
             rows.report.warn(f"there is no validation score, because a part of the rows is not enough: {error}")
             return fit(FitRequest(rows.train)), {}
-        # The most frequent class of a fold's own training rows would be too rare among its held-out rows.
+        # The baseline comes from all rows. Holding out many rows of a class makes another class the most frequent in
+        # the rest, so a fold's own baseline would score too low. With a split by time, it must not know later rows.
         parts.append(_answers(fitted, trained if rows.split.time else rows.train, held_out, rows))
         rounds.append(fitted.rounds)
     del trained, held_out

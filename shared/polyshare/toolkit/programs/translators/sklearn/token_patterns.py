@@ -27,6 +27,7 @@ class Tokens:
     """A token pattern in RE2. The tokens are the matches of `pattern`. If `whole` is set, each must also match it.
 
     `ignored` has the few characters that the user's pattern allows within a word, but at which this form splits words.
+    The caller reports this difference from Python as a limit of the converted model.
     """
 
     pattern: str

@@ -24,6 +24,9 @@ def read(data: np.ndarray, columns: Sequence[FittedCategories], ours: Sequence[n
 
     Where pandas needs help, as with units or local spellings of dates, its user's values are unknown. Such a column is
     taken from `ours`.
+
+    The stream's metadata has `decimal`, the decimal mark, only if the file has nothing but texts, as a CSV file does.
+    Only such cells need parsing. Those of other files, such as Parquet, already have their types.
     """
     table = pa.ipc.open_stream(data.tobytes()).read_all()
     cells = table.to_pandas(integer_object_nulls=True).astype(object)
