@@ -9,9 +9,9 @@ from harness.waiting import wait_until
 from harness.worlds.served_model import served
 
 
-def follow_tutorial(machine, organisation="local"):
+def follow_tutorial(machine, organisation="local", page="docs/tutorials/bucket-to-fleet.md"):
     """Asserts the server's answers after each upload. Returns the output of `alias list`."""
-    texts = [text.replace("local/", f"{organisation}/") for _, text in blocks("docs/tutorials/bucket-to-fleet.md")]
+    texts = [text.replace("local/", f"{organisation}/") for _, text in blocks(page)]
     first_model, rule, serve, ask, better, worse, outcomes, rollback = texts
     key = machine.json("inbox", "credentials")
     environ = machine.environ | {

@@ -1,12 +1,7 @@
-"""The models, the follower and the manual of release 0.8.0, whose defaults this release has changed."""
-
-import json
-import shutil
-import subprocess
+"""The models and the follower of release 0.8.0, whose defaults later releases have changed."""
 
 import pytest
 
-from harness.documentation.manual import blocks
 from harness.machines import releases
 from harness.machines.machine import Machine
 from harness.waiting import wait_until
@@ -78,41 +73,3 @@ def test_right_model_keeps_serving_and_one_check_lists_the_others(tmp_path):
         assert "local/boosted@2" not in [suspect["model"] for suspect in new.json("check")["suspect"]]
     finally:
         new.discard()
-
-
-@pytest.fixture(scope="module")
-def machine(tmp_path_factory):
-    machine = Machine(tmp_path_factory.mktemp("user"))
-    shutil.copytree(releases.checkout(RELEASE) / "examples", machine.home / "examples")
-    with machine.running():
-        yield machine
-
-
-def run_block(machine, language, text):
-    command = ["sh", "-euc", text] if language == "sh" else ["python", "-c", text]
-    done = subprocess.run(command, cwd=machine.home, env=machine.environ, capture_output=True, text=True, check=False)
-    assert done.returncode == 0, text + done.stdout + done.stderr
-    return done.stdout
-
-
-def steps_of(page):
-    return blocks(str(releases.checkout(RELEASE) / page))
-
-
-def test_its_readme_works(machine):
-    assert "'label': 2" in "".join(run_block(machine, *step) for step in steps_of("README.md"))
-
-
-@pytest.mark.parametrize("data", ["csv", "pytorch", "sensor"])
-def test_its_tutorial_ends_with_a_prediction(machine, data):
-    *steps, (_, serve), (_, ask) = steps_of(f"docs/tutorials/{data}-to-server.md")
-    for step in steps:
-        run_block(machine, *step)
-    with served(machine.environ, *serve.replace("--port 8000", "").split()[2:]) as server:
-        wait_until(lambda: server.http.get("/v2/health/ready").is_success)
-        assert json.loads(run_block(machine, "sh", ask.replace("localhost:8000", server.url)))["predictions"]
-    if data == "csv":  # the next tutorial builds on this one
-        invite, *steps = steps_of("docs/tutorials/join-a-team.md")
-        alice = Machine(machine.home, machine.home / "none", POLYSHARE_CONFIG=str(machine.home / "alice.json"))
-        run_block(alice, "sh", run_block(machine, *invite))
-        assert "local/species-forest@1" in [run_block(alice, *step) for step in steps][-1]

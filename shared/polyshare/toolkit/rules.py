@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from polyshare.toolkit.data import preprocessing
     from polyshare.toolkit.data.bounds import limits_of_days, usual_limits
     from polyshare.toolkit.data.decisions import TIME_UNITS, Decisions
-    from polyshare.toolkit.data.image_plan import takes_images
+    from polyshare.toolkit.data.image_plan import ImagePlan, takes_images
     from polyshare.toolkit.data.names import key
     from polyshare.toolkit.data.options import PARAMETERS, Options
     from polyshare.toolkit.data.preprocessing import is_prepared

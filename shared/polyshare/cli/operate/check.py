@@ -39,8 +39,8 @@ def check(
     continues when you run it again.
 
     It also lists the models that have more readers than their data, those whose answers are refused or may be wrong,
-    the logs and reports that earlier erasures have left, and imports with doubtful sources. They don't change the
-    exit code.
+    the logs and reports that earlier erasures have left, imports with doubtful sources, and stopped retraining rules.
+    They don't change the exit code.
     """
     if sum(map(bool, (backup, data, cluster))) > 1:
         raise Invalid("check one thing at a time: a backup, --data or --cluster")
@@ -61,6 +61,8 @@ def check(
         _print_left(checked.left_reports)
         _print_suspect(checked.suspect)
         _print_doubtful(checked.doubtful_imports)
+        for alias, reason in checked.stopped_rules.items():
+            echo(f"{style('stopped', fg='yellow', bold=True)}  {alias}: {reason}")
         for one in damage:
             echo(f"{style('damaged', fg='red', bold=True)}  {one}")
         verdict = f"problems: {len(damage)}" if damage else "nothing is damaged"
@@ -77,6 +79,7 @@ def check(
         "left_reports": checked.left_reports,
         "suspect": checked.suspect,
         "doubtful_imports": checked.doubtful_imports,
+        "stopped_rules": checked.stopped_rules,
     }
     out.answer({"well": not damage, **counts, "damage": damage, **findings}, print_text)
     return 1 if damage else 0

@@ -13,7 +13,7 @@ from polyshare.core.domain.notebook_tables import table
 from polyshare.core.domain.sizes import show_bytes
 from polyshare.core.earlier.warnings import missing_step
 from polyshare.runner.translation.agreement import Answered, Bound, ComparedBoxes, Loss, Output, Tolerance, Verdict
-from polyshare.toolkit.rules import Rules
+from polyshare.toolkit.rules import ImagePlan, Rules, takes_images
 
 # The limits that every certificate states. docs/agreement.md explains them.
 LIMITS = (
@@ -468,6 +468,13 @@ class Certificate(msgspec.Struct, frozen=True):
             "missing_step": self._missing_step(),
             "reduced": self.reduction.dtype if self.reduction else None,
         }
+
+    def lacks_pixel_range(self) -> bool:
+        """Whether the model takes images, but refuses image files, because nothing says how to scale their pixels."""
+        inputs = [{**one.hints, "dtype": one.dtype, "shape": one.shape} for one in self.inputs.signature]
+        if self.processing is not None or not takes_images(inputs):
+            return False
+        return ImagePlan.of(inputs[0], msgspec.to_builtins(self.inputs.image)) is None
 
     def _framework(self) -> str:
         return "keras" if self.model.file.endswith((".keras", ".h5")) else self.model.framework

@@ -10,10 +10,12 @@ import msgspec
 from polyshare.core.domain.assets import alias_reference
 from polyshare.core.domain.job_request import trained_by
 from polyshare.core.domain.metadata import DATA_REPORT
+from polyshare.core.domain.selection import few
 from polyshare.registry.catalogue.assets import Asset, get_asset
 from polyshare.registry.catalogue.files import WORK, file_rows
 from polyshare.registry.catalogue.moves import current_aliases
 from polyshare.registry.context import Ports
+from polyshare.registry.earlier.certificates import ambiguous_units, labels_refused_rows
 from polyshare.registry.operations.evaluations.pins import registrant_of, served_translation
 from polyshare.registry.operations.governance.certificates import served_certificate
 from polyshare.registry.operations.governance.exposure import model_ids
@@ -21,6 +23,7 @@ from polyshare.registry.operations.governance.leaks import field_of, read_end
 from polyshare.registry.operations.uploads.stored_files import stored_paths
 from polyshare.registry.operations.usable import is_usable, why_other_answers
 from polyshare.runner.sandbox import releases_with
+from polyshare.runner.translation import Certificate
 from polyshare.toolkit.reports import MESSAGES
 
 _GUESSED_CHARSET = re.compile(r"is not UTF-8, and is read as ([\w-]+)")  # a notice of release 0.8.0 and earlier ones
@@ -70,8 +73,21 @@ def _problems(ports: Ports, model: Asset, translation: Asset | None) -> Iterator
         yield AnswerProblem(
             "its translation may ignore arguments, such as missing=", "train it again with model add --like"
         )
+    certificate = served_certificate(ports, registrant_of(model), model)
+    if certificate is not None:
+        yield from _of_certificate(certificate, translation)
     if not field_of(translation, "standalone"):  # each translation since format 9 has this field
-        yield from _of_earlier_translation(ports, model, translation)
+        yield from _of_earlier_translation(ports, model, translation, certificate)
+
+
+def _of_certificate(certificate: Certificate, translation: Asset) -> Iterator[AnswerProblem]:
+    if certificate.lacks_pixel_range():
+        remedy = "to send it image files, translate it with a --signature that states this range"
+        yield AnswerProblem("the range of its pixels is unknown", remedy, refused=True)
+    if units := ambiguous_units(certificate):
+        yield AnswerProblem(f"it ignores the letter case of the units {few(units)}", "train it again")
+    if labels_refused_rows(certificate, str((translation.request or {}).get("gate"))):
+        yield AnswerProblem("its standalone file gives a refused row a real class", _TRANSLATE)
 
 
 def _had_earlier_observer(model: Asset) -> bool:
@@ -93,7 +109,9 @@ def _reader_messages(ports: Ports, model: Asset) -> str:
     return field_of(model, DATA_REPORT) + "".join(read_end(ports, file).decode(errors="replace") for file in files)
 
 
-def _of_earlier_translation(ports: Ports, model: Asset, translation: Asset) -> Iterator[AnswerProblem]:
+def _of_earlier_translation(
+    ports: Ports, model: Asset, translation: Asset, certificate: Certificate | None
+) -> Iterator[AnswerProblem]:
     if field_of(translation, "preprocessing") == "prepared":
         yield AnswerProblem("it takes prepared values", "pass prepared=true with each prediction", refused=True)
     if model.training_request and trained_by(model.training_request) == "trainer":
@@ -101,14 +119,11 @@ def _of_earlier_translation(ports: Ports, model: Asset, translation: Asset) -> I
     framework = field_of(translation, "framework")
     if framework == "ONNX" and "certificate.json" in stored_paths(ports, model.id):
         yield AnswerProblem("this copy of a translation takes its columns by position", _TRANSLATE)
-    if framework == "scikit-learn" and _may_refuse_rows(ports, model):
+    if framework == "scikit-learn" and certificate and _may_refuse_rows(certificate):
         yield AnswerProblem("its translation may answer categories or gaps that the model refuses", _TRANSLATE)
 
 
-def _may_refuse_rows(ports: Ports, model: Asset) -> bool:
-    certificate = served_certificate(ports, registrant_of(model), model)
-    if certificate is None:
-        return False
+def _may_refuse_rows(certificate: Certificate) -> bool:
     rules = certificate.rules()
     has_encoder = any(rules["categories"].values()) or bool(rules["codes"])
     gaps = certificate.inputs.answered.get("nan")

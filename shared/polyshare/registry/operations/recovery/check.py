@@ -28,6 +28,7 @@ from polyshare.registry.operations.governance.doubtful_imports import DoubtfulIm
 from polyshare.registry.operations.governance.exposure import Exposure, LeftReport, exposures, left_reports
 from polyshare.registry.operations.governance.suspect_answers import SuspectModel, suspects
 from polyshare.registry.operations.reading.fetch_asset import document_of
+from polyshare.registry.operations.retraining.stops import stopped_rules
 from polyshare.registry.operations.rule import standing
 from polyshare.registry.operations.uploads import damage
 from polyshare.registry.operations.uploads.damage import Blob
@@ -68,6 +69,7 @@ class CheckTally(msgspec.Struct):
     left_reports: list[LeftReport] = []
     doubtful_imports: list[DoubtfulImport] = []
     suspect: list[SuspectModel] = []
+    stopped_rules: dict[str, str] = {}  # the reason, by org/name@alias
 
 
 def check_registry(
@@ -87,6 +89,7 @@ def check_registry(
     checked.left_reports = left_reports(ports)
     checked.doubtful_imports = doubtful_imports(ports)
     checked.suspect = list(suspects(ports))
+    checked.stopped_rules = stopped_rules(ports)
     return [*found, *_missing_records(ports)]
 
 

@@ -98,8 +98,6 @@ def _with_current_roles(connection: sa.Connection, ports: Ports, creator: Caller
 
     As for a webhook, a person's rights end with their login, unless a newer login follows. The user of a personal
     registry can't leave, so their rights never end.
-
-    The user of a personal registry can't leave, so those rights never end.
     """
     now = ports.clock.now()
     if creator.is_embedded and creator.subject == ports.settings.personal_user:

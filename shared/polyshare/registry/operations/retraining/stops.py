@@ -1,8 +1,8 @@
-"""Names the retraining rules that a change of an admin, a token or a requirement has stopped."""
+"""Finds the retraining rules that have stopped, for example after a change of an admin, a token or a requirement."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 
 from polyshare.core.domain.assets import Caller
@@ -17,15 +17,18 @@ from polyshare.registry.operations.retraining.rules import acting_admin
 def noticing_stops(ports: Ports, caller: Caller) -> Iterator[list[str]]:
     """Yield a list that, after the block, has a warning for each rule of the caller's organisations that it stopped."""
     warnings: list[str] = []
-    before = _stopped(ports, caller)
+    before = stopped_rules(ports, caller.organisations)
     yield warnings
-    warnings += [f"{alias}: {cause}" for alias, cause in _stopped(ports, caller).items() if alias not in before]
+    after = stopped_rules(ports, caller.organisations)
+    warnings += [f"{alias}: {cause}" for alias, cause in after.items() if alias not in before]
 
 
-def _stopped(ports: Ports, caller: Caller) -> dict[str, str]:
-    """The reason why each stopped rule of the caller's organisations has stopped, by org/name@alias."""
+def stopped_rules(ports: Ports, organisations: Collection[str] | None = None) -> dict[str, str]:
+    """Why each stopped or paused rule doesn't run, by org/name@alias. Without `organisations`, all rules count."""
+    query = RULES.order_by(*retraining.primary_key)
+    if organisations is not None:
+        query = query.where(retraining.c.organisation.in_(list(organisations)))
     found = {}
-    query = RULES.where(retraining.c.organisation.in_(list(caller.organisations))).order_by(*retraining.primary_key)
     with ports.catalogue.reading() as connection:
         for rule in map(read_rule, connection.execute(query).all()):
             try:

@@ -39,6 +39,7 @@ from polyshare.registry.catalogue.tables import assets
 from polyshare.registry.operations.governance import people, tokens
 from polyshare.registry.operations.recovery import withdrawals
 from polyshare.registry.operations.retraining.rounds import advance
+from polyshare.registry.operations.retraining.stops import stopped_rules
 
 DAY = 86_400
 OTHER_ADMIN = Caller("otto", {"acme": Role.ADMIN})
@@ -398,6 +399,7 @@ def test_a_revocation_of_its_data_pauses_the_rule_until_an_admin_resumes_it(worl
     world.govern("revoke", "acme%2Fparcels@2", {"reason": "poisoned"})
     assert (night(world).model, in_production(world, ADMIN)) == (None, 2)
     assert "polyshare alias retrain acme/late@production --resume" in rule_of(rebuilt(world)).stopped
+    assert stopped_rules(world.ports) == {"acme/late@production": rule_of(world).stopped}
     world.clock.time += 1
     retrain(world, like=rule_of(world).like)
     world.settle(sweeps=1)
