@@ -128,6 +128,7 @@ def test_its_tutorial_ends_with_a_prediction(machine, data):
         assert "local/species-forest@1" in [run_block(alice, *step) for step in steps][-1]
 
 
+@pytest.mark.skipif(shutil.which("aws") is None, reason="there is no aws command here")
 def test_its_tutorial_of_retraining_works(machine):
     page = releases.checkout(RELEASE) / "docs/tutorials/bucket-to-fleet.md"
     assert "not good enough" in retraining.follow_tutorial(machine, page=str(page))
