@@ -19,11 +19,9 @@ from polyshare.cli.use.hardware_options import MOST_NAMED_NODES, on_hardware
 from polyshare.cli.use.trust_root import chosen
 from polyshare.core.api import AssetDocument
 from polyshare.core.domain.assets import COMPLETE
-from polyshare.core.domain.like import SIGNATURE
 from polyshare.core.domain.recall import USE_ANYWAY
-from polyshare.core.domain.saved import OBSERVED
 from polyshare.core.domain.selection import few
-from polyshare.core.domain.translations import without_standalone
+from polyshare.core.domain.translations import needs_translation, without_standalone
 from polyshare.errors import Invalid
 from polyshare.stack.folder import Layout
 from polyshare.toolkit.reports import Line
@@ -171,13 +169,8 @@ def _runnable(client: Client, ref: str) -> AssetDocument:
 
 
 def _runs_without_translation(model: AssetDocument) -> bool:
-    """Whether a model's own ONNX file can run as it is.
-
-    The model must have exactly one, and no description, neither the user's nor one recorded during its training: only a
-    translation applies the processing steps in a description.
-    """
-    is_described = any(file.path.startswith((SIGNATURE, OBSERVED)) for file in files_of(model))
-    return len(_onnx_files(model)) == 1 and not is_described
+    """Whether a model's own ONNX file can run as it is."""
+    return len(_onnx_files(model)) == 1 and not needs_translation(file.path for file in files_of(model))
 
 
 @contextmanager

@@ -8,6 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from polyshare.core.domain.like import SIGNATURE
+from polyshare.core.domain.saved import OBSERVED
+
 STANDALONE = ("standalone.onnx", "standalone.json")  # the model that takes raw columns; its description and test
 OTHER_ANSWERS = "other_answers"  # a field of a checkpoint's or a smaller model's translation, if its examples differ
 REFUTES = "refutes"  # a field of a translation that failed its examples: the digest of its ONNX file
@@ -21,3 +24,11 @@ def without_standalone(paths: Iterable[str]) -> list[str]:
     """
     found = list(paths)
     return [path for path in found if path not in STANDALONE] if "model.onnx" in found else found
+
+
+def needs_translation(paths: Iterable[str]) -> bool:
+    """Whether a model with these files has a description: the user's, or one that was recorded during its training.
+
+    Only a translation applies the steps in a description, so the model's own ONNX file would give other answers.
+    """
+    return any(path.startswith((SIGNATURE, OBSERVED)) for path in paths)

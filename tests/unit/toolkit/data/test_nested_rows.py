@@ -78,3 +78,10 @@ def test_export_whose_query_failed_is_refused(tmp_path):
     assert read(tmp_path, ANNOTATIONS + HEADER + rows)[0].train.y.tolist() == TARGETS
     with pytest.raises(Unreadable, match="query ended with an error"):
         read(tmp_path, ANNOTATIONS + HEADER + rows + failure)
+
+
+def test_results_of_an_export_are_not_mixed(tmp_path):
+    rows = "".join(f",,0,{row['x']},{row['y']}\n" for row in ROWS)
+    export = "\n".join(ANNOTATIONS.replace("_result", result) + HEADER + rows for result in ("mean", "max"))
+    with pytest.raises(Unreadable, match="several results"):
+        read(tmp_path, export)

@@ -18,6 +18,7 @@ from polyshare.toolkit.data.table import Piece, flags
 ANNOTATIONS = ("#group", "#datatype", "#default")
 _HEADER_LINES = len(ANNOTATIONS) + 1
 _HEADER = re.compile(rb"\n(,(?:result,table|error,reference)\b[^\r\n]*)")
+_DEFAULTS = re.compile(rb"\n(#default,[^\r\n]*)")  # it has the name of a block's result, which the rows leave out
 _OF_ROWS, _OF_ERROR = ",result,table,", b",error,reference"
 
 
@@ -27,9 +28,11 @@ def is_export(head: Sequence[str]) -> bool:
 
 
 def check_blocks(file: str, text: Any) -> None:
-    """Raises Unreadable unless all blocks of an export have the same columns."""
+    """Raises Unreadable unless all blocks of an export have the same columns and belong to the same result."""
     first = None
+    defaults = set()
     for block in blocks.blocks(file, text, 1, blocks.SIZE):
+        defaults.update(_DEFAULTS.findall(b"\n" + block))
         for header in _HEADER.findall(b"\n" + block):
             first = first or header
             if header.startswith(_OF_ERROR):
@@ -39,6 +42,8 @@ def check_blocks(file: str, text: Any) -> None:
                     f"{file} is an export of InfluxDB whose blocks have different columns. Export one measurement at a "
                     'time, or end the query with keep(columns: ["_time", "_value", "_field", …]) and the shared tags'
                 )
+    if len(defaults) > 1:
+        raise Unreadable(f"{file} is an export of InfluxDB with several results: export each one as its own file")
 
 
 def without_annotations(pieces: Iterable[Piece], names: Sequence[str] | None, left_out: LeftOut) -> Iterator[Piece]:

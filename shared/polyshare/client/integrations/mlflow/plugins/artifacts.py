@@ -19,7 +19,7 @@ from polyshare.client.integrations.mlflow.destination import Destination
 from polyshare.client.integrations.mlflow.plugins.connection import connect
 from polyshare.core.api import AssetDocument
 from polyshare.core.domain.assets import COMPLETE, split_path
-from polyshare.core.domain.translations import without_standalone
+from polyshare.core.domain.translations import needs_translation, without_standalone
 from polyshare.toolkit.rules import PARAMETERS
 
 _MLMODEL = "MLmodel"
@@ -66,7 +66,7 @@ class _Loadable:
     def __init__(self, client: Client, reference: str) -> None:
         self._client, self._reference = client, reference
         self._open(client.checked_document(reference))
-        if _MLMODEL not in self.sizes and not self._onnx and self._document.kind in ("model", "imported_model"):
+        if _MLMODEL not in self.sizes and self._document.kind in ("model", "imported_model"):
             self._open_translation(self._document)
         if self._onnx:
             self.sizes[_MLMODEL] = len(self._mlmodel())
@@ -93,11 +93,13 @@ class _Loadable:
         self._onnx = onnx[0] if len(onnx) == 1 and _MLMODEL not in self.sizes else ""
 
     def _open_translation(self, model: AssetDocument) -> None:
+        """Prefer the translation, as `polyshare run` does. Without one, only a plain ONNX file can be loaded."""
         document = self._client.translation(model)
-        if document is None or document.state not in COMPLETE:
+        if document is not None and document.state in COMPLETE:
+            self._open(document)
+        elif not self._onnx or needs_translation(self.sizes):
+            self._onnx = ""
             _log.warning("there is no MLmodel, and %s", why_untranslated(model, self._reference))
-            return
-        self._open(document)
 
     def _mlmodel(self) -> str:
         from mlflow import pyfunc  # these modules load this one
