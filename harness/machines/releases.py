@@ -46,7 +46,7 @@ _CREATE_PARENTS = (
 )
 _LINK_PACKAGES = '"--link-mode", "hardlink", "--cache-dir", str(home.parent / ".packages")'
 _WRITE_BYTECODE = (
-    'subprocess.run([sys.executable, "-I", "-c", "import pathlib, sys; from polyshare.sandbox import installer;'
+    'subprocess.run([sys.executable, "-I", "-c", "import pathlib, sys; from polyshare.runner.sandbox import installer;'
     ' installer.write_bytecode(pathlib.Path(sys.argv[1]))", building], check=True)'
 )
 # The only changes to a release. They concern the set-up of its jobs, not what it stores or answers.

@@ -35,8 +35,8 @@ def upgraded_world(number, program, folder):
     ids, objects = pickle.loads((folder / "stored").read_bytes())
     upgrade(database)
     world = World(seed="later", settings={"database": database})
-    for one in objects:
-        world.store.put(*one)
+    for bucket, key, data in objects:
+        world.store.put(Bucket(bucket), key, data)
     return ids, world
 
 

@@ -17,5 +17,7 @@ world.govern("alias", model.id, {"alias": "production"})
 world.post("translate", "/", {"model": model.id, "opset": 15}, ADMIN)
 world.settle()
 served = status(world.ports, ALICE, model.id).translation
-objects = [(bucket, one.key, world.store.get(bucket, one.key)) for bucket in Bucket for one in world.store.list(bucket)]
+objects = [
+    (bucket.value, one.key, world.store.get(bucket, one.key)) for bucket in Bucket for one in world.store.list(bucket)
+]
 Path("stored").write_bytes(pickle.dumps(((model.id, served), objects)))

@@ -20,5 +20,7 @@ world.govern("visibility", ids["published"][1], {"visibility": "public"})
 world.govern("revoke", ids["revoked"][0], {"reason": "backdoor"})
 world.govern("erase", ids["erased"][0], {"confirm": ids["erased"][0]})
 world.settle()
-objects = [(bucket, one.key, world.store.get(bucket, one.key)) for bucket in Bucket for one in world.store.list(bucket)]
+objects = [
+    (bucket.value, one.key, world.store.get(bucket, one.key)) for bucket in Bucket for one in world.store.list(bucket)
+]
 Path("stored").write_bytes(pickle.dumps((ids, objects)))
