@@ -102,7 +102,7 @@ def test_upgrade_command_needs_a_backup_of_an_earlier_release(tmp_path, monkeypa
 
 def drop_format_10(connection):
     added = {"retrained_for": "assets", "is_linked_by_weights": "assets", "is_auditor": "roles", "evidence": "aliases"}
-    added |= {"origin_contracts": "assets", "origin_proofs": "assets"}
+    added |= {"origin_contracts": "assets", "origin_proofs": "assets", "is_cancelled": "assets", "by_rule": "aliases"}
     for column, table in added.items():
         connection.execute(sa.text(f"ALTER TABLE {table} DROP COLUMN {column}"))
     for table in (tables.lost_versions, tables.made_deliveries, tables.origins, tables.origin_recalls):
@@ -140,6 +140,23 @@ def test_the_plain_name_skips_the_rejected_models_of_format_9(empty_database):
         connection.execute(tables.revisions.update().values(version_num="0903"))
     migrate.upgrade(url)
     assert retrained.plain_version(world) == 1
+
+
+def test_cancellations_and_the_moves_of_rules_get_their_columns(empty_database):
+    url = empty_database()
+    create(url)
+    world = World(settings={"database": url})
+    retrained.prepare(world)
+    assert retrained.night(world).outcome == "promoted"
+    cancelled = world.model(world.dataset().id)
+    world.govern("cancel", cancelled.id, {})
+    world.settle()
+    with world.catalogue.transaction() as connection:
+        drop_format_10(connection)
+        connection.execute(tables.revisions.update().values(version_num="0903"))
+    migrate.upgrade(url)
+    assert world.rows(sa.select(tables.assets.c.id).where(tables.assets.c.is_cancelled)) == [(cancelled.id,)]
+    assert world.rows(sa.select(tables.aliases.c.by_rule).order_by(tables.aliases.c.at)) == [(None,), (True,)]
 
 
 def test_migrations_are_frozen_and_named_after_their_format() -> None:
