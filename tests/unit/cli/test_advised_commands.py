@@ -39,7 +39,9 @@ from polyshare.verify.ledger.record import trust_root_document
 pytestmark = pytest.mark.slow
 
 MODULES = (
-    "serving/**/*.py",
+    "client/serving/**/*.py",
+    "cli/serving/*.py",
+    "client/earlier/*.py",
     "client/fetching/copies.py",
     "client/proofs/*.py",
     "client/trust/audit.py",

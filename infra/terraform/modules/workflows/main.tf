@@ -24,7 +24,7 @@ locals {
     }) if !contains(keys(var.parameters), "${name}-priority")
   }
 
-  # The keys are those of polyshare/jobs/argo/queues.py.
+  # The keys are those of polyshare/runner/jobs/argo/queues.py.
   limits = merge(
     { trainings = var.at_once.trainings, short-jobs = var.at_once.short_jobs, ingests = var.at_once.ingests, gpus = var.at_once.gpus },
     { for name in var.gpu_types : "gpus.${replace(name, "/[^A-Za-z0-9_-]/", "-")}" => lookup(var.at_once.by_gpu_type, name, var.at_once.gpus) },

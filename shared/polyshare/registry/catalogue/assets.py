@@ -27,7 +27,7 @@ from polyshare.registry.catalogue.tables import assets
 
 ERASED_COLUMNS: Mapping[str, Any] = {
     "fields": {},
-    **dict.fromkeys(("metadata", "salt", "content_root", "reason", "source_copies", "origin_proofs")),
+    **dict.fromkeys(("metadata", "salt", "content_root", "reason", "is_cancelled", "source_copies", "origin_proofs")),
     **dict.fromkeys(("result_salt", "result_root", "result_metadata", "run")),
 }
 

@@ -38,7 +38,7 @@ _LINKS = (
     .order_by(parents.c.position)
 )
 _MOVES = sa.select(aliases).where(aliases.c.asset == sa.bindparam("asset")).order_by(aliases.c.at)
-_MOVE = ("alias", "removed", "by", "at", "id", "address", "sealed", "evidence")  # fields of an alias move
+_MOVE = ("alias", "removed", "by", "by_rule", "at", "id", "address", "sealed", "evidence")  # fields of an alias move
 _REQUIREMENT = ("alias", "dataset", "terms", "by", "at")  # fields of a change of an alias's requirement
 
 # Fields of a registration that remain after the asset is erased.

@@ -102,7 +102,7 @@ def test_unpacking_stays_under_a_cap_on_memory(kind, tmp_path):
     make, outcome = HEAVY[kind]
     (tmp_path / "a").write_bytes(make() + tar_gz({"weights": b"1"}))
     imports = "from polyshare.core.disk.archives import *; from polyshare.core.domain.selection import Selection"
-    files = f"files_in('a', open('{tmp_path}/a', 'rb'), Limits(100_000, 2**40), Selection().takes)"
+    files = f"files_in('a', open('{tmp_path}/a', 'rb'), ArchiveLimits(100_000, 2**40), Selection().takes)"
     assert outcome in last_line_under_cap(imports, f"print(sum(1 for _ in {files}), 'files')")
 
 

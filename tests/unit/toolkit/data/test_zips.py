@@ -14,8 +14,8 @@ MIB = 1024**2
 MEMBER = "[Content_Types].xml"  # openpyxl reads it first
 SOURCES = "from polyshare.toolkit.data.files import sources"
 READERS = {
-    "zip": (SOURCES, "sources.find(path)[0].read()"),
-    "npz": (f"{SOURCES}, formats", "formats.arrays(sources.find(path)[0])"),
+    "zip": (SOURCES, "sources.find_sources(path)[0].read()"),
+    "npz": (f"{SOURCES}, formats", "formats.arrays(sources.find_sources(path)[0])"),
     "xlsx": (f"{SOURCES}, sheets", "sheets.read('a', path.read_bytes(), None, None, None, None)"),
     "pt": (
         "from polyshare.runner.local.repetition.stamps import Stamps",

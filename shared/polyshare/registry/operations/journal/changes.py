@@ -135,7 +135,7 @@ class AliasMoved(Change, frozen=True, kw_only=True, omit_defaults=True, tag="ali
     alias: str
     removed: bool
     by: str
-    by_rule: bool
+    by_rule: bool | None  # None, like False, if a person moved the alias before format 10
     id: str | None = None  # this and the next two describe the move's record
     address: str | None = None
     sealed: dict[str, Any] | None = None

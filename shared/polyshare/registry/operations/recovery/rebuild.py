@@ -53,6 +53,7 @@ from polyshare.registry.operations.journal.changes import (
     RequirementSet,
     RetrainingChanged,
     Revoked,
+    read_change,
 )
 from polyshare.registry.operations.recovery.outdated import REBUILDING, newest_mark
 from polyshare.registry.operations.registration import lost_versions
@@ -182,7 +183,7 @@ def _restore(
 
 def _changes_before_erasure(registration: Mapping[str, Any]) -> list[Change]:
     """The changes that the document of an erased asset keeps."""
-    moves = decoding.convert(registration.get("aliases", []), list[AliasMoved])
+    moves = [read_change({"change": AliasMoved.tag(), **move}) for move in registration.get("aliases", [])]
     requirements = decoding.convert(registration.get("requirements", []), list[RequirementSet])
     retraining = decoding.convert(registration.get("retraining", []), list[RetrainingChanged])
     return [*moves, *requirements, *retraining]

@@ -49,13 +49,16 @@ STORED = [  # as releases wrote them, apart from `schema` and `at`
     {"change": "origin proofs", "proofs": {"proven_at": 7, "delivered": {}}},
     {"change": "result", "outcome": 2, "reason": "failed", "salt": "00", "content_root": "01", "metadata": {}}
     | {"run": {}, "provenance": "02", "files": []},
+    {"change": "alias", "alias": "a", "removed": False, "by": "ada (retraining rule)", "by_rule": True},
 ]
+ADDED = {"alias": {"by_rule": False}, "result": {"is_cancelled": False}}  # the fields that reading adds if they lack
 
 
 @pytest.mark.parametrize("stored", STORED, ids=lambda stored: stored["change"])
 def test_a_change_keeps_its_stored_form(stored):
     document = {"at": 1.5, **stored}
-    assert json.loads(msgspec.json.encode(read_change({"schema": "polyshare/journal/1", **document}))) == document
+    read = read_change({"schema": "polyshare/journal/1", **document})
+    assert json.loads(msgspec.json.encode(read)) == ADDED.get(stored["change"], {}) | document
 
 
 def test_a_rebuild_restores_the_rows_of_every_kind_of_change(database, monkeypatch):
