@@ -24,6 +24,7 @@ DAMAGE = {"subject": "acme/digits@1", "problem": "a file is missing", "key": "ac
 EXPOSED = {"model": "acme/m@1", "translation": None, "owner": "al", "readers": ["x"], "unconfirmed": ["the rows"]}
 CHECKED = {"well": False, "assets": 2, "objects": 3, "bytes": 40, "damage": [DAMAGE], "exposed": [EXPOSED]}
 CHECKED["left_reports"] = CHECKED["suspect"] = CHECKED["doubtful_imports"] = []
+CHECKED["stopped_rules"] = {"acme/late@production": "the rule is paused"}
 
 
 @dataclass
