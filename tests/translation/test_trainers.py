@@ -14,9 +14,11 @@ from harness.samples.parcels import write
 from harness.servers.job_platform import Platform
 from harness.translation.evaluations import evaluated
 from harness.translation.workshop import Workshop
+from polyshare.core.earlier import reports
 from polyshare.runner.jobs.steps import Workspace, perform
 from polyshare.runner.sandbox import environment
 from polyshare.runner.translation import certificate
+from polyshare.toolkit.reports import StoredReport
 
 pytestmark = pytest.mark.exhaustive
 
@@ -84,7 +86,9 @@ def test_score_of_a_continued_training_gets_a_warning(platform, client, tmp_path
     job = platform.add("train", inputs, environment=environment.resolve_environment("uv:boosting"), wall=200)
     (tmp_path / "2").mkdir()
     perform(job, client, Workspace(tmp_path / "2", CACHE))
-    assert "if the base model has learnt" in platform.completions[job.id]["metadata"]["data_report"]
+    metadata = platform.completions[job.id]["metadata"]
+    assert "if the base model has learnt" in metadata["data_report"]
+    assert metadata["scored_on"] == reports.scored_on(StoredReport(metadata["data_report"])) != ""
 
 
 def test_training_stops_when_it_no_longer_improves(platform, client, tmp_path) -> None:

@@ -29,6 +29,7 @@ METRICS = "metrics.json"  # in the output folder
 _DATA_REPORT = "data-report.txt"  # in the output folder
 _MOST_METRICS = 128
 _MAX_BYTES = 1024 * 1024
+_LONGEST_LINE = 1000  # characters of a line of a report
 _MAX_WARNINGS = 1500  # bytes
 _MAX_SIGNATURE = 16 * 1024 * 1024  # it describes each feature
 _FAILED_DOWNLOAD = re.compile(
@@ -60,7 +61,7 @@ def metadata(layout: JobFolders) -> dict[str, Any]:
 
 def public_report(layout: JobFolders) -> dict[str, str]:
     """Returns the metadata field with a built-in trainer's report on its data, in the version that quotes no data."""
-    lines = [line[:1000] for line in _lines(layout, _DATA_REPORT)[:200]]
+    lines = [line[:_LONGEST_LINE] for line in _lines(layout, _DATA_REPORT)[:200]]
     if not lines:
         return {}
     lines = _with_shadowed(layout, lines, with_names=False)
@@ -71,9 +72,9 @@ def public_report(layout: JobFolders) -> dict[str, str]:
 
 def scored_on(layout: JobFolders) -> dict[str, str]:
     """The field that says on which rows a built-in trainer measured its scores. Raises Invalid."""
-    splits = json_object(layout.output, "scored-on.json", _MAX_WARNINGS)
+    splits = json_object(layout.output, "scored-on.json")
     text = "; ".join(f"{split}: {rows}" for split, rows in splits.items())
-    return {SCORED_ON: printable(text)} if text else {}
+    return {SCORED_ON: printable(text[:_LONGEST_LINE])} if text else {}
 
 
 def reader_messages(layout: JobFolders) -> str:

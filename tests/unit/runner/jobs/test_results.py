@@ -57,3 +57,10 @@ def test_evaluation_joins_the_report_unless_it_is_a_link(tmp_path: Path) -> None
     (tmp_path / "other.json").replace(layout.output / "evaluation.json")
     results.keep_evaluation(layout, report)
     assert (report / "evaluation.json").read_text() == "{}"
+
+
+def test_a_long_name_of_a_column_fails_no_training(tmp_path: Path) -> None:
+    layout = JobFolders(tmp_path)
+    layout.make()
+    (layout.output / "scored-on.json").write_text(json.dumps({"validation": f"the latest 9 rows by {'ü' * 2000!r}"}))
+    assert check_fields(results.scored_on(layout))["scored_on"].startswith("validation: the latest 9 rows by 'ü")
