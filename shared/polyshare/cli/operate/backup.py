@@ -73,7 +73,7 @@ def restore(
     It needs --later or --undo-later-changes, unless the backup was made with --retire. If the command is interrupted,
     run it again. Until it has finished, no registry starts in the data folder.
     """
-    from polyshare.stack.backup import restore_backup as run
+    from polyshare.stack.backup import restore_backup
 
     if later and undo_later_changes:
         raise Invalid("use either --later or --undo-later-changes")
@@ -82,7 +82,7 @@ def restore(
         return
     layout = Layout.find(data)
     with out.steps() as say:
-        done = run(
+        done = restore_backup(
             folder.absolute(),
             layout,
             later=later.absolute() if later else None,

@@ -133,12 +133,12 @@ def _check_backup(out: Output, folder: Path, restart: bool) -> tuple[CheckTally,
 
 
 def _check_registry(out: Output, ports: Ports, restart: bool) -> tuple[CheckTally, list[Damage]]:
-    from polyshare.registry.operations import check_registry as run
+    from polyshare.registry.operations import check_registry
     from polyshare.stack.backup import resumable_check
 
     registry = f"{ports.settings.trust_root['registry']} {ports.settings.data}"
     with resumable_check(registry, restart, out.progress.note) as (checked, save):
-        return checked, run(ports, checked, out.progress, save)
+        return checked, check_registry(ports, checked, out.progress, save)
 
 
 def _check_cluster(out: Output, namespace: str, restart: bool) -> tuple[CheckTally, list[Damage]]:

@@ -116,8 +116,7 @@ def deploy(
     yes: bool,
 ) -> None:
     """Deploy the contracts that are missing on a chain. The key's account owns them."""
-    from polyshare.registry.ledger import deploy_contracts as put
-    from polyshare.registry.ledger import plan_deployment
+    from polyshare.registry.ledger import deploy_contracts, plan_deployment
 
     if to is not None and not to.absolute().parent.is_dir():
         raise click.BadParameter(f"the folder {to.parent} does not exist", param_hint="--out")
@@ -128,7 +127,7 @@ def deploy(
         root = left.trust_root
         _announce(out, node, signer, left.steps, yes)
         if yes:
-            root = put(node, signer, writers, known=known, say=lambda what: out.note(f"  {what} …"))
+            root = deploy_contracts(node, signer, writers, known=known, say=lambda what: out.note(f"  {what} …"))
         document = trust_root_document(replace(root, finality=root.finality or validators_of(node)))
     if yes and to is not None and known is None:
         _write_json(to, document)

@@ -42,9 +42,9 @@ def install(data: str | None, port: int | None, address: SiteAddress | None, onl
 @json_option
 def remove(as_json: bool) -> None:
     """Stop the registry, and no longer start it at boot. Its data are kept."""
-    from polyshare.stack.embedded import remove_service as run
+    from polyshare.stack.embedded import remove_service
 
-    removed = run()
+    removed = remove_service()
     if as_json:
         echo_json({"removed": removed})
     else:

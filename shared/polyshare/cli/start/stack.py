@@ -26,8 +26,7 @@ if TYPE_CHECKING:
 @json_option
 def up(data: str | None, port: int | None, address: SiteAddress | None, detach: bool, as_json: bool) -> None:
     """Run a complete registry on this machine: object store, ledger, database, functions and job runner."""
-    from polyshare.stack.embedded import run_stack as run
-    from polyshare.stack.embedded import up_detached
+    from polyshare.stack.embedded import run_stack, up_detached
 
     layout = Layout.find(data)
     ensure_anvil(None if as_json else Bars())
@@ -37,7 +36,7 @@ def up(data: str | None, port: int | None, address: SiteAddress | None, detach: 
         return
     if not as_json:
         echo(f"starting in {layout.data} …", err=True)
-    run(
+    run_stack(
         layout,
         port,
         address,
@@ -53,12 +52,11 @@ def up(data: str | None, port: int | None, address: SiteAddress | None, detach: 
 @json_option
 def down(data: str | None, as_json: bool) -> None:
     """Stop the registry that runs in the background, and remove erased data from the disk."""
-    from polyshare.stack.embedded import running_trainings
-    from polyshare.stack.embedded import stop_stack as end
+    from polyshare.stack.embedded import running_trainings, stop_stack
 
     layout = Layout.find(data)
     interrupted = running_trainings(layout)
-    ended = end(layout, reporter(as_json))
+    ended = stop_stack(layout, reporter(as_json))
     if as_json:
         echo_json({"ended": ended, "data": str(layout.data), "interrupted": interrupted})
     else:

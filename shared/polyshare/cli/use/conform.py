@@ -45,8 +45,7 @@ def conform(
     the outputs must agree within the certificate's tolerance. Exit code 0: MATCH; 1: MISMATCH.
     """
     from polyshare.client import why_untranslated
-    from polyshare.runner.hardware import check_conformance as run_test
-    from polyshare.runner.hardware import statement_of
+    from polyshare.runner.hardware import check_conformance, statement_of
 
     target.check_devices()
     with tempfile.TemporaryDirectory(prefix="polyshare-fetch-") as folder, out.client() as client:
@@ -63,7 +62,7 @@ def conform(
         data = next((one for one in (dataset / "test", dataset / "train", dataset) if one.is_dir()), None)
         with out.steps() as report:
             cache = Layout.find().environments
-            found = run_test(
+            found = check_conformance(
                 translation, target, data=data, cache=cache, limits=limits(translation / "model.onnx"), progress=report
             )
         statement = statement_of(found, translation, target)

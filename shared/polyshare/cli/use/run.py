@@ -97,8 +97,7 @@ def run(
     runs in a sandbox. On a machine without one, only translations run, in this process. A node that the provider does
     not support is an error, unless you pass --allow-cpu.
     """
-    from polyshare.runner.hardware import FORMATS, run_unsandboxed, why_unsandboxed
-    from polyshare.runner.hardware import run_onnx as run_model
+    from polyshare.runner.hardware import FORMATS, run_onnx, run_unsandboxed, why_unsandboxed
 
     files = [_input_file(text) for text in inputs]
     _check_new(output, "file", "--output")
@@ -119,7 +118,7 @@ def run(
             )
         else:
             with out.steps() as report:
-                ran = run_model(
+                ran = run_onnx(
                     path,
                     files,
                     target,
