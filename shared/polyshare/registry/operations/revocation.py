@@ -1,6 +1,8 @@
-"""Records one revocation: in the audit log, the journal and the queue for the ledger."""
+"""Records revocations: in the audit log, the journal and the queue for the ledger."""
 
 from __future__ import annotations
+
+from collections.abc import Iterable
 
 import sqlalchemy as sa
 
@@ -20,15 +22,16 @@ from polyshare.registry.operations.webhooks.queue import announce
 from polyshare.verify.ledger import revocation_digest
 
 
-def lock_and_revoke(connection: sa.Connection, ports: Ports, caller: Caller, asset: str, reason: str) -> None:
-    if row := lock_asset(connection, asset):
-        revoke_locked(connection, ports, caller, row, reason)
-
-
-def revoke_locked(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset, reason: str) -> None:
-    if asset.revoked is not None:
-        return
+def lock_and_revoke(connection: sa.Connection, ports: Ports, caller: Caller, ids: Iterable[str], reason: str) -> None:
+    """Revoke assets with one time. They then have one digest on the ledger, so the reason of each proves all."""
     now = ports.clock.now()
+    for asset_id in ids:
+        asset = lock_asset(connection, asset_id)
+        if asset is not None and asset.revoked is None:
+            _revoke(connection, ports, caller, asset, reason, now)
+
+
+def _revoke(connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset, reason: str, now: float) -> None:
     at = int(now)
     if asset.kind == Kind.TRANSLATION:
         pin_before_change(connection, ports, asset)

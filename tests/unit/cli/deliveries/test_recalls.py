@@ -1,5 +1,6 @@
 """A recall at the origin reaches the receiver with the next delivery, and nothing undoes it."""
 
+import itertools
 import json
 
 import pytest
@@ -11,6 +12,8 @@ from harness.worlds.world import ADMIN, ALICE, BOB
 from polyshare.core.domain.assets import Caller, Role
 from polyshare.errors import Conflict, Mismatch
 from polyshare.verify import verify
+
+OTHER_WEIGHTS = translation()["model.onnx"] + b"\x32\x01x"  # a doc_string in the wire format
 
 
 def erase(site, asset):
@@ -51,6 +54,25 @@ def test_a_recall_arrives_and_no_older_delivery_undoes_it(sites, polyshare, reca
         sites.receive()
 
 
+def test_the_reason_arrives_although_the_clock_moves_during_the_revocation(sites, monkeypatch):
+    first = sites.receive(sites.deliver())
+    sites.data = sites.origin.world.dataset(translation() | {"model.onnx": OTHER_WEIGHTS})
+    sites.approve(sites.train())
+    with monkeypatch.context() as patch:
+        patch.setattr(sites.origin.world.clock, "now", itertools.count(sites.origin.world.clock.now()).__next__)
+        sites.origin.revoke(sites.model.id, "the scale was off")
+    sites.receive(sites.deliver(name="later"))
+    assert "the scale was off" in sites.receiver.client().document(first.model.id).revoked.reason
+
+
+def test_a_model_keeps_its_reason_if_its_translation_has_another(sites):
+    imported = sites.receive(sites.deliver())
+    sites.origin.revoke(sites.origin.client().status(sites.model.id).translation, "too slow")
+    sites.origin.revoke(sites.model.id, "the scale was off")
+    sites.receive(sites.deliver())
+    assert "the scale was off" in sites.receiver.client().document(imported.model.id).revoked.reason
+
+
 def test_the_first_import_of_a_recalled_model_is_refused_and_remembered(sites):
     sites.deliver()
     sites.origin.revoke(sites.model.id)
@@ -64,8 +86,7 @@ def test_the_first_import_of_a_recalled_model_is_refused_and_remembered(sites):
 def test_the_delivery_of_the_next_version_recalls_the_earlier_one(sites):
     first = sites.receive(sites.deliver(), caller=ALICE)
     sites.receiver.world.govern("visibility", first.model.id, {"visibility": "organisation"})
-    other_weights = translation()["model.onnx"] + b"\x32\x01x"  # a doc_string in the wire format
-    sites.data = sites.origin.world.dataset(translation() | {"model.onnx": other_weights})
+    sites.data = sites.origin.world.dataset(translation() | {"model.onnx": OTHER_WEIGHTS})
     sites.approve(sites.train())
     never_delivered = sites.train()
     for model in (sites.model, never_delivered):

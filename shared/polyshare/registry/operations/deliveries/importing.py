@@ -167,7 +167,10 @@ def _apply_recalls(
     """Revoke the imports that the delivery recalls, and return their ids. The origin's proof is the authority."""
     reasons: dict[str, str] = {}
     for recall in delivery.recalls:
-        reasons |= check_recall(recall, root)
+        proven, own = check_recall(recall, root), recall.address.lower()
+        reasons = proven | reasons
+        if own in proven:  # a recall states the reason of its own contract, but may lack those of its sources
+            reasons[own] = proven[own]
     if not reasons:
         return []
     recalled = []
@@ -192,8 +195,8 @@ def _revoke(connection: sa.Connection, ports: Ports, caller: Caller, asset_id: s
     twins = twins_of(connection, admin, asset, ports.clock.now())
     roots = [asset.id, *(twin.id for twin in twins if twin.origin_contracts is None)]  # an origin recalls its own twins
     translations = sa.select(assets).where(translates(roots), assets.c.record.is_not(None))
-    for revoked in (*roots, *(one.id for one in find_assets(connection, translations))):
-        lock_and_revoke(connection, ports, caller, revoked, reason[:_LONGEST_REASON])
+    revoked = [*roots, *(one.id for one in find_assets(connection, translations))]
+    lock_and_revoke(connection, ports, caller, revoked, reason[:_LONGEST_REASON])
 
 
 def _with_recalled(ports: Ports, caller: Caller, recalled: list[str]) -> Imported:

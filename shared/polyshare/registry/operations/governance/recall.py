@@ -71,8 +71,8 @@ def revoke(ports: Ports, caller: Caller, reference: str, body: Revoke) -> Govern
         unrevoked = unrevoked.where(GOVERNABLE_WITH_EVALUATIONS, assets.c.revoked.is_(None))
         values = caller_values(caller, now)
         # A translation's own revocation announces it to webhooks, and to programs that read only its contract.
-        for revoked in (*roots, *connection.scalars(unrevoked.where(translates(roots)), values).all()):
-            lock_and_revoke(connection, ports, caller, revoked, body.reason)
+        translations = connection.scalars(unrevoked.where(translates(roots)), values).all()
+        lock_and_revoke(connection, ports, caller, [*roots, *translations], body.reason)
         reach = Reach.of(connection, roots)
         descendants: Sequence[str] = []
         if body.descendants:
@@ -81,7 +81,7 @@ def revoke(ports: Ports, caller: Caller, reference: str, body: Revoke) -> Govern
     try:
         for descendant in descendants:
             with ports.catalogue.transaction() as connection:
-                lock_and_revoke(connection, ports, caller, descendant, body.reason)
+                lock_and_revoke(connection, ports, caller, [descendant], body.reason)
         return impact(ports, caller, reach, others)
     except Unavailable as error:
         remaining = "revoke the rest of its descendants" if descendants else "list the assets that this affects"

@@ -41,7 +41,7 @@ def revoke_refuted(connection: sa.Connection, ports: Ports, failed: Asset) -> No
         for other in _of_same_model(connection, failed):
             is_in_use = other.state == State.TRANSLATED and other.revoked is None
             if is_in_use and _is_alike(connection, other, failed, digest):
-                lock_and_revoke(connection, ports, owner, other.id, REFUTED)
+                lock_and_revoke(connection, ports, owner, [other.id], REFUTED)
                 add_stage_once(connection, failed.id, REVOKED_EARLIER, ports.clock.now())
 
 
