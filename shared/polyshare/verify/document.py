@@ -155,7 +155,7 @@ def signed_by(document: AssetDocument) -> bytes | None:
     """The Ed25519 key of a registrant who signed. Raises Invalid, or Mismatch if the signature is of something else."""
     sealed = Metadata.from_json(document.metadata).values()
     signature = sealed.get(FIELD)
-    if not isinstance(signature, str) or FORMER_ADDRESS in sealed:  # in format 1, it was a field like any other
+    if not isinstance(signature, str) or FORMER_ADDRESS in sealed:  # of a migrated asset, it is a field like any other
         return None
     if document.request is not None:
         if sealed.get(ARGUMENTS_FIELD) != arguments_digest(document.request.request.get("arguments")):

@@ -62,7 +62,7 @@ def verify(
     """
     root = chosen(trust)
     client = None if offline else _client(root)
-    # A profile of release 0.1.0 pins the contracts from before the registry's upgrade. `trusted` replaces them with
+    # A profile can pin contracts that `polyshare upgrade` has since replaced. `trusted` replaces them with
     # their verified successors, and leaves other profiles unchanged. Any other root is used as the user stated it.
     if client is not None and root is not None and root == client.profile.trust_root():
         root = client.trusted().trust_root()

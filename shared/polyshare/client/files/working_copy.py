@@ -167,7 +167,7 @@ def _document_bytes(folder: Path) -> bytes:
 
 
 def _asset_of(folder: Path) -> str | None:
-    """The id in the folder's document, also in the format of an earlier release."""
+    """The id in the folder's document. It reads no other field, so any form of the document will do."""
     try:
         return str(json.loads(_document_bytes(folder))["id"])
     except (ValueError, KeyError, TypeError, RecursionError):

@@ -26,7 +26,7 @@ _LAG_SECONDS = 2.0  # for a node to get the newest blocks
 
 
 def trusted(connection: Connection) -> Profile:
-    """The profile that verification uses. For a profile of release 0.1.0, it has the upgraded registry's contracts."""
+    """The profile that verification uses. If `polyshare upgrade` has replaced its contracts, it has the new ones."""
     if connection.successor is None:
         found = follow(connection.profile, partial(queries.chain, connection))
         if found is not connection.profile:

@@ -146,7 +146,7 @@ class CheckpointMemory(Remembered):
         except Mismatch as error:
             detail = f"entries that you saw before are missing or changed ({error.message}), see {self.path}"
             raise Rewritten(f"the registry REWROTE its ledger, or shows you another one: {detail}") from error
-        block = self.seen.block or header.number + 1  # earlier releases saved only the time, which then decides
+        block = self.seen.block or header.number + 1  # without a saved block, the time decides
         if header.is_before(block, self.seen.time):
             raise Rewritten(f"the registry shows an older state of its ledger than before, see {self.path}")
 

@@ -197,7 +197,7 @@ class AliasMove(Struct, kw_only=True):
     by: str
     at: Time
     address: Address | None = None
-    """The contract of its record. Moves of earlier releases have none."""
+    """The contract of its record. Null if the move has no record on the ledger."""
     reason: str | None = None
     approved_by: str | None = None
     """The admin who approved the version for this alias, if it needed that. A rollback keeps the earlier approval."""

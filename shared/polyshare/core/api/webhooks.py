@@ -61,8 +61,8 @@ class Webhook(Struct, kw_only=True):
     secret: str | None = None
     """The key of the signatures. Lists don't contain it."""
     expires: Time | None = None
-    """When it ends, unless its creator uses a newer login before. Null if its token is gone, or if it is from an
-    earlier release and waits for its creator's next request."""
+    """When it ends, unless its creator uses a newer login before. Null if its token is gone, or if that is
+    unknown, and it waits for its creator's next request."""
 
 
 class Webhooks(Struct):

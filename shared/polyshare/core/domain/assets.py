@@ -102,7 +102,7 @@ class Visibility(enum.StrEnum):
 class Access(enum.StrEnum):
     """Says what decides the readers of a translation or a model, in addition to the asset's own grants.
 
-    Translations of format 2 have no value. A reader of such a translation needs access to both the translation and its
+    A stored translation can lack a value. Its readers then need access to both the translation and its
     model, so an upgrade adds no reader. A model without a value has a visibility that somebody chose.
     """
 

@@ -25,7 +25,7 @@ EVALUATION_SCHEMA: Final = "polyshare/evaluation-request/1"
 # 3: the names of files decided which files became the model.
 # 4: a file's name could still drop the file, or publish a report.
 # 5: settings, reports and vocabularies joined the model by their names and shapes.
-# 6: an environment of release 0.8.0 kept its own observer.
+# 6: a stored environment could keep its own observer, see runner.earlier.observers.
 CONTRACT_REVISION: Final = 7
 MAX_SEED: Final = 2**31 - 1
 
@@ -85,7 +85,7 @@ class TrainingRequest(_CommonFields, TrainingCode, GpuChoice, TranslationDefault
     parameters: dict[str, Scalar]
     translate: bool  # whether the trained model is translated to ONNX
     origin: NotRequired[Origin]
-    chosen_limits: NotRequired[list[str]]  # the names of the caller's `limits`; absent before format 10
+    chosen_limits: NotRequired[list[str]]  # the names of the caller's `limits`; see like.py for a request without them
 
 
 class TranslationOptions(_Source):

@@ -49,7 +49,7 @@ def limit_fields(limits: Mapping[str, float]) -> dict[str, int]:
 def default_limits(training: TrainingRequest) -> dict[str, int]:
     """Returns the training's limits that nobody chose, as `limit_fields`. A repetition doesn't keep these limits.
 
-    Requests before format 10 don't mark the chosen limits, so any of their limits may be a choice.
+    If a stored request doesn't mark the chosen limits, any of its limits may be a choice.
     """
     chosen = training.get("chosen_limits", training["limits"])
     return limit_fields({name: value for name, value in training["limits"].items() if name not in chosen})

@@ -29,7 +29,7 @@ OBSERVED = "polyshare-observed"  # in a model, the folder with the descriptions 
 SPARE_CHECKPOINTS = "spareCheckpoints"  # in a run record
 UNRECOGNISED_FILES = "unrecognisedFiles"  # likewise
 SEARCHED_FOR_ROW_VALUES = "searchedForRowValues"  # likewise
-SEARCHED_FOR_TABLES = "searchedForTables"  # likewise, since format 10
+SEARCHED_FOR_TABLES = "searchedForTables"  # likewise
 _LONGEST_REASON = 3600  # characters; with the advice, it still fits a metadata field
 
 
@@ -65,13 +65,13 @@ def unrecognised_files(run: Mapping[str, Any] | None) -> list[str]:
 def was_searched_for_row_values(run: Mapping[str, Any] | None) -> bool:
     """Whether the run searched its model for values of the training data.
 
-    If it did, a result without the field `row_values` has no findings. Earlier releases did not search.
+    If it did, a result without the field `row_values` has no findings.
     """
     return bool(_own_details(run).get(SEARCHED_FOR_ROW_VALUES))
 
 
 def was_searched_for_tables(run: Mapping[str, Any] | None) -> bool:
-    """Whether the search for row values also covered tables in files of their own. The search of format 9 did not."""
+    """Whether the search for row values also covered tables in files of their own."""
     return bool(_own_details(run).get(SEARCHED_FOR_TABLES))
 
 

@@ -28,7 +28,7 @@ STEPS = ("epoch", "step", "iteration")
 _PAIR = re.compile(rf"(?<![\w@./'-])[\d_@./'-]*([A-Za-z][\w@./'-]*(?: [a-z]\w*)?)\"?\s*[:=]\s*({NUMBER})(?![\w%/:.])")
 # Values in a printed dict that are no literals: nan, np.float64(0.5), tensor(0.5, device='cuda:0').
 _PRINTED = re.compile(rf"(?<=': )(?:(-?nan|-?inf)\b|[a-zA-Z][\w.]*\(({NUMBER})(?:,[^()]*)?\))")
-_CODES = re.compile(r"\x1b\[[\d;?]*[A-Za-z]|\x08")  # in the logs of earlier releases
+_CODES = re.compile(r"\x1b\[[\d;?]*[A-Za-z]|\x08")  # a terminal's colours and backspaces, which a stored log can have
 _BAR = re.compile(r"[━█]|\[[=>.#\- ]{5,}\]|\d(?:%|/\d+)$")  # text that an object can follow on its line
 _COUNTED = re.compile(r"^\s*(?:\[(\d{1,15})\]|(\d{1,15}):)\s")  # XGBoost, LightGBM, CatBoost
 _EPOCH = re.compile(r"^\s*Epoch (\d{1,15})")  # Keras, on the line before its values; Lightning, on the same line

@@ -126,7 +126,7 @@ def _refuse_raw_inputs(certificate: Certificate, document: AssetDocument) -> Non
         raise Conflict(f"it has no {_STANDALONE_MODEL}, because {certificate.standalone.reason}: use polyshare run")
     model = document.lineage[1] if document.kind == "translation" and document.lineage[1:] else document
     raise Conflict(
-        f"this translation is from an earlier release, and has no {_STANDALONE_MODEL} for a browser. "
+        f"this translation has no {_STANDALONE_MODEL} for a browser. "
         f"Get a new one with: polyshare translate {reference_of(model)}"
     )
 

@@ -1,4 +1,4 @@
-"""The changes of assets. Only this module and the conversion of format 1 write to the table `assets`.
+"""The changes of assets. Only this module and `registry.format_1` write to the table `assets`.
 
 `_BEFORE` lists the allowed changes of the state:
 
@@ -94,7 +94,7 @@ def restore_asset(connection: sa.Connection, row: Mapping[str, Any]) -> None:
 def mark_retrained(connection: sa.Connection, model: str, alias: str) -> None:
     """Note that the retraining rule of an alias registered this model.
 
-    A rebuild needs this for journals of format 9, which state the fact only in the entry of the retraining round.
+    A rebuild needs this if the journal states the fact only in the entry of the retraining round.
     """
     connection.execute(assets.update().where(assets.c.id == model).values(retrained_for=alias))
 

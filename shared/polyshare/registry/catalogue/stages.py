@@ -1,4 +1,4 @@
-"""The stages that an asset has reached. Only this module and the conversion of format 1 use the table `stages`.
+"""The stages that an asset has reached. Only this module and `registry.format_1` use the table `stages`.
 
 A *stage* is a named event in an asset's history, such as "revoked", with a time and an optional detail. Users see the
 stages as an asset's progress, and each new stage wakes the requests that wait for the asset. A rebuild restores only

@@ -92,11 +92,11 @@ assets = sa.Table(
     # Somebody set the visibility after the registration; the inbox doesn't undo that.
     sa.Column("is_visibility_set", sa.Boolean),
     sa.Column("revealed", _Json),  # the kinds of row values that its owner agreed to reveal: see core.domain.row_values
-    sa.Column("source_copies", _Json),  # paths of source files that equal an input's file; null before format 9
-    # Whether its erasure also deletes the reports of the trainings that read it; erasures before format 9 left them.
+    sa.Column("source_copies", _Json),  # paths of source files that equal an input's file; null if not compared
+    # Whether its erasure also deletes the reports of the trainings that read it. If null, it has left them.
     sa.Column("erases_reports", sa.Boolean),
     sa.Column("retrained_for", _word(64)),  # the alias whose retraining rule registered this model
-    sa.Column("is_linked_by_weights", sa.Boolean),  # of an import; null before format 10, see operations.originals
+    sa.Column("is_linked_by_weights", sa.Boolean),  # of an import; see operations.originals for null
     sa.Column("origin_contracts", _Json),  # of an asset from a delivery: see core.domain.delivery
     sa.Column("origin_proofs", _Json),  # likewise: see catalogue.assets
     sa.Column("is_cancelled", sa.Boolean),  # true if somebody asked to cancel it; null otherwise
@@ -377,11 +377,11 @@ aliases = sa.Table(
     sa.Column("removed", sa.Boolean, nullable=False),  # whether the move removed the alias
     sa.Column("by", _word(255), nullable=False),
     sa.Column("at", sa.Double, nullable=False),  # grows with every move of an alias
-    # its record, whose row of `writes` has this id as its asset; NULL in moves of earlier releases
+    # its record, whose row of `writes` has this id as its asset; NULL if the move has none
     sa.Column("id", Id),
     sa.Column("address", _word(42)),
     sa.Column("sealed", _Json),  # an api.SealedMove
-    sa.Column("evidence", _Json),  # the ids of the evaluations that met its requirements; NULL before format 10
+    sa.Column("evidence", _Json),  # the ids of the evaluations that met its requirements; NULL if unknown
     sa.Column("by_rule", sa.Boolean),  # whether a retraining rule made the move
     sa.Index("aliases_by_id", "id"),
     sa.Index("aliases_by_name", "organisation", "name", "alias", "at"),
@@ -518,7 +518,7 @@ webhooks = sa.Table(
     sa.Column("failed", sa.Double),
     sa.Column("failure", sa.Text),
     sa.Column("disabled", sa.Text),
-    sa.Column("expires", sa.Double),  # when its creator's login ends; NULL for a machine, and in rows from format 3
+    sa.Column("expires", sa.Double),  # when its creator's login ends; NULL for a machine, or if that is unknown
 )
 
 deliveries = sa.Table(

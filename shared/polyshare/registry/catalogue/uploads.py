@@ -1,4 +1,4 @@
-"""The rows of uploads. Only this module and the conversion of format 1 change their table.
+"""The rows of uploads. Only this module and `registry.format_1` change their table.
 
 An upload is open until it is closed. `sweep` deletes the files of an open upload that has expired.
 """

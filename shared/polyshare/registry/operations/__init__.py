@@ -15,10 +15,11 @@ from polyshare.toolkit.starting import import_on_use
 
 if TYPE_CHECKING:
     from polyshare.registry.operations.deliveries.origins import copy_origins
-    from polyshare.registry.operations.governance.doubtful_imports import DoubtfulImport
+    from polyshare.registry.operations.earlier.doubtful_imports import DoubtfulImport
+    from polyshare.registry.operations.earlier.left_reports import LeftReport
+    from polyshare.registry.operations.earlier.translations import undecided_translations
     from polyshare.registry.operations.governance.erasure import finish_erasing, settling_seconds
-    from polyshare.registry.operations.governance.exposure import Exposure, LeftReport
-    from polyshare.registry.operations.governance.following import undecided_translations
+    from polyshare.registry.operations.governance.exposure import Exposure
     from polyshare.registry.operations.governance.people import copy_decisions
     from polyshare.registry.operations.governance.purges import (
         awaiting_completion,
@@ -28,7 +29,6 @@ if TYPE_CHECKING:
         mark_completely_erased,
         mark_purged,
     )
-    from polyshare.registry.operations.governance.suspect_answers import SuspectModel
     from polyshare.registry.operations.inbox.drops import start_time
     from polyshare.registry.operations.inbox.history import is_ingested_again
     from polyshare.registry.operations.inbox.restored import RestoredDrop, mark_as_ingested
@@ -45,6 +45,7 @@ if TYPE_CHECKING:
         is_outdated,
     )
     from polyshare.registry.operations.recovery.rebuild import Rebuilt, empty_catalogue, rebuild, rebuild_from
+    from polyshare.registry.operations.recovery.suspect_answers import SuspectModel
     from polyshare.registry.operations.recovery.withdrawals import (
         forget_lost_deliveries,
         withdrawals_of_assets,

@@ -3,8 +3,8 @@
 A copy has the same weights as its original, or it names its original and has all its files or one of its files of
 weights. The recall, the erasure and the privacy of the original's data must reach it.
 
-Before data format 10, an import was linked to the datasets of any model that had its largest file, even if that file
-was a licence. Such links stay on the ledger: see `doubtful_sources`.
+An import without `is_linked_by_weights` was linked to the datasets of any model that had its largest file, even if that
+file was a licence. Such links stay on the ledger: see `doubtful_sources`.
 """
 
 from __future__ import annotations
@@ -76,7 +76,7 @@ def trained_original(connection: sa.Connection, model: Asset) -> Asset:
 
 
 def doubtful_sources(connection: sa.Connection, model: Asset) -> set[str]:
-    """The datasets that an import before format 10 may have got from a model with other weights.
+    """The datasets that an import without `is_linked_by_weights` may have got from a model with other weights.
 
     Its registrant may have stated them too, which the record doesn't show. If an earlier model of such a dataset is
     erased, its files are unknown, so it may have been that model.

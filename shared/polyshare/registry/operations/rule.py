@@ -45,7 +45,7 @@ def translates(model_ids: Sequence[str | sa.BindParameter[str]] | sa.Select[Any]
 
 
 NOT_ERASED = assets.c.erased.is_(None) & ~its_model(models.c.erased.is_not(None))
-LEFT_REPORTS = assets.c.erased.is_not(None) & assets.c.erases_reports.is_(None)  # erased before data format 9
+LEFT_REPORTS = assets.c.erased.is_not(None) & assets.c.erases_reports.is_(None)  # erased without its readers' reports
 
 
 def caller_values(caller: Caller, now: float) -> dict[str, Any]:
@@ -115,7 +115,7 @@ def reads_inputs(model: sa.ColumnClause[str]) -> sa.ColumnElement[bool]:
     """An SQL condition: the caller can read all inputs of the model whose id is in a column, and none is erased.
 
     A model's log, report and work files can contain copies of its inputs, so their readers must meet this condition
-    too. If an erasure before format 9 has left a report, the model's owner can still read it.
+    too. If an erasure has left a report, the model's owner can still read it.
     """
     inputs = parents.alias("inputs")
     is_left_to_owner = meets(inputs.c.parent, LEFT_REPORTS) & meets(inputs.c.asset, assets.c.owner == CALLER)

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Any
 
+import msgspec
 import sqlalchemy as sa
 
 from polyshare.core.domain.assets import Kind
@@ -42,6 +43,14 @@ _RECALLED = _RECALLED.union(sa.select(parents.c.asset).where(parents.c.parent ==
 RECALLED = assets.c.id.in_(
     _RECALLED.select()
 )  # the rule as an SQL condition, for the page's filters: it reads all assets
+
+
+class AnswerProblem(msgspec.Struct, frozen=True):
+    """A fault of a model's predictions, for `check`."""
+
+    found: str
+    remedy: str
+    refused: bool = False  # predictions are refused; otherwise they may be wrong
 
 
 class Unusable(Conflict):

@@ -25,10 +25,11 @@ from polyshare.core.domain.channels import ANSWERS, CODE, PACKAGES, TEST
 from polyshare.core.domain.manifest import check_path
 from polyshare.core.domain.program import DEFAULT_PROGRAM
 from polyshare.errors import Invalid
+from polyshare.runner.earlier import observers
 from polyshare.runner.jobs import validation_channel, working_state
 from polyshare.runner.jobs.folders import JobFolders as JobFolders
 from polyshare.runner.jobs.launcher import install, plan, repeatable
-from polyshare.runner.sandbox import gpus, sources
+from polyshare.runner.sandbox import gpus
 from polyshare.runner.sandbox.limits import Limits
 from polyshare.runner.sandbox.run import HOME, NO_TELEMETRY, PROGRAMS, Mount, Prepared, Run
 from polyshare.runner.sandbox.supervision import scratch
@@ -43,8 +44,6 @@ _LAUNCH = (
     "runpy.run_module('launcher', run_name='__main__')"
 )
 _OBSERVER = tuple(f"polyshare.toolkit.{name}" for name in ("observer", "data", "pickles", "precision"))
-_OBSERVER_OF_0_7 = tuple(f"polyshare.{name}" for name in ("observer", "data", "pickles", "model_files", "import_hook"))
-_BEFORE_REVISION_5 = ("0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0", "0.7.0")  # releases
 _OFFLINE = {  # these libraries would wait for their servers, or ask for a login
     "WANDB_MODE": "offline",
     "WANDB_DATA_DIR": f"{ROOT}/code/wandb",  # for artifacts, which would stay in the home folder
@@ -206,11 +205,9 @@ def _observer(environment: Prepared, layout: JobFolders, revision: int) -> str:
     If the environment's own observer is not the right one, this copies the right one to the launcher. A new training
     gets the current observer in any environment.
     """
-    releases = sources.releases_with(environment.reference)
-    is_before_revision_5 = any(release in _BEFORE_REVISION_5 for release in releases)
-    if revision == 4 and "0.6.0" in releases:
-        layout.supply_files(sources.library_of("0.7.0", _OBSERVER_OF_0_7))
-    elif (revision >= 7 and releases) or (revision >= 5 and is_before_revision_5):
+    if archived := observers.archived(environment.reference, revision):
+        layout.supply_files(archived)
+    elif observers.is_outdated(environment.reference, revision):
         for package in _OBSERVER:
             layout.supply(package)
         layout.supply_dependency(webencodings)  # the earliest environments lack it

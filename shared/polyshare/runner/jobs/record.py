@@ -231,14 +231,3 @@ def _descriptor(entry: Entry) -> dict[str, Any]:
 
 def _time(seconds: float) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds))
-
-
-def class_of(recorded: Mapping[str, str]) -> dict[str, str]:
-    """Returns a stored class in the current form.
-
-    In the data formats 7 and 8, words precede the contract's revision, as in "revision 4". Only the number is kept.
-    """
-    found = dict(recorded)
-    if CONTRACT in found:
-        found[CONTRACT] = found[CONTRACT].rpartition(" ")[2]
-    return found

@@ -185,7 +185,7 @@ class LocalJob:
 def _origin_of(asset: AssetDocument) -> Origin:
     """Returns who wrote an asset's code, and whether it had inputs of other users.
 
-    The registry states this only to its machine's user, and requests before data format 8 don't record it. The
+    The registry states this only to its machine's user, and a stored request may not record it. The
     registrant is then assumed to be the only author.
     """
     assumed = Origin(author=author_digest(asset.registrant), foreign_inputs=False)

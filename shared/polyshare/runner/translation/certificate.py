@@ -103,11 +103,11 @@ class Feature(msgspec.Struct, frozen=True, omit_defaults=True):
     missing: float | None = None  # for an empty cell
     imputed: bool = False  # the model itself fills an empty cell
     equals: str | None = None  # 1 if the cell has this text, else 0
-    part: Literal["days", "month", "weekday"] | None = None  # of a date, in formats 2 and 3
+    part: Literal["days", "month", "weekday"] | None = None  # of a date; new trainings write `time` instead
     order: Literal["dmy", "mdy", "ymd"] | None = None  # of the dates in the training data
     unit: str | None = None  # beside the numbers in the training data
     currency: str | None = None  # likewise
-    exact_unit: bool = False  # `unit` has its letter case. Up to format 9, it was stored in lower case
+    exact_unit: bool = False  # `unit` has its letter case; otherwise it was stored in lower case
     time: Literal["days", "hour", "weekday", "month"] | None = None
     wave: Literal["sin", "cos"] | None = None  # of the time
     cycles: int | None = None  # of the wave in a day, week or year
@@ -139,7 +139,7 @@ class Reading(msgspec.Struct, frozen=True):
     parameters: dict[str, str] = {}  # of the reader, as the user stated them
     decimal: Literal[".", ","] | None = None
     layout: int = 1  # the revision of the rules that chose the training's files (polyshare.toolkit.data.layout)
-    # From format 6 on. Such a training's decisions are binding (polyshare.toolkit.data.decisions).
+    # If the following fields are stated, the training's decisions are binding (polyshare.toolkit.data.decisions).
     separator: str | UnsetType = UNSET  # empty if the format has types
     marks: dict[str, Literal[".", ","]] | UnsetType = UNSET  # the decimal mark of each column with cells such as 1,234
     durations: dict[str, _TimeUnit] | UnsetType = UNSET  # by column
@@ -258,7 +258,7 @@ class Preprocessing(msgspec.Struct, frozen=True, omit_defaults=True):
     # Inputs that the training can't tell apart, each with the value for which that doesn't matter, if there is one.
     tied: dict[str, float | None] = {}
     ambiguous: bool = False  # the training's inputs fit several readings of the data, so a caller must declare them
-    warnings: list[_Sentence] = []  # of models that release 0.8.0 or an earlier one has observed or translated
+    warnings: list[_Sentence] = []  # only in stored certificates, see core.earlier.warnings
 
 
 class Alarm(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -425,9 +425,9 @@ class Certificate(msgspec.Struct, frozen=True):
     classes: list[str | int | float] = []  # in the order of the model's scores
     processing: Processing | None = None
     reduction: Reduction | None = None
-    preprocessing: Preprocessing | None = None  # earlier releases did not state it
+    preprocessing: Preprocessing | None = None  # a stored certificate may lack it
     positive_class: str | UnsetType = UNSET  # of two classes, if the model states it
-    answers: Answers | UnsetType = UNSET  # earlier releases did not state it
+    answers: Answers | UnsetType = UNSET  # a stored certificate may lack it
     standalone: Standalone | UnsetType = UNSET  # likewise
     alarm: Alarm | UnsetType = UNSET
     boxes: Boxes | UnsetType = UNSET
@@ -488,7 +488,7 @@ class Certificate(msgspec.Struct, frozen=True):
     def _typed_classes(self) -> list[Any]:
         """The classes in the type of the label. `classes` has integers for booleans and whole floats."""
         if not self.classes:
-            return next((one.classes for one in self.outputs if one.classes), [])  # format 2 has only these
+            return next((one.classes for one in self.outputs if one.classes), [])  # it may have only these
         dtype = next((one.dtype for one in self.outputs if one.role == "label"), "")
         kind = {"bool": bool, "float64": float}.get(dtype)
         return [kind(one) if kind and isinstance(one, int) else one for one in self.classes]

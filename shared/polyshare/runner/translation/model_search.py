@@ -21,12 +21,13 @@ from polyshare.core.domain.manifest import check_path
 from polyshare.core.domain.selection import few
 from polyshare.core.domain.translations import STANDALONE
 from polyshare.errors import Invalid
+from polyshare.runner.earlier.descriptions import whole_path
 from polyshare.runner.translation import certified_folder, description, mlmodel, observed
 from polyshare.runner.translation.certificate import Boxes, Certificate
 from polyshare.runner.translation.description import AFTER_THE_MODEL, ParsedDescription
 from polyshare.runner.translation.observed import ObservedModel
 from polyshare.runner.translation.recognition import pretrained, sklearn
-from polyshare.runner.translation.stated_description import checked, read_signature, rooted, whole_path
+from polyshare.runner.translation.stated_description import checked, read_signature, rooted
 from polyshare.runner.translation.translators import TRANSLATORS, Translator, recognisable, supported_formats
 from polyshare.toolkit.model_files import content, formats
 from polyshare.toolkit.model_files.thresholds import SET_ASIDE, thresholds_in

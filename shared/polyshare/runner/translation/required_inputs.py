@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from polyshare.core.domain.selection import few
+from polyshare.runner.earlier.descriptions import are_same_values
 from polyshare.runner.translation.certificate import Certificate, Feature, Input, TextRule
 from polyshare.toolkit.reports import counted
 from polyshare.toolkit.rules import TIME_UNITS, Decisions, key
@@ -48,16 +49,12 @@ def _new_needs(before: Certificate, after: Certificate) -> list[str]:
     found = []
     if added := [str(new[name]) for name in new if name not in old]:
         found.append(f"it needs {few(added)}")
-    if changed := [name for name in new if name in old and not _are_same(old[name].values, new[name].values)]:
+    kept = [name for name in new if name in old]
+    if changed := [name for name in kept if not are_same_values(old[name].values, new[name].values)]:
         found.append(few([f"{new[name]} takes {new[name].values} instead of {old[name].values}" for name in changed]))
     if (rows := _rows(after)) != _rows(before):
         found.append(f"an answer needs {counted(rows, 'row')} instead of {_rows(before):,}")
     return found
-
-
-def _are_same(old: str, new: str) -> bool:
-    """Whether two descriptions of values are equal. Up to data format 9, a unit was stored in lower case."""
-    return old in (new, new.lower())
 
 
 def _by_name(certificate: Certificate) -> dict[str, _Needed]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -10,6 +9,7 @@ from typing import Any
 from polyshare.core.domain import decoding
 from polyshare.core.domain.documents import json_problem, utf8
 from polyshare.errors import Invalid
+from polyshare.runner.earlier.descriptions import whole_path
 from polyshare.runner.translation import description, mlmodel
 from polyshare.runner.translation.description import ParsedDescription
 from polyshare.toolkit.model_files import content
@@ -50,13 +50,3 @@ def rooted(folder: Path, stated: Any) -> Any:
     if isinstance(whole.get("steps"), list):
         whole["steps"] = [rooted(folder, step) for step in whole["steps"]]
     return whole
-
-
-def whole_path(folder: Path, path: Any) -> Any:
-    """Returns a path with the prefix model/ if the file exists only there.
-
-    Up to release 0.6.0, paths started inside a model's subfolder named `model`.
-    """
-    if not isinstance(path, str) or os.path.lexists(folder / path):
-        return path
-    return f"model/{path}" if os.path.lexists(folder / "model" / path) else path

@@ -79,7 +79,7 @@ def _booster(package: str, format: str) -> Translator:
 def _pretrained(library: str) -> Translator:
     """The translator for the model folders of a Hugging Face library.
 
-    It must share PyTorch's environment. Earlier releases registered such folders with the framework pytorch, and a
+    It must share PyTorch's environment. Such a folder can be registered with the framework pytorch, and a
     model's registered framework selects the environment of its translation.
     """
     return Translator(

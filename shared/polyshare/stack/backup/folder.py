@@ -1,14 +1,12 @@
 """Defines the layout of a backup's folder, and reads a backup. Its *state* is the ledger, the keys and the database.
 
-    backup.json                       the index. Replacing it commits a backup; files that it doesn't name are leftovers
-    backup.copy.json                  the same, written next: without an index, no object could be found
-    backup.lock                       locked while the folder is in use; has the address of the registry's contract
-    backup.last                       names the state of a backup that has retired its registry, until it is restored
-    registry-<random>/                ledger, keys and database, as in a data folder
-    objects/blobs/<key>               a blob never changes, so consecutive backups share its file
-    objects/{journal,inbox}/<SHA-256> these objects can change, so a new version gets a file of its own
-
-Up to format 3, there was no index: the folder had `registry/`, and `objects/<bucket>/<key>` for all buckets.
+backup.json                       the index. Replacing it commits a backup; files that it doesn't name are leftovers
+backup.copy.json                  the same, written next: without an index, no object could be found
+backup.lock                       locked while the folder is in use; has the address of the registry's contract
+backup.last                       names the state of a backup that has retired its registry, until it is restored
+registry-<random>/                ledger, keys and database, as in a data folder
+objects/blobs/<key>               a blob never changes, so consecutive backups share its file
+objects/{journal,inbox}/<SHA-256> these objects can change, so a new version gets a file of its own
 """
 
 from __future__ import annotations
@@ -27,11 +25,12 @@ import msgspec
 from polyshare.core.domain import decoding
 from polyshare.errors import Conflict, Invalid, NotFound, Unavailable
 from polyshare.registry.ports import Bucket, Head, StoredObject
+from polyshare.stack.earlier.backups import made_up_index
 from polyshare.stack.folder.layout import Layout, read_json
 
 INDEX, INDEX_COPY, LOCK, OBJECTS = "backup.json", "backup.copy.json", "backup.lock", "objects"
 LAST = "backup.last"
-STATE = "registry"  # the name of the state's folder up to format 3, and the prefix of that name in later formats
+STATE = "registry"  # the start of the name of the state's folder
 _LAST_CHARACTER = chr(0x10FFFF)
 
 
@@ -40,7 +39,7 @@ class BackupFile(msgspec.Struct, frozen=True, omit_defaults=True):
 
     path: str  # in the backup's folder
     size: int
-    sha256: str = ""  # empty for blobs, whose digests are in the journal, and up to format 3
+    sha256: str = ""  # empty for blobs, whose digests are in the journal, and in a backup without an index
     modified: float = 0.0  # like `etag`, as the store reported it for the object
     etag: str = ""
     stamp: str = ""  # see `stamp_of`
@@ -84,9 +83,8 @@ class Backup:
                 return cls(folder, decoding.decode((folder / name).read_bytes(), Index), name)
         if (folder / INDEX).exists() or (folder / INDEX_COPY).exists():
             raise Invalid(f"{folder} has a backup that can't be restored: neither {INDEX} nor {INDEX_COPY} is intact")
-        if any((folder / STATE / name).exists() for name in ("ledger", "secrets", "trust_root.json")):
-            return cls(folder, _index_of_format_3(folder))
-        return None
+        made = made_up_index(folder)
+        return cls(folder, decoding.convert(made, Index)) if made else None
 
     @property
     def state(self) -> Layout:
@@ -173,7 +171,7 @@ def state_folders(folder: Path) -> list[Path]:
 @contextmanager
 def locked_backup(folder: Path, *, writing: bool) -> Iterator[None]:
     """Lock the folder for one writer, or for several processes that read. Raises Conflict if it is in use."""
-    if not writing and not (folder / LOCK).exists():  # of format 3, or on a disk that is read-only
+    if not writing and not (folder / LOCK).exists():  # such as on a disk that is read-only
         yield
         return
     with (folder / LOCK).open("a" if writing else "r") as file:
@@ -183,23 +181,3 @@ def locked_backup(folder: Path, *, writing: bool) -> Iterator[None]:
         except BlockingIOError:
             raise Conflict(f"another backup, check or restore is using {folder}: wait until it has ended") from None
         yield
-
-
-def _index_of_format_3(folder: Path) -> Index:
-    def copy_of(path: Path) -> BackupFile:
-        status = path.stat()
-        return BackupFile(path.relative_to(folder).as_posix(), status.st_size, modified=status.st_mtime)
-
-    def objects_of(bucket: Path) -> dict[str, BackupFile]:
-        paths = (path for path in files_below(bucket) if path.parent != bucket)  # each key has a folder; drafts don't
-        return {path.relative_to(bucket).as_posix(): copy_of(path) for path in paths}
-
-    state = Layout(folder / STATE)
-    written = state.database if state.database.exists() else state.data
-    return Index(
-        registry=(read_json(state.trust_root) or {}).get("registry", ""),
-        time=written.stat().st_mtime,
-        state=STATE,
-        files=[copy_of(path) for path in files_below(state.data)],
-        objects={bucket: objects_of(folder / OBJECTS / bucket) for bucket in Bucket},
-    )

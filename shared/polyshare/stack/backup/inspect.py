@@ -114,7 +114,7 @@ def _check_files(backup: Backup) -> tuple[Backup, list[Damage]]:
 def _json_damage(backup: Backup, bucket: Bucket, key: str) -> str | None:
     """Returns a problem if an object of the journal is not JSON.
 
-    Up to format 3, a backup had no digests of its journal.
+    This finds damage in a backup that has no digests of its journal.
     """
     is_malformed = bucket == Bucket.JOURNAL and read_document(backup, key) is None
     return "is not valid JSON" if is_malformed else None

@@ -93,7 +93,7 @@ class Copier:
         """Whether the folder has an intact copy of a blob.
 
         A file that is unchanged since the previous backup counts as intact. Other files are read: changed files, and
-        the files of an interrupted backup or of a backup of format 3.
+        the files of an interrupted backup or of a backup without an index.
         """
         here = {key: self._stamped(key) for key in _keys_of(blob)}
         if all(copy == self._known[Bucket.BLOBS].get(key) for key, copy in here.items()):

@@ -74,10 +74,7 @@ def check_argo(cluster: KubernetesApi, settings: Mapping[str, str]) -> Iterator[
 
 
 def check_namespace(jobs: KubernetesApi) -> Iterator[Finding]:
-    """Warns if the jobs' namespace has Argo's label that limits parallelism.
-
-    The manual of earlier releases advised it.
-    """
+    """Warns if the jobs' namespace has Argo's label that limits parallelism."""
     namespace = jobs.read(f"/api/v1/namespaces/{jobs.namespace}")
     if namespace and _PARALLELISM in (namespace["metadata"].get("labels") or {}):
         problem = "waiting jobs count towards it, so a backlog of trainings blocks all other jobs"

@@ -39,7 +39,7 @@ def carry_over(old: Path, new: Path, *, with_credentials: bool = True) -> None:
 
 
 def _copy(connection: sqlite3.Connection, table: str) -> None:
-    shared = connection.execute(_SHARED_COLUMNS, {"table": table})  # the old database can have an older format
+    shared = connection.execute(_SHARED_COLUMNS, {"table": table})  # the old database can lack columns
     columns = ", ".join(f'"{name}"' for (name,) in shared)
     if not columns:
         return

@@ -37,7 +37,7 @@ def restore_command(layout: Layout) -> str | None:
         return None
     plan = _read_plan(layout) or _Plan(["BACKUP"])
     has_other_registry = layout.trust_root.exists() and layout.trust_root.name not in plan.moved
-    if has_other_registry:  # earlier releases started one beside a draft
+    if has_other_registry:  # it may have been started beside the draft
         return None
     return f"polyshare restore {shlex.join([*plan.arguments, '--data', str(layout.data)])}"
 

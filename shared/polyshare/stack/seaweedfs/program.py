@@ -59,7 +59,7 @@ def _find(build: str | None) -> tuple[str, str]:
 
 
 def _build_of(layout: Layout) -> str | None:
-    """The build that wrote a store; None for a new one. Earlier releases kept no record of it."""
+    """The build that wrote a store; None for a new one. A store may have no record of it."""
     if _build_file(layout).exists():
         return _build_file(layout).read_text()
     return _PACKAGED_BUILD if any(layout.volumes.glob("*.idx")) else None

@@ -13,7 +13,6 @@ if TYPE_CHECKING:
         SAME_MODEL,
         attestation_digest,
         attestation_statement,
-        outcome_of,
         signed_by,
     )
     from polyshare.verify.checks.delivery import (
@@ -43,10 +42,11 @@ if TYPE_CHECKING:
     from polyshare.verify.checks.freshness import check_freshness, with_freshness
     from polyshare.verify.checks.lineage import proven_name
     from polyshare.verify.checks.local_files import compare_folder, files_below, identify, is_asset_file
-    from polyshare.verify.checks.migrated import migration
     from polyshare.verify.checks.proof import ProvenState, Rewritten, check_block
     from polyshare.verify.checks.report import CheckName, Outcome, minute
     from polyshare.verify.checks.steps import Steps
     from polyshare.verify.checks.versions import outcome_nodes
+    from polyshare.verify.earlier.attestations import outcome_of
+    from polyshare.verify.earlier.format_1 import migration
 else:
     __getattr__, __dir__ = import_on_use(__file__)

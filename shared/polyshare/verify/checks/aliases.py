@@ -34,7 +34,7 @@ def check_alias(move: SealedMove, state: ProvenState, pinned: TrustRoot, time: i
     """The claim `alias`, as of the proof's `time`."""
     try:
         outcome, detail = _standing(move, state, pinned)
-    except (Invalid, Mismatch):  # such as a proof from an earlier release
+    except (Invalid, Mismatch):  # such as a proof that doesn't cover the alias
         outcome, detail = Outcome.OPEN, f"the proof doesn't show move {move.number} of {move.reference}"
     if outcome == Outcome.PROVEN:
         detail += f" as of {minute(time)}"

@@ -16,18 +16,12 @@ import rfc8785
 from polyshare.core.api import AssetDocument, Attestation, Repeated
 from polyshare.core.domain.signature import parse_key, signing_key
 from polyshare.verify.checks.report import Check, CheckName, Outcome
+from polyshare.verify.earlier.attestations import outcome_of
 
 MATCH: Final = "MATCH"
 MISMATCH: Final = "MISMATCH"
 DIFFERENT: Final = "DIFFERENT-ENVIRONMENT"
 SAME_MODEL: Final = "SAME-MODEL"
-# Up to format 9, SAME-MODEL could be stored as DIFFERENT-ENVIRONMENT, with a detail that begins like this.
-_SAME_MODEL_DETAIL = f"{SAME_MODEL}: "
-
-
-def outcome_of(made: Attestation) -> Repeated:
-    """The outcome of an attestation of any format."""
-    return SAME_MODEL if made.outcome == DIFFERENT and made.detail.startswith(_SAME_MODEL_DETAIL) else made.outcome
 
 
 def attestation_digest(attestation: Attestation) -> bytes:

@@ -20,7 +20,6 @@ from polyshare.core.domain.selection import few
 from polyshare.errors import Invalid, PolyshareError, Undecided
 from polyshare.toolkit import pickled
 from polyshare.verify.checks.lookup import DocumentSource
-from polyshare.verify.checks.migrated import current_document, read_former
 from polyshare.verify.checks.report import Check, CheckName, Outcome
 from polyshare.verify.document import (
     DOCUMENT,
@@ -33,6 +32,7 @@ from polyshare.verify.document import (
     refuse_duplicate_keys,
     sealed_count,
 )
+from polyshare.verify.earlier.format_1 import current_document, read_former
 
 _MAX_ASSETS = 50  # with the same content: one page of a search
 
@@ -288,7 +288,9 @@ def _read(path: Path, client: DocumentSource | None) -> AssetDocument | Check:
         data = path.read_bytes()
         refuse_duplicate_keys(data)
         former = read_former(data)
-        return decoding.decode(data, AssetDocument) if former is None else current_document(former, client)
+        if former is not None:
+            return current_document(former, client.document if client else None)
+        return decoding.decode(data, AssetDocument)
     except PolyshareError as error:
         return Check(CheckName.FILES, Outcome.OPEN if isinstance(error, Undecided) else Outcome.REFUTED, error.message)
     except (OSError, msgspec.MsgspecError, ValueError, RecursionError) as error:

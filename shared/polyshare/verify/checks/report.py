@@ -21,8 +21,8 @@ from polyshare.core.domain.program_scores import SCORER_HASH, SCORER_PROGRAM, SE
 from polyshare.core.domain.scores import METRICS, OVERLAP, SEEN_ROWS
 from polyshare.core.domain.selection import few
 from polyshare.errors import Invalid
-from polyshare.verify.checks.migrated import migration
 from polyshare.verify.document import arguments_of
+from polyshare.verify.earlier.format_1 import migration
 from polyshare.verify.ledger.record import FAILED
 
 _IGNORED = re.compile(r"seems to ignore parameters;.* SM_HPS: (.*)")  # in the launcher's warning
@@ -336,7 +336,7 @@ def _origin(report: Report, document: AssetDocument) -> Iterator[Check]:
 def _agreement(report: Report, document: AssetDocument) -> Check:
     """The platform's comparison of a translation with its model. It is proven only without reservations."""
     measured = _sealed(document.result)
-    verdict = str(measured.get("agreement")).replace("_", " ")  # format 1 has underscores
+    verdict = str(measured.get("agreement")).replace("_", " ")  # a migrated translation has underscores
     verdict = verdict.replace("agrees except", "agrees with exceptions (see certificate.json)")
     has_real_rows = measured.get("test_data") != "generated inputs only"
     if not has_real_rows:

@@ -24,12 +24,12 @@ from polyshare.errors import Invalid, Mismatch, PolyshareError, Unavailable
 from polyshare.verify.checks.aliases import check_alias, check_move
 from polyshare.verify.checks.attestations import check_attestations
 from polyshare.verify.checks.lineage import Read, ancestors_of, check_lineage
-from polyshare.verify.checks.migrated import migration
 from polyshare.verify.checks.proof import ProvenState
 from polyshare.verify.checks.report import Check, CheckName, Outcome
 from polyshare.verify.checks.revocation import check_revocation, check_sources, revocations
 from polyshare.verify.checks.versions import check_newest
 from polyshare.verify.document import check_content, content_of, manifest_of, sealed_count, signed_by
+from polyshare.verify.earlier.format_1 import migration
 from polyshare.verify.ledger.record import FAILED, Record, asset_address, clone_code, result_digest
 
 
@@ -222,7 +222,7 @@ class Steps:
             return False
         try:
             address = asset_address(pinned, record.kind, record.encode())
-        except Invalid as error:  # the pinned ledger is from an older release
+        except Invalid as error:  # the pinned ledger has no contract for this kind of asset
             self.add(CheckName.CONTRACT, Outcome.OPEN, error.message)
             return False
         if address.hex() != document.address[2:].lower():

@@ -234,7 +234,7 @@ function claimsOf(document, checks, time, ancestors) {
   return [...claims, claim('not revoked', ['block', 'ledger', 'revocation'], `as of ${time}`), ...since, ...ofOrigin]
 }
 
-/** The former address and registration time of an asset from format 1. See polyshare.verify.checks.migrated. */
+/** The former address and registration time of an asset from format 1. See polyshare.verify.earlier.format_1. */
 function migration(document) {
   const { polyshare_former_address: address, polyshare_former_time: time } = sealedValues(document)
   return address === undefined ? null : `from ${address}, registered ${time}, according to the registry`

@@ -1,4 +1,4 @@
-"""Records on the ledger (format 1): encoding, contract addresses and digests.
+"""Records on the ledger: encoding, contract addresses and digests.
 
 Each asset's contract is a clone with the record as immutable arguments, so its code contains the record. Its address is
 computed with CREATE2 from registry, definition and record. Layout: contracts/src/RecordLayout.sol.

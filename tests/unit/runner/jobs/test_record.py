@@ -7,7 +7,8 @@ import pytest
 from polyshare.core.domain.hashing import digest_bytes
 from polyshare.core.domain.manifest import Entry
 from polyshare.core.domain.wheel import Wheel
-from polyshare.runner.jobs.record import RunRecord, class_of, comparable
+from polyshare.runner.earlier.records import class_of
+from polyshare.runner.jobs.record import RunRecord, comparable
 from polyshare.runner.sandbox.limits import Limits
 
 

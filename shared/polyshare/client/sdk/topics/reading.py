@@ -280,7 +280,7 @@ class Reading(Session):
         )
 
     def trusted(self) -> Profile:
-        """The profile that verification uses. If it pins contracts of format 1, it has their successors instead."""
+        """The profile that verification uses. If an upgrade has replaced its contracts, it has the new ones."""
         from polyshare.client.proofs import ledger
 
         return ledger.trusted(self._connection)

@@ -148,7 +148,7 @@ def unpin_unless_guarded(connection: sa.Connection, ports: Ports, model: Asset) 
 
 
 def pin_before_change(connection: sa.Connection, ports: Ports, asset: Asset) -> None:
-    """Pin the translation that a version serves now, if it has a guarded alias but no pin, as earlier releases left it.
+    """Pin the translation that a version serves now, if it has a guarded alias but no pin yet.
 
     Call this before a model gets a translation, and before a translation ends, is recalled or gets other readers.
     """

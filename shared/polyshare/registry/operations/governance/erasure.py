@@ -79,6 +79,7 @@ def finish_erasing(ports: Ports, asset: str) -> None:
         consumers = [consumer._replace(has_report=False) for consumer in consumers]
     last_activity = max([remains.row.erased or 0.0, *(consumer.last_report for consumer in consumers)])
     settled = last_activity + settling_seconds(ports)
+    inbox.prepare_erasure(ports, asset)
     retained = _delete_blobs(ports, asset, remains)
     if remains.row.record is not None:
         _bury(ports, asset)
@@ -101,7 +102,7 @@ def finish_erasing(ports: Ports, asset: str) -> None:
         lock_asset(connection, asset)
         _delete_rows(connection, asset, remains.uploads)
         if awaits_job:
-            remove_stage(connection, asset, ERASURE_COMPLETE)  # an earlier release did not wait
+            remove_stage(connection, asset, ERASURE_COMPLETE)  # it may have been marked without waiting for the job
             schedule_erasure(connection, asset, now + _RETRY_SECONDS)
             return
         if connection.scalar(sa.select(assets.c.id).where(assets.c.id == asset, AWAITS_WORK)):

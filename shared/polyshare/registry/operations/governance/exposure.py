@@ -1,4 +1,4 @@
-"""For `check`: the models that have more readers than their data, and the reports that earlier erasures have left."""
+"""For `check`: the models that have more readers than their data."""
 
 from __future__ import annotations
 
@@ -9,16 +9,13 @@ import sqlalchemy as sa
 
 from polyshare.core.domain.assets import COMPLETE, Kind, State
 from polyshare.core.domain.row_values import in_calibration
-from polyshare.core.domain.training_log import LOG_FILE
-from polyshare.registry.catalogue.assets import Asset, find_assets, get_asset
-from polyshare.registry.catalogue.files import REPORT, file_rows
+from polyshare.registry.catalogue.assets import Asset, get_asset
 from polyshare.registry.catalogue.tables import assets
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.governance.following import translations_of
 from polyshare.registry.operations.governance.leaks import row_values_of
-from polyshare.registry.operations.governance.work_copies import consumers_of
 from polyshare.registry.operations.readers import EVERYBODY, Audience, audiences_of, unconfirmed_range_readers
-from polyshare.registry.operations.rule import LEFT_REPORTS, NOT_ERASED
+from polyshare.registry.operations.rule import NOT_ERASED
 
 _MODELS = sa.select(assets.c.id).where(
     assets.c.kind.in_((Kind.MODEL, Kind.IMPORTED_MODEL)), assets.c.state.in_((*COMPLETE, State.FAILED)), NOT_ERASED
@@ -33,15 +30,6 @@ class Exposure(msgspec.Struct, frozen=True):
     owner: str
     readers: list[str]
     unconfirmed: list[str]  # the values of rows that it is known to contain, unless its owner has confirmed them
-
-
-class LeftReport(msgspec.Struct, frozen=True):
-    """The files of a training that may quote an asset that was erased before format 9."""
-
-    model: str
-    owner: str
-    erased: str  # the id of that asset
-    files: list[str]
 
 
 def model_ids(ports: Ports) -> Sequence[str]:
@@ -64,18 +52,6 @@ def exposures(ports: Ports) -> Iterator[Exposure]:
                 unconfirmed.append(in_calibration("its graph").text)
             if names := _names([*extra, *of_ranges]):
                 yield Exposure(model.reference, None if form is model else form.id, model.owner, names, unconfirmed)
-
-
-def left_reports(ports: Ports) -> list[LeftReport]:
-    found = []
-    with ports.catalogue.reading() as connection:
-        for erased in find_assets(connection, sa.select(assets).where(LEFT_REPORTS).order_by(assets.c.id)):
-            for consumer in consumers_of(connection, [erased.id]):
-                if consumer.has_report:
-                    model = get_asset(connection, consumer.id)
-                    paths = [row.path for row in file_rows(connection, model.id, [REPORT])]
-                    found.append(LeftReport(model.reference, model.owner, erased.id, paths or [LOG_FILE]))
-    return found
 
 
 def _extra_readers(connection: sa.Connection, asset: Asset, model: Asset, now: float) -> list[Audience]:

@@ -1,7 +1,7 @@
 """Keeps the readers of translations in step with those of their model.
 
-A translation *follows* its model if it has the model's readers (`Access.MODEL`). Translations from data format 2 have
-no `access`: their readers need access to both the translation and the model.
+A translation *follows* its model if it has the model's readers (`Access.MODEL`). If it has no `access`, its
+readers need access to both the translation and the model.
 """
 
 from __future__ import annotations
@@ -9,17 +9,17 @@ from __future__ import annotations
 import sqlalchemy as sa
 from msgspec.structs import replace
 
-from polyshare.core.domain.assets import UNACKNOWLEDGED, Access, Kind, State, Visibility
+from polyshare.core.domain.assets import UNACKNOWLEDGED, Access, Kind, Visibility
 from polyshare.registry.catalogue.asset_transitions import inherit_visibility
 from polyshare.registry.catalogue.assets import Asset, find_assets, get_asset
 from polyshare.registry.catalogue.locks import lock_asset
-from polyshare.registry.catalogue.tables import assets, grants
+from polyshare.registry.catalogue.tables import assets
 from polyshare.registry.context import Ports
 from polyshare.registry.operations import journal
 from polyshare.registry.operations.audit import REGISTRY
 from polyshare.registry.operations.journal.changes import Unshared, VisibilitySet
 from polyshare.registry.operations.readers import partners_of, read_grants
-from polyshare.registry.operations.rule import PARTNER, its_model, models, models_of, translates
+from polyshare.registry.operations.rule import PARTNER, its_model, models, translates
 from polyshare.registry.operations.withholding import withhold
 
 
@@ -46,7 +46,7 @@ def follow(connection: sa.Connection, ports: Ports, translation: Asset, model: A
 def pass_on(connection: sa.Connection, ports: Ports, model: Asset, *, older: bool) -> None:
     """Copy a model's visibility to its translations, for the index of public assets.
 
-    With `older`, translations of format 2 begin to follow too, which can give them more readers.
+    With `older`, translations without `access` begin to follow too, which can give them more readers.
 
     Callers pass any asset whose readers have changed, so `model` can itself be a translation. An int8 translation
     contains ranges of values that were measured on a dataset. `withhold` removes the readers who can't read that
@@ -99,36 +99,4 @@ def wider_translations(connection: sa.Connection, model: Asset, now: float) -> d
             readers.insert(0, one.owner)
         if readers:
             found[one.id] = ", ".join(readers)
-    return found
-
-
-def undecided_translations(connection: sa.Connection, now: float) -> list[tuple[str, str]]:
-    """The translations of format 2 that differ from their models, each with the command that its owner can run.
-
-    The upgrade left them alone, because only an owner may decide to add readers or to delete files. `polyshare doctor`
-    lists them. Setting the model's visibility again, even to the same value, makes its translations follow it.
-    """
-    shared = sa.exists().where(grants.c.asset == models.c.id).correlate(models)
-    differs = assets.c.access.is_(None) & (shared | (models.c.visibility != assets.c.visibility))
-    rows = find_assets(
-        connection,
-        sa.select(assets)
-        .where(its_model(models.c.erased.is_not(None) | differs), assets.c.erased.is_(None))
-        .where(assets.c.state == State.TRANSLATED, assets.c.access.is_distinct_from(Access.MODEL))
-        .order_by(assets.c.created),
-    )
-    found = []
-    for row in rows:
-        model = models_of(connection, [row])[row.id]
-        command = f"polyshare visibility {model.id} {model.visibility}"
-        lacking_partners = partners_of(connection, model, now) - partners_of(connection, row, now)
-        if model.erased is not None:
-            case, command = "its model was erased, but its files are still stored", f"polyshare erase {row.id}"
-        elif row.visibility.exceeds(model.visibility):
-            case = f"it was {row.visibility}, and is {model.visibility} like its model now"
-        elif row.visibility != model.visibility or lacking_partners:
-            case = "it has fewer readers than its model"
-        else:
-            continue
-        found.append((f"{row.id} of {model.owner} in {model.organisation}: {case}", command))
     return found

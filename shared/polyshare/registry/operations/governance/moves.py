@@ -17,30 +17,14 @@ from polyshare.core.domain.signature import signing_key
 from polyshare.errors import Conflict, Invalid, Mismatch
 from polyshare.registry.catalogue import outbox
 from polyshare.registry.catalogue.assets import Asset
-from polyshare.registry.catalogue.locks import lock, lock_asset
+from polyshare.registry.catalogue.locks import lock
 from polyshare.registry.catalogue.moves import Move, end_of_chain
-from polyshare.registry.catalogue.tables import MOVE_ENTRY, aliases, assets
+from polyshare.registry.catalogue.tables import MOVE_ENTRY, aliases
 from polyshare.registry.catalogue.writes import queue_write
 from polyshare.registry.context import Ports
-from polyshare.registry.operations import journal
-from polyshare.registry.operations.journal.changes import MoveRecorded
 from polyshare.verify.ledger import MOVE_KIND, move_address, move_record, read_trust_root, statement_of
 
 _KEY = aliases.c.organisation, aliases.c.name, aliases.c.alias
-_others = aliases.alias()
-_SAME_ALIAS = [_others.c[column.name] == column for column in _KEY]
-# Moves of earlier releases that still count. A removal needs a record only to end a chain.
-UNRECORDED = (
-    sa.select(aliases.c.asset)
-    .distinct()
-    .join(assets, assets.c.id == aliases.c.asset)
-    .where(
-        aliases.c.id.is_(None),
-        assets.c.erased.is_(None),
-        ~sa.exists().where(*_SAME_ALIAS, _others.c.at > aliases.c.at),
-        ~aliases.c.removed | sa.exists().where(*_SAME_ALIAS, _others.c.id.is_not(None)),
-    )
-)
 
 
 def lock_aliases(connection: sa.Connection, asset: Asset) -> None:
@@ -85,18 +69,6 @@ def seal(
     # No asset is registered, but this event wakes the function `anchor`, which sends all queued writes to the ledger.
     outbox.append(connection, events.ASSET_REGISTERED, subject=asset.id, ports=ports)
     return columns
-
-
-def record_earlier_moves(ports: Ports, asset_id: str) -> None:
-    """Queue records for the current moves to an asset that an earlier release made without a record."""
-    with ports.catalogue.transaction() as connection:
-        asset = lock_asset(connection, asset_id)
-        assert asset is not None
-        lock_aliases(connection, asset)
-        mine = UNRECORDED.add_columns(aliases.c.alias, aliases.c.removed, aliases.c.at)
-        for move in connection.execute(mine.where(aliases.c.asset == asset_id)).all():
-            columns = seal(connection, ports, asset, move.alias, removed=move.removed)
-            journal.record(connection, ports, asset, MoveRecorded(at=move.at, alias=move.alias, columns=columns))
 
 
 def restore_chains(ports: Ports) -> int:

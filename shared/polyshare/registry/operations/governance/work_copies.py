@@ -37,7 +37,7 @@ _HAS_REPORT = (assets.c.kind == Kind.MODEL) & sa.or_(
     jobs.c.log_tail != "",
 )
 
-# For an erased asset: its erasure has not yet deleted all such work files. Release 0.7.0 deleted none.
+# For an erased asset: its erasure has not yet deleted all such work files.
 AWAITS_WORK = lacks_stage(assets.c.id, WORK_ERASED) & _FIRST_READER.scalar_subquery().is_not(None)
 
 

@@ -135,7 +135,7 @@ class AliasMoved(Change, frozen=True, kw_only=True, omit_defaults=True, tag="ali
     alias: str
     removed: bool
     by: str
-    by_rule: bool | None  # None, like False, if a person moved the alias before format 10
+    by_rule: bool | None  # None means the same as False
     id: str | None = None  # this and the next two describe the move's record
     address: str | None = None
     sealed: dict[str, Any] | None = None
@@ -146,7 +146,7 @@ class AliasMoved(Change, frozen=True, kw_only=True, omit_defaults=True, tag="ali
 
 
 class MoveRecorded(Change, frozen=True, kw_only=True, tag="alias record"):
-    """The move that an earlier release made at the time `at` gets its record."""
+    """The move that was made at the time `at` without a record gets one."""
 
     alias: str
     columns: dict[str, Any]  # id, address and sealed

@@ -141,7 +141,7 @@ def _find_with_move(
 
 
 def alias_document(move: Move) -> AliasDocument | None:
-    """The document of an alias's move; None if an earlier release made the move, and it has no record yet."""
+    """The document of an alias's move; None if the move has no record yet."""
     if move.sealed is None:
         return None
     return AliasDocument(move=decoding.convert(move.sealed, SealedMove), anchored=move.state == WriteState.DONE)

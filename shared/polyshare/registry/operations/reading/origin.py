@@ -1,6 +1,6 @@
 """Finds who wrote the code of a training and of its inputs: its *origin*, see `core.domain.origin`.
 
-Requests of release 0.7.0 and earlier don't record the origin, so theirs is inferred from the catalogue.
+If a stored request doesn't record the origin, it is inferred from the catalogue.
 """
 
 from __future__ import annotations

@@ -24,10 +24,11 @@ from polyshare.registry.catalogue.writes import WriteState
 from polyshare.registry.context import Ports
 from polyshare.registry.operations import journal
 from polyshare.registry.operations.access import check_content
-from polyshare.registry.operations.governance.doubtful_imports import DoubtfulImport, doubtful_imports
-from polyshare.registry.operations.governance.exposure import Exposure, LeftReport, exposures, left_reports
-from polyshare.registry.operations.governance.suspect_answers import SuspectModel, suspects
+from polyshare.registry.operations.earlier.doubtful_imports import DoubtfulImport, doubtful_imports
+from polyshare.registry.operations.earlier.left_reports import LeftReport, left_reports
+from polyshare.registry.operations.governance.exposure import Exposure, exposures
 from polyshare.registry.operations.reading.fetch_asset import document_of
+from polyshare.registry.operations.recovery.suspect_answers import SuspectModel, suspects
 from polyshare.registry.operations.retraining.stops import stopped_rules
 from polyshare.registry.operations.rule import standing
 from polyshare.registry.operations.uploads import damage

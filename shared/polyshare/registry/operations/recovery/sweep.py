@@ -33,8 +33,8 @@ from polyshare.registry.catalogue.tables import (
 from polyshare.registry.catalogue.writes import UNWRITTEN, WriteState
 from polyshare.registry.context import Ports
 from polyshare.registry.operations import monitoring
+from polyshare.registry.operations.earlier.moves import UNRECORDED, record_earlier_moves
 from polyshare.registry.operations.governance.erasure import finish_erasing
-from polyshare.registry.operations.governance.moves import UNRECORDED, record_earlier_moves
 from polyshare.registry.operations.governance.recall import LEFT_BEHIND, erase_translation
 from polyshare.registry.operations.governance.tokens import update_inbox_keys
 from polyshare.registry.operations.governance.work_copies import AWAITS_WORK
@@ -273,7 +273,7 @@ def _report_drops(ports: Ports) -> None:
 def _finish_erasures(ports: Ports) -> None:
     due = assets.c.erase_again <= ports.clock.now()
     has_ended = assets.c.erase_again.is_(None) | ~lacks_stage(assets.c.id, ERASURE_COMPLETE)
-    for condition in (due, has_ended & AWAITS_WORK):  # the latter were ended by an earlier release
+    for condition in (due, has_ended & AWAITS_WORK):  # the latter were ended without waiting for a job
         unfinished = sa.select(assets.c.id).where(assets.c.erased.is_not(None), condition)  # the index needs `erased`
         _each(ports, _rows(ports, unfinished, assets.c.id), lambda row: finish_erasing(ports, str(row.id)))
     _each(ports, _rows(ports, LEFT_BEHIND, assets.c.id), lambda row: erase_translation(ports, str(row.id)))

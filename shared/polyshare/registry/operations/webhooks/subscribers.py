@@ -33,7 +33,7 @@ def subscriber(subject: str, organisation: str) -> Caller:
 
 
 def is_unconfirmed(webhook: sa.Row[Any]) -> bool:
-    """Whether an earlier release stored a person's webhook, and no login has shown since how long it may last."""
+    """Whether a person's webhook was stored without an end, and no login has shown since how long it may last."""
     return webhook.token is None and webhook.expires is None
 
 

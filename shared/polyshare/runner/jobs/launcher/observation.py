@@ -27,7 +27,7 @@ _MOST_SECONDS = 120
 _SPARE_SECONDS = 5  # of the job's time limit, whose clock starts before the launcher
 _MEMORY_SHARE = 0.85  # of the job's limit
 _POLL_SECONDS = 0.02
-_PACKAGES = ("polyshare.toolkit.observer", "polyshare.observer")  # the second is in releases before 0.8.0
+_PACKAGES = ("polyshare.toolkit.observer", "polyshare.observer")  # a stored environment can have the second name
 _START = """\
 try:
     import {package}
@@ -78,7 +78,9 @@ class Observation:
             with suppress(ValueError):  # its process was killed
                 noted = json.loads(file.read_bytes())
                 found.models.update(map(Path, noted["models"]))
-                found.transformers.update(map(Path, noted.get("transformers", ())))  # new after release 0.8.0
+                found.transformers.update(
+                    map(Path, noted.get("transformers", ()))
+                )  # a stored observer may omit them
                 for warning in noted["warnings"]:
                     notices.warn(warning)
         return found

@@ -25,9 +25,10 @@ from polyshare.core.domain.job_request import (
 from polyshare.core.domain.recall import USE_ANYWAY
 from polyshare.core.domain.saved import OBSERVED
 from polyshare.errors import Erased, Invalid, NotFound
+from polyshare.runner.earlier.records import class_of
 from polyshare.runner.hardware import conform
 from polyshare.runner.jobs.contract import Invocation
-from polyshare.runner.jobs.record import CONTRACT, MACHINE_CORES, SANDBOX, START, class_of
+from polyshare.runner.jobs.record import CONTRACT, MACHINE_CORES, SANDBOX, START
 from polyshare.runner.local import translation
 from polyshare.runner.local.registry import RegistryClient
 from polyshare.runner.local.repetition import causes, environments, files

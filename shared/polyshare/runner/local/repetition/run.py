@@ -138,7 +138,7 @@ class RecordedJob:
     def _registered(self) -> RegisteredResult:
         """Returns the digests of the registered model's files and of its spare checkpoints.
 
-        The launcher takes the same files from the working folder, so it needs no selection rules of earlier releases.
+        The launcher takes the same files from the working folder, so it needn't know the rules that once chose them.
         """
         spare = spare_checkpoints(self.document.result.run if self.document.result else None) or {}
         return RegisteredResult(model={file.path: file.digest for file in files_of(self.document)}, spare=spare)

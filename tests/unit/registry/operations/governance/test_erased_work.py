@@ -16,7 +16,7 @@ from polyshare.registry.catalogue.assets import get_asset
 from polyshare.registry.catalogue.stages import ERASURE_COMPLETE, add_stage
 from polyshare.registry.catalogue.tables import assets, files
 from polyshare.registry.operations import journal
-from polyshare.registry.operations.governance.exposure import LeftReport, left_reports
+from polyshare.registry.operations.earlier.left_reports import LeftReport, left_reports
 from polyshare.registry.operations.jobs.cancel import cancel
 from polyshare.registry.operations.journal.changes import ErasureBegun
 from polyshare.registry.operations.reading.fetch_asset import read_file

@@ -11,8 +11,8 @@ from polyshare.core.domain.hashing import digest_bytes
 from polyshare.core.domain.translations import OTHER_ANSWERS, REFUTED, REFUTES
 from polyshare.errors import Conflict, Invalid
 from polyshare.registry.catalogue.tables import assets
-from polyshare.registry.operations.governance.suspect_answers import suspects
 from polyshare.registry.operations.reading.status import status
+from polyshare.registry.operations.recovery.suspect_answers import suspects
 from polyshare.runner.sandbox.sources import RELEASED
 
 CHECKED = {"answers": "checked on 9 examples (label)"}

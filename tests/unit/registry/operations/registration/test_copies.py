@@ -10,7 +10,7 @@ from harness.worlds.manual_job import ManualJob
 from harness.worlds.world import BOB, rebuilt
 from polyshare.errors import Conflict
 from polyshare.registry.catalogue.tables import assets
-from polyshare.registry.operations.governance.doubtful_imports import DoubtfulImport, doubtful_imports
+from polyshare.registry.operations.earlier.doubtful_imports import DoubtfulImport, doubtful_imports
 
 WEIGHTS = {"model.bin": b"weights " * 100, "config.json": b"{}"}
 FINDINGS = {"row_values": "rows: the training rows in model.bin"}

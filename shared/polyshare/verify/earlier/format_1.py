@@ -6,6 +6,7 @@ proof. Its files are verified against the new record, which must name the folder
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 import msgspec
@@ -15,7 +16,6 @@ from polyshare.core.domain import decoding
 from polyshare.core.domain.metadata import Metadata
 from polyshare.core.earlier.format_1 import FIELDS, FORMER_ADDRESS, FORMER_TIME
 from polyshare.errors import Invalid, Mismatch, PolyshareError, Undecided
-from polyshare.verify.checks.lookup import DocumentSource
 
 
 class _Relative(msgspec.Struct):
@@ -57,16 +57,16 @@ def read_former(data: bytes) -> FormerDocument | None:
     return former if former.lineage else None
 
 
-def current_document(former: FormerDocument, client: DocumentSource | None) -> AssetDocument:
+def current_document(former: FormerDocument, fetch: Callable[[str], AssetDocument] | None) -> AssetDocument:
     """Fetch the asset's new document from the upgraded registry, and compare it with the former one.
 
     Raises Undecided if it can't be fetched, and Mismatch or Invalid if it doesn't fit.
     """
     needs = "these files were fetched in format 1, so their new record is needed"
-    if client is None:
+    if fetch is None:
         raise Undecided(f"{needs}: ask the upgraded registry, or pass --proof with a file from polyshare prove")
     try:
-        document = client.document(former.id)
+        document = fetch(former.id)
     except PolyshareError as error:
         raise Undecided(f"{needs}: {error.message}") from error
     sealed = Metadata.from_json(document.metadata).values()
