@@ -416,7 +416,7 @@ class DateConverter:
 
     def _days(self, moment: datetime.datetime) -> float:
         day = float(moment.toordinal() - _EPOCH)
-        if "part" in self._features[0]:  # certificates of formats 2 and 3 have only whole days
+        if "part" in self._features[0]:  # these features take whole days
             return day
         seconds = (moment.second * 10**6 + moment.microsecond) / 10**6
         hours = moment.hour + moment.minute / 60 + seconds / 3600

@@ -94,3 +94,14 @@ def test_objects_and_files_agree(name, count, tmp_path):
 
 def as_lines(rows):
     return "\n".join(map(json.dumps, rows)).replace("NaN", "null").encode()
+
+
+@pytest.mark.parametrize("moment", ["9999-12-31T23:59:59.999999", "2024-03-31T23:59:59.9999999", "2024-03-31T00:00"])
+def test_whole_day_is_the_written_one_until_its_last_moment(moment, tmp_path):
+    encoding = [{"column": "day", "part": part} for part in ("days", "month", "weekday")]
+    model = Predictor(echo_model(tmp_path / "m", X=("float64", 3)), {"encoding": encoding})
+    day = datetime.date.fromisoformat(moment[:10])
+    expected = [[(day - datetime.date(1970, 1, 1)).days, day.month, day.weekday()]]
+    rows = [{"day": moment}]
+    assert model.predict(rows).outputs["X_out"].tolist() == expected
+    assert model.predict_file("a.jsonl", as_lines(rows)).outputs["X_out"].tolist() == expected

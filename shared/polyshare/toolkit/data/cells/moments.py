@@ -43,8 +43,7 @@ def times_of(
         _check_zones(table, name, days, clocks, takes_days=takes_days(features))
     else:
         _note_zones(table, name, clocks, report)
-    found = _with_times(table, name, days, clocks, first)
-    return np.floor(found) if "part" in first else found  # only old models have `part`; they take whole days
+    return _with_times(table, name, days, clocks, first)
 
 
 def with_stated_zone(feature: Mapping[str, Any], options: Options) -> Mapping[str, Any]:
@@ -202,6 +201,8 @@ def _with_times(
         shifts = _shifts(table, name, days, clocks, feature)
         further_days = np.where(shifts == 0, 0, (minutes + shifts) // zones.DAY)
         days, minutes = days + further_days, minutes + shifts - further_days * zones.DAY
+    if "part" in feature:  # whole days; adding the time could round the last moment of a day up to the next day
+        return np.asarray(days + np.nan_to_num(minutes) // zones.DAY)
     return np.asarray(days + np.nan_to_num(times.hours_of(minutes, clocks.seconds)) / times.HOURS)
 
 
