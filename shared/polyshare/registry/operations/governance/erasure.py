@@ -80,11 +80,12 @@ def finish_erasing(ports: Ports, asset: str) -> None:
     last_activity = max([remains.row.erased or 0.0, *(consumer.last_report for consumer in consumers)])
     settled = last_activity + settling_seconds(ports)
     inbox.prepare_erasure(ports, asset)
+    has_inbox = now >= settled or not ports.settings.inbox_url  # `govern` has no credentials for another cloud
+    dropped = inbox.copy_of(ports, asset) if has_inbox else []  # this needs the asset's list of files
     retained = _delete_blobs(ports, asset, remains)
     if remains.row.record is not None:
         _bury(ports, asset)
-    has_inbox = now >= settled or not ports.settings.inbox_url  # `govern` has no credentials for another cloud
-    if has_inbox and (dropped := inbox.copy_of(ports, asset)):
+    if dropped:
         _reopen(ports, asset)
         ports.inbox().delete(dropped)
     awaits_job = any(consumer.is_unfinished for consumer in consumers)

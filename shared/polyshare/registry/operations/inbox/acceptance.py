@@ -9,6 +9,8 @@ A *marker* is the object that completes an upload, such as dataset.json. A *drop
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 import sqlalchemy as sa
 
 from polyshare.core.domain.assets import Caller, Role, State
@@ -37,11 +39,13 @@ class RepeatedUpload(Exception):
         self.version = version
 
 
-def accept_version(connection: sa.Connection, ports: Ports, asset: str, files: IngestFiles) -> None:
+def accept_version(
+    connection: sa.Connection, ports: Ports, asset: str, files: IngestFiles, revoked: Sequence[Asset]
+) -> None:
     """Check an ingested dataset against the earlier versions, and store its receipt.
 
-    Call this in the transaction that has frozen the dataset. Raises RepeatedUpload or Withdrawn to undo that
-    transaction.
+    Call this in the transaction that has frozen the dataset. `revoked` is the result of `revoked_within`. Raises
+    RepeatedUpload or Withdrawn to undo that transaction.
     """
     dataset = get_asset(connection, asset)
     if dataset.name is None:  # a reserved dataset has no versions
@@ -56,6 +60,8 @@ def accept_version(connection: sa.Connection, ports: Ports, asset: str, files: I
         if is_equal and _was_current(connection, ports, newest, dataset, uploaded):
             raise RepeatedUpload(newest.id)
     _check_not_withdrawn(drop.prefix, receipt, same)
+    for version in revoked:
+        _check_new_document(ports, drop.prefix, dataset, files, version)
     _check_not_revoked_elsewhere(connection, dataset, {version.id for version, _ in same}, ports.clock.now())
     follow_withdrawals(connection, dataset, {version.id for version, _ in same}, ports.clock.now())
     receipts.save(ports, drop.prefix, dataset, receipt)
@@ -83,7 +89,7 @@ def delete_if_merged(connection: sa.Connection, dataset: Asset) -> None:
 def _has_same_marker(dataset: Asset, receipt: ArrivalReceipt, version: Asset, its_receipt: ArrivalReceipt) -> bool:
     """Whether a dataset came with the same marker as an earlier version.
 
-    An earlier release recorded no marker, so for its versions the metadata and the visibility are compared.
+    If that version's marker is unknown, the metadata and the visibility are compared.
     """
     if its_receipt.marker:
         return receipt == its_receipt
@@ -107,6 +113,17 @@ def _check_not_withdrawn(source: str, receipt: ArrivalReceipt, same: list[tuple[
         has_new_document = receipt.marker == source + MARKER and not receipt.has_same_document(its_receipt)
         if not has_new_document:
             raise refusal_of_files(is_erased=version.erased is not None)
+
+
+def _check_new_document(ports: Ports, source: str, dataset: Asset, files: IngestFiles, revoked: Asset) -> None:
+    """Raises Withdrawn unless a dataset that contains a revoked version comes with a changed dataset.json."""
+    receipt = ArrivalReceipt.of(dataset, files.marker, files.document_digest, keyed_by=revoked)
+    if files.marker == source + MARKER and not receipt.has_same_document(receipts.receipt_of(ports, source, revoked)):
+        return
+    raise Withdrawn(
+        f"{source} still has all files of {revoked.reference}, which was revoked: delete or replace the bad files,"
+        f" or upload a changed {MARKER} to register them again"
+    )
 
 
 def _check_not_revoked_elsewhere(connection: sa.Connection, dataset: Asset, of_source: set[str], now: float) -> None:

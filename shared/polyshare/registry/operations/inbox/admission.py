@@ -15,7 +15,7 @@ from typing import Any
 import msgspec
 import sqlalchemy as sa
 
-from polyshare.core.api import Request, decode
+from polyshare.core.api import decode
 from polyshare.core.domain import decoding
 from polyshare.core.domain.assets import Kind, State, Visibility, check_name
 from polyshare.core.domain.listing import Dropped
@@ -26,8 +26,8 @@ from polyshare.registry.catalogue.assets import Asset
 from polyshare.registry.catalogue.tables import assets, inbox_drops
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.inbox.earlier import EarlierVersion, inbox_caller
-from polyshare.registry.operations.inbox.sources import MARKER, SUCCESS, SourceObjects
-from polyshare.registry.operations.inbox.status import LARGEST_DOCUMENT, OUTCOMES
+from polyshare.registry.operations.inbox.sources import LARGEST_DOCUMENT, MARKER, SUCCESS, Drop, SourceObjects
+from polyshare.registry.operations.inbox.status import OUTCOMES
 from polyshare.registry.operations.inbox.withdrawals import Limit, check_not_withdrawn, limit_of
 from polyshare.registry.operations.registration.declare import check_metadata
 from polyshare.registry.operations.registration.names import admit_version
@@ -68,13 +68,6 @@ class Arrival:
     def announced(self) -> dict[str, Any]:
         """The size and the hash that the reservation announced."""
         return {} if self.reserved is None else details_of(self.reserved)
-
-
-class Drop(Request):
-    """The body of dataset.json."""
-
-    metadata: dict[str, Any] = {}
-    visibility: Visibility | None = None
 
 
 class _Commit(msgspec.Struct):

@@ -17,7 +17,7 @@ from polyshare.registry.operations.access import organisation_of
 from polyshare.registry.operations.inbox.drops import start_time
 from polyshare.registry.operations.inbox.privacy import limit_inbox_keys, readable_sources
 
-_SHARED = ""  # the principal of the key that all publishers of an organisation got before format 9
+_SHARED = ""  # the principal of an organisation's shared key, which is no longer handed out
 
 
 def credentials(ports: Ports, caller: Caller, organisation: str | None) -> InboxCredentials:

@@ -21,6 +21,7 @@ import sqlalchemy as sa
 from polyshare.core import events
 from polyshare.core.domain.assets import State
 from polyshare.errors import Misconfigured, PolyshareError, Unavailable
+from polyshare.registry.catalogue.tables import assets
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.inbox import ingest, pauses
 from polyshare.registry.operations.inbox.fingerprints import Fingerprints
@@ -108,7 +109,7 @@ def forward(ports: Ports, keys: Collection[str]) -> None:
 
 
 def start_time(ports: Ports) -> float:
-    """The time from which single files and _SUCCESS count: earlier releases ignored them.
+    """The time from which single files and _SUCCESS count. Older ones may not be meant as datasets.
 
     It is the time of an object in the inbox, so it uses the store's clock and outlasts the database.
     """
@@ -161,11 +162,14 @@ def _look_at(ports: Ports, marker: StoredObject | None, objects: SourceObjects, 
         known = known_drop(connection, marker, objects)
         is_return = known is None and same_drop(connection, marker, objects) is not None
         is_outdated = known is None and _is_outdated(connection, marker, objects, max(since, oldest))
+        is_remnant = known is None and _may_be_remnant(connection, marker, objects, since)
     if known is not None:
         _show_outcome(ports, marker, objects, known)
     elif is_outdated:
         _wait(ports, objects, later_files_reason(marker), marker)
-    elif marker.modified < since and (is_return or _is_new_kind(marker, objects)):
+    elif is_remnant:
+        _wait(ports, objects, f"{file} may belong to an earlier version: upload it again", marker)
+    elif marker.modified < since and (is_return or _is_implicit(marker, objects)):
         reason = f"{file} was here before this registry was installed, upgraded or restored: upload it again"
         _wait(ports, objects, reason, marker)
     else:
@@ -218,6 +222,23 @@ def _is_outdated(connection: sa.Connection, marker: StoredObject, objects: Sourc
         return False
     if not objects.count or objects.is_reserved or marker.modified < oldest:
         return True
+    return _precedes_handled_marker(connection, marker, objects)
+
+
+def _may_be_remnant(connection: sa.Connection, marker: StoredObject, objects: SourceObjects, since: float) -> bool:
+    """Whether an unhandled dataset.json may be the marker only because an erasure has deleted a newer one.
+
+    The folder then lacks the erased files, and nobody has declared it complete. A restored object has lost its time.
+    """
+    if marker != objects.document:
+        return False
+    has_erased_version = connection.execute(drops_of(objects).where(assets.c.erased.is_not(None))).first() is not None
+    if not has_erased_version:
+        return False
+    return marker.modified < since or _precedes_handled_marker(connection, marker, objects)
+
+
+def _precedes_handled_marker(connection: sa.Connection, marker: StoredObject, objects: SourceObjects) -> bool:
     handled = connection.execute(drops_of(objects))
     return any(MarkerVersion.parse(drop.etag).uploaded > marker.modified for drop in handled)
 
@@ -262,6 +283,6 @@ def _wait(ports: Ports, objects: SourceObjects, reason: str, marker: StoredObjec
     show(ports, objects, {"state": "waiting", "reason": reason}, marker)
 
 
-def _is_new_kind(marker: StoredObject, objects: SourceObjects) -> bool:
-    """Whether earlier releases ignored this kind of marker."""
+def _is_implicit(marker: StoredObject, objects: SourceObjects) -> bool:
+    """Whether a marker is a single file or _SUCCESS, which tools also write without meaning a registration."""
     return objects.is_single or (marker.key == objects.folder + SUCCESS and not objects.is_reserved)

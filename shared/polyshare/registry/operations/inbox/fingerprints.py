@@ -1,6 +1,6 @@
 """Short hashes of the objects from which an inbox version was made, so that later steps recognise unchanged objects.
 
-They are stored beside the version's blobs, and erased with them. Versions of earlier releases and of backups have none.
+They are stored beside the version's blobs, and erased with them. A version can lack them: a backup leaves them out.
 """
 
 from __future__ import annotations
@@ -35,15 +35,15 @@ class Fingerprints:
         return cls(array("Q", (number for group in sorted(groups) for number in sorted(groups[group]))))
 
     @classmethod
-    def load(cls, ports: Ports, organisation: str, asset: str) -> Fingerprints | None:
-        """The stored fingerprints of a version, or None if it has none."""
+    def load(cls, ports: Ports, organisation: str, asset: str, label: str = "") -> Fingerprints | None:
+        """The stored fingerprints of a version, or None if it has none. A `label` names a further set of them."""
         try:
-            return cls(array("Q", ports.store().get(Bucket.BLOBS, key_of(organisation, asset))))
+            return cls(array("Q", ports.store().get(Bucket.BLOBS, key_of(organisation, asset) + label)))
         except (NotFound, TooLarge, ValueError):
             return None
 
-    def save(self, ports: Ports, organisation: str, asset: str) -> None:
-        ports.store().put(Bucket.BLOBS, key_of(organisation, asset), self._ascending.tobytes())
+    def save(self, ports: Ports, organisation: str, asset: str, label: str = "") -> None:
+        ports.store().put(Bucket.BLOBS, key_of(organisation, asset) + label, self._ascending.tobytes())
 
     def __contains__(self, item: Dropped) -> bool:
         number = _fingerprint(item)

@@ -10,14 +10,30 @@ from typing import Any
 
 import sqlalchemy as sa
 
+from polyshare.core.api import decode
 from polyshare.core.domain.assets import State
+from polyshare.core.domain.listing import Dropped
+from polyshare.core.domain.portable_paths import portable_path
+from polyshare.errors import Invalid, NotFound, TooLarge
 from polyshare.registry.catalogue.asset_transitions import forget_reasons
-from polyshare.registry.catalogue.assets import get_asset
-from polyshare.registry.catalogue.stages import forget_details
+from polyshare.registry.catalogue.assets import Asset, get_asset
+from polyshare.registry.catalogue.files import MAIN, file_rows
+from polyshare.registry.catalogue.stages import forget_details, has_stage
 from polyshare.registry.catalogue.tables import assets, inbox_drops
 from polyshare.registry.context import Ports
+from polyshare.registry.operations.inbox.contents import by_name, files_by_name, kept_files, save_kept_files
 from polyshare.registry.operations.inbox.fingerprints import Fingerprints
-from polyshare.registry.operations.inbox.sources import MarkerVersion, dropped, sources, status_key, status_keys
+from polyshare.registry.operations.inbox.sources import (
+    LARGEST_DOCUMENT,
+    MARKER,
+    SINCE,
+    Drop,
+    MarkerVersion,
+    dropped,
+    sources,
+    status_key,
+    status_keys,
+)
 from polyshare.registry.ports import StoredObject
 
 _ALIVE = assets.c.erased.is_(None), assets.c.state != State.FAILED
@@ -32,24 +48,102 @@ def is_replaced(connection: sa.Connection, asset: str) -> bool:
 def copy_of(ports: Ports, asset: str) -> list[str]:
     """The keys that an asset's erasure deletes in the inbox: those of its upload, unless a live version has them."""
     with ports.catalogue.reading() as connection:
-        mine = connection.execute(sa.select(inbox_drops).where(inbox_drops.c.asset == asset)).all()
-        if not mine or connection.scalar(later_drops(asset).where(*_ALIVE)):
+        drops = _erased_drops(connection, asset)
+        if not drops:
             return []
-        source = mine[0].prefix
-        others = _DROPS.where(inbox_drops.c.prefix == source, assets.c.id != asset, *_ALIVE)
-        live = connection.execute(others.order_by(assets.c.created.desc())).all()
+        source = drops[0].prefix
+        live = _live_drops(connection, source, asset)
+        newest = _newest_version(connection, live)
         erased = get_asset(connection, asset).erased or ports.clock.now()
-    until, has_later_upload = _last_upload(ports, source, mine, erased)
+    until, has_later_upload = _last_upload(ports, source, drops, erased)
     objects = {item.key: item for item in _objects_of(ports, source)}
     statuses = [key for key in status_keys(source) if objects.pop(key, None)]
     uploaded = [item for item in objects.values() if item.modified <= until]
+    uploaded += _restored_copies(ports, source, asset, [item for item in objects.values() if item.modified > until])
     has_only_later_files = bool(objects) and not uploaded
     for drop in live:
         uploaded = _not_of(ports, drop, uploaded)
+    if uploaded and newest is not None:
+        uploaded = _with_other_content(ports, source, asset, newest, uploaded)
     keys = [item.key for item in uploaded]
     if has_later_upload or has_only_later_files:  # the status is about those
         return keys
     return [*keys, *statuses]
+
+
+def prepare_erasure(ports: Ports, asset: str) -> None:
+    """Store the comparison that `copy_of` needs. Call this before an erased asset's blobs are deleted."""
+    with ports.catalogue.reading() as connection:
+        drops = _erased_drops(connection, asset)
+        if not drops or not file_rows(connection, asset, MAIN):
+            return
+        newest = _newest_version(connection, _live_drops(connection, drops[0].prefix, asset))
+    if newest is not None:
+        save_kept_files(ports, asset, newest)
+
+
+def _erased_drops(connection: sa.Connection, asset: str) -> Sequence[sa.Row[Any]]:
+    """The drops of an asset and of its erased successors. Empty if a live successor has taken over its source.
+
+    The erasure of a successor has kept this asset's files, although it may have uploaded them again.
+    """
+    if connection.scalar(later_drops(asset).where(*_ALIVE)):
+        return []
+    successors = later_drops(asset).where(assets.c.erased.is_not(None)).limit(None)
+    erased = [asset, *connection.scalars(successors)]
+    return connection.execute(sa.select(inbox_drops).where(inbox_drops.c.asset.in_(erased))).all()
+
+
+def _live_drops(connection: sa.Connection, source: str, erased: str) -> Sequence[sa.Row[Any]]:
+    """The drops of a source's remaining versions, the newest first."""
+    others = _DROPS.where(inbox_drops.c.prefix == source, assets.c.id != erased, *_ALIVE)
+    return connection.execute(others.order_by(assets.c.created.desc())).all()
+
+
+def _newest_version(connection: sa.Connection, drops: Sequence[sa.Row[Any]]) -> Asset | None:
+    return get_asset(connection, drops[0].asset) if drops else None
+
+
+def _restored_copies(ports: Ports, source: str, asset: str, later: list[StoredObject]) -> list[StoredObject]:
+    """The objects of an asset that are among the `later` ones only because a restore has given them a new time."""
+    with ports.catalogue.reading() as connection:
+        was_rebuilt = connection.scalar(sa.select(has_stage(asset, "rebuilt")))
+    if not later or not was_rebuilt:
+        return []
+    since = ports.inbox().find(SINCE)  # a restore leaves it out, and the next scan writes it
+    restored = [item for item in later if since is None or item.modified < since.modified]
+    own = files_by_name(ports, asset) if restored else None
+    if own is None:
+        return []
+    return [item for item in restored if item.key == source + MARKER or _as_file(source, item) in own]
+
+
+def _as_file(source: str, item: StoredObject) -> Dropped:
+    path = item.key.removeprefix(source[: source.rfind("/") + 1])
+    return by_name(portable_path(path), item.size)
+
+
+def _with_other_content(
+    ports: Ports, source: str, erased: str, live: Asset, objects: list[StoredObject]
+) -> list[StoredObject]:
+    """The objects of an erased version that a live version doesn't have with the same content."""
+    kept = kept_files(ports, erased, live)
+
+    def is_kept(item: StoredObject) -> bool:
+        if item.key == source + MARKER:
+            return _has_metadata_of(ports, item, live)
+        return _as_file(source, item) in kept
+
+    return [item for item in objects if not is_kept(item)]
+
+
+def _has_metadata_of(ports: Ports, document: StoredObject, version: Asset) -> bool:
+    """Whether a dataset.json supplies the metadata of a version."""
+    try:
+        drop: Drop = decode(ports.inbox().get(document.key, limit=LARGEST_DOCUMENT), Drop)
+    except (Invalid, NotFound, TooLarge):
+        return False
+    return bool(drop.metadata) and drop.metadata == version.fields
 
 
 def _not_of(ports: Ports, drop: sa.Row[Any], objects: list[StoredObject]) -> list[StoredObject]:

@@ -24,12 +24,12 @@ from polyshare.registry.catalogue.locks import lock
 from polyshare.registry.catalogue.stages import add_stage
 from polyshare.registry.catalogue.tables import inbox_drops
 from polyshare.registry.context import Ports
-from polyshare.registry.operations.inbox.admission import Arrival, Drop, admit, check, read_document
+from polyshare.registry.operations.inbox.admission import Arrival, admit, check, read_document
 from polyshare.registry.operations.inbox.earlier import find_earlier, inbox_caller
 from polyshare.registry.operations.inbox.fingerprints import Fingerprints, key_of
 from polyshare.registry.operations.inbox.known import known_drop
 from polyshare.registry.operations.inbox.refusals import refuse, show_refusal
-from polyshare.registry.operations.inbox.sources import SourceObjects, dropped, name_of
+from polyshare.registry.operations.inbox.sources import Drop, SourceObjects, dropped, name_of
 from polyshare.registry.operations.inbox.status import later_files_reason, note_later_files, show
 from polyshare.registry.operations.inbox.withdrawals import restrict
 from polyshare.registry.operations.registration.reserve import redeem, reserved_dataset

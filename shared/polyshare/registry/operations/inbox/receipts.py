@@ -24,17 +24,23 @@ _FOLDER = "0-inbox/"  # sorts before all ids, because `recovery.outdated` lists 
 
 
 class ArrivalReceipt(msgspec.Struct, frozen=True):
-    """How a version's files arrived. Releases up to 0.6.0 recorded neither the marker nor the document."""
+    """How a version's files arrived. If `marker` is empty, both the marker and the document are unknown."""
 
     metadata: str  # a digest of the version's own fields
     marker: str = ""  # the marker's key
     document: str = ""  # a digest of the bytes of dataset.json
 
     @classmethod
-    def of(cls, version: Asset, marker: str = "", document_digest: str = "") -> ArrivalReceipt:
-        """The receipt of a version that is frozen and not erased."""
+    def of(
+        cls, version: Asset, marker: str = "", document_digest: str = "", *, keyed_by: Asset | None = None
+    ) -> ArrivalReceipt:
+        """The receipt of a version that is frozen and not erased.
+
+        `keyed_by` makes it comparable with the receipt of that version, which has other files.
+        """
         fields = rfc8785.dumps(own_fields(version.sealed.metadata))
-        return cls(_digest(version, fields), marker, _digest(version, document_digest.encode()))
+        key = keyed_by or version
+        return cls(_digest(key, fields), marker, _digest(key, document_digest.encode()))
 
     def has_same_document(self, other: ArrivalReceipt) -> bool:
         """Whether dataset.json is unchanged. If its bytes are unknown, its metadata decide."""
@@ -50,10 +56,15 @@ def save(ports: Ports, source: str, version: Asset, receipt: ArrivalReceipt) -> 
 
 
 def save_before_erasure(connection: sa.Connection, ports: Ports, asset: Asset) -> None:
-    """Give a version from an earlier release's inbox its receipt, while its content root is still known."""
+    """Give a version from the inbox a receipt if it has none, while its content root is still known."""
     source = connection.scalar(sa.select(inbox_drops.c.prefix).where(inbox_drops.c.asset == asset.id).limit(1))
     if source is not None and asset.version is not None:
         save(ports, source, asset, ArrivalReceipt.of(asset))
+
+
+def receipt_of(ports: Ports, source: str, version: Asset) -> ArrivalReceipt:
+    """The receipt of a version that is not erased."""
+    return dict(_load(ports, _prefix(source, version))).get(version.id) or ArrivalReceipt.of(version)
 
 
 def with_same_content(

@@ -12,12 +12,14 @@ import unicodedata
 from collections.abc import Iterable, Iterator
 from hashlib import sha256
 from tempfile import SpooledTemporaryFile
-from typing import Generic, NamedTuple, TypeVar
+from typing import Any, Generic, NamedTuple, TypeVar
 
 import msgspec
 
+from polyshare.core.api import Request
 from polyshare.core.disk.packs import LARGEST_FILE
 from polyshare.core.domain import decoding
+from polyshare.core.domain.assets import Visibility
 from polyshare.core.domain.listing import Dropped
 from polyshare.core.domain.portable_paths import portable_path
 from polyshare.core.domain.selection import is_half_written, is_left_out
@@ -28,7 +30,8 @@ MARKER = "dataset.json"
 SUCCESS = "_SUCCESS"
 STATUS = "polyshare.status.json"
 QUIET_STATUS = f"_{STATUS}"  # loaders of Parquet and ORC folders skip this name, but fail on STATUS
-SINCE = "_polyshare/since"  # written at the first scan by a release that accepts single files and _SUCCESS
+SINCE = "_polyshare/since"  # written at the first scan; older single files and _SUCCESS don't count
+LARGEST_DOCUMENT = 256 * 1024  # bytes of dataset.json, and of a status file
 _BOOKKEEPING = re.compile(  # of Spark, Hadoop, EMR and Databricks
     r"(^|/)(_temporary|__magic[^/]*|\.spark-staging-[^/]*|\.hive-staging[^/]*|\.emrfs_staging[^/]*)/"
     r"|(^|/)(_SUCCESS|\.[^/]*\.crc|_(started|committed)_[^/]*)$|(_\$folder\$|\._COPYING_)$"
@@ -37,6 +40,13 @@ _TEMPORARY = re.compile(r"^[._~]|\.(part|temp)$", re.IGNORECASE)  # for single f
 _COLUMNAR = (".parquet", ".orc")
 _EXTENSION = re.compile(r"(\.(snappy|zstd|gzip))?(\.[a-z][a-z0-9]{0,9}|\.7z)?(\.(gz|bz2|xz|zst|lz4|zip))?$")
 T = TypeVar("T")
+
+
+class Drop(Request):
+    """The body of dataset.json."""
+
+    metadata: dict[str, Any] = {}
+    visibility: Visibility | None = None
 
 
 class MarkerVersion(NamedTuple):

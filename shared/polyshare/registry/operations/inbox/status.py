@@ -18,14 +18,13 @@ from polyshare.registry.catalogue.stages import add_stage, detail_of, has_stage
 from polyshare.registry.catalogue.tables import assets, inbox_drops
 from polyshare.registry.context import Ports
 from polyshare.registry.operations.inbox.history import is_replaced
-from polyshare.registry.operations.inbox.sources import SourceObjects, status_key, status_keys
+from polyshare.registry.operations.inbox.sources import LARGEST_DOCUMENT, SourceObjects, status_key, status_keys
 from polyshare.registry.operations.inbox.withdrawals import RESTRICTED
 from polyshare.registry.ports import StoredObject
 
 LATER_FILES = "later files"  # a stage: files were uploaded after the version's marker
 REFUSED = "refused"  # a stage: the ingest found withdrawn files
 REPEATED = "repeated"  # a field of a status: the time of the last upload, if that added no version
-LARGEST_DOCUMENT = 256 * 1024  # bytes of dataset.json, and of a status file
 _NOTICE = detail_of(assets.c.id, RESTRICTED)
 _LATER = detail_of(assets.c.id, LATER_FILES)
 OUTCOMES = sa.select(

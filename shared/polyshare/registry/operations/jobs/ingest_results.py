@@ -20,6 +20,7 @@ from polyshare.registry.operations.inbox.acceptance import (
     delete_if_merged,
     merge_repetition,
 )
+from polyshare.registry.operations.inbox.contents import revoked_within
 from polyshare.registry.operations.inbox.earlier import inbox_caller
 from polyshare.registry.operations.inbox.history import is_replaced
 from polyshare.registry.operations.inbox.refusals import log_refusal, mark_refused
@@ -32,6 +33,7 @@ from polyshare.registry.operations.uploads.checks import check_contents
 from polyshare.registry.operations.uploads.damage import Blob, find_damaged, mark
 from polyshare.registry.operations.uploads.lifecycle import collect
 from polyshare.registry.operations.uploads.reuse import stored_already
+from polyshare.registry.operations.uploads.stored_files import StoredFiles
 from polyshare.registry.operations.webhooks.queue import announce
 from polyshare.registry.ports import Bucket
 
@@ -46,7 +48,7 @@ def accept_ingest(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, di
         _record_completion(connection, row, body, digest)
         if is_replaced(connection, asset.id):
             raise _Replaced
-        accept_version(connection, ports, asset.id, row.inbox)
+        accept_version(connection, ports, asset.id, row.inbox, revoked)
 
     manifest = manifest_of(body.files)
     reused = _reusable_blobs(ports, asset, manifest)
@@ -55,6 +57,7 @@ def accept_ingest(ports: Ports, row: JobRow, asset: Asset, body: CompleteJob, di
     assert contents is not None
     if row.inbox is None or (contents.files, contents.size) != (row.inbox.files, row.inbox.size):
         raise Invalid("the ingested files differ from the listed ones")
+    revoked = revoked_within(ports, asset, StoredFiles.of_upload(stored))
     try:
         freeze(ports, asset.id, stored, contents, reused, accept)
     except _Replaced:  # as the newest version, it would hide the later one

@@ -148,7 +148,7 @@ def _marks(store: Store) -> Iterator[str]:
 def _lacks_later_asset(ports: Ports, newest_asset: str | None) -> bool:
     """Whether the journal has a registration after the database's newest asset. Ids grow with time.
 
-    This finds registrations without a mark, such as those of earlier releases.
+    This finds registrations that have no mark.
     """
     later = ports.store().list(Bucket.JOURNAL, after=newest_asset + _REGISTRATION if newest_asset else "")
     key = next((item.key for item in later if item.key.endswith(_REGISTRATION)), None)

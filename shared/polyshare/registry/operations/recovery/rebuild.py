@@ -260,7 +260,7 @@ def _restore_drop(connection: sa.Connection, asset: str, drop: Mapping[str, str]
 def _is_version_taken(connection: sa.Connection, registration: Mapping[str, Any]) -> bool:
     """Whether another asset has this name and version already.
 
-    Earlier releases accepted an outdated database. They then reused versions, and read the inbox again.
+    A journal has such pairs if a registry once ran on an outdated database, which reused versions and inbox uploads.
     """
     if registration["version"] is None:
         return False

@@ -288,7 +288,7 @@ def _prune(asset: Asset, ports: Ports) -> None:
 def _record(asset: Asset, ports: Ports, change: Change) -> None:
     """Apply a change of readers to an asset, and to the translations that have its readers.
 
-    `older=False` leaves out the translations from data format 2, which could otherwise gain readers.
+    `older=False` leaves out the translations without `access`, which could otherwise gain readers.
     """
     with ports.catalogue.transaction() as connection:
         journal.record(connection, ports, get_asset(connection, asset.id), change)
