@@ -84,6 +84,17 @@ def xlsx(**sheets):
     return file.getvalue()
 
 
+def filtered(rows, hidden):
+    """A workbook of these rows below HEADER. The rows at the positions `hidden` are hidden, as a filter leaves them."""
+    book, file = openpyxl.Workbook(), io.BytesIO()
+    for row in [HEADER, *rows]:
+        book.active.append(row)
+    for at in hidden:
+        book.active.row_dimensions[at + 2].hidden = True
+    book.save(file)
+    return file.getvalue()
+
+
 def zipped(files):
     file = io.BytesIO()
     with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED) as archive:

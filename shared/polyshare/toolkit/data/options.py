@@ -14,7 +14,8 @@ from polyshare.toolkit.data.decisions import Decisions
 from polyshare.toolkit.data.names import key
 from polyshare.toolkit.data.report import Unreadable
 
-LAYOUT = ("files", "separator", "skip", "header")  # these hold only for the files of the training's dataset
+# These hold only for the files of the training's dataset.
+LAYOUT = ("files", "separator", "skip", "header", "hidden_rows")
 TRAINING = ("task", "time", "group", "split", "texts")  # these don't change how further rows are read
 ALL, NONE = "all", "none"  # as the value of `valid`; as that of `time` or `group`, for a model of windows
 # These parameters turn off the checks for doubtful input. They are for rows that the user's own program has already
@@ -32,6 +33,7 @@ class Options:
     target: str | None = None
     files: tuple[str, ...] = ()
     sheet: str | None = None
+    hidden_rows: str | None = None  # "use" or "skip"
     charset: str | None = None
     separator: str | None = None
     skip: int = 0
@@ -151,6 +153,7 @@ PARAMETERS: dict[str, tuple[Callable[[str], Any], str]] = {
     "target": (str, "a column"),
     "files": _LIST,
     "sheet": (str, "a name"),
+    "hidden_rows": _one_of("use", "skip"),
     "charset": (_charset, "a character set, such as cp1252"),
     "separator": (_separator, "comma, semicolon, tab, space or one ASCII character"),
     "skip": (_between(0, 1_000_000), "a number of lines"),

@@ -43,6 +43,8 @@ class Table:
     zones: Mapping[str, str] = field(default_factory=dict)  # of the columns whose type states one, as in Parquet
     durations: Mapping[str, str] = field(default_factory=dict)  # likewise the unit, such as ns, that the cells count
     below_header: Sequence[dict[str, str]] = ()  # the skipped rows of units and the like, by column
+    doubtful_header: int | None = field(default=None, compare=False)  # the header's line, if it may be a row of data
+    hidden_lines: Sequence[int] = field(default=(), compare=False)  # the rows that the sheet hides, as a filter does
     decimal_marks: list[str] = field(default_factory=list, compare=False)  # the cache of cells.numbers
     # Only for rows that a model answers: what the earlier parts of the file have shown.
     conventions: Conventions | None = field(default=None, compare=False)

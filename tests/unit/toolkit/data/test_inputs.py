@@ -8,6 +8,7 @@ from harness.samples.parcels import (
     HEADER,
     changed,
     features,
+    filtered,
     from_german_excel,
     parcels,
     parquet,
@@ -142,3 +143,8 @@ def test_pandas_names_the_columns_of_a_table_without_a_header_by_their_positions
     signature = {"inputs": [{"name": "X", "dtype": "float64", "shape": [None, 4]}]}
     signature["encoding"] = [{"column": name} for name in "1234"]  # the target was the first column
     assert values(tmp_path, signature, "1,2,3,4\n0.5,1.5,0.1,0.2\n")[0] == [[0.5, 1.5, 0.1, 0.2]]
+
+
+def test_hidden_rows_get_their_answers_whatever_the_training_did(tmp_path):
+    trained, _ = read(tmp_path, {"a.xlsx": filtered(parcels(), [9])}, hidden_rows="skip")
+    assert values(tmp_path, {"inputs": X, **trained.rules}, filtered(ROWS, [0]), "rows.xlsx")[0] == features(ROWS)

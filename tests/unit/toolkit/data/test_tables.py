@@ -13,6 +13,7 @@ from harness.samples.parcels import (
     HEADER,
     changed,
     features,
+    filtered,
     from_german_excel,
     parcels,
     parquet,
@@ -251,3 +252,59 @@ def test_report_and_errors_have_no_cells(tmp_path):
         read(tmp_path, text(changed(ROWS, "weight", "secret", {9})))
     assert "column 'name' has texts that hardly repeat" in report
     assert "secret" not in f"{report} {error.value}".lower()
+
+
+def test_hidden_rows_are_learnt_only_as_stated(tmp_path):
+    files = {"a.xlsx": filtered(ROWS, range(100, 150))}
+    with pytest.raises(Unreadable, match=r"50 hidden rows, first row 102.*hidden_rows=use.*hidden_rows=skip"):
+        read(tmp_path, files)
+    assert read(tmp_path, files, hidden_rows="use")[0].train.x.tolist() == features(ROWS)
+    data, report = read(tmp_path, files, hidden_rows="skip")
+    assert data.train.x.tolist() == features(ROWS[:100])
+    assert "50 hidden rows in a.xlsx" in report
+    with pytest.raises(Unreadable, match="no rows"):
+        read(tmp_path, {"a.xlsx": filtered(ROWS, range(150))}, hidden_rows="skip")
+
+
+def test_hidden_empty_rows_need_no_statement(tmp_path):
+    files = {"a.xlsx": filtered([*ROWS[:9], [], *ROWS[9:]], [9, 200])}
+    assert read(tmp_path, files)[0].train.x.tolist() == features(ROWS)
+
+
+def tickets(topics, count=150):
+    """Rows of a sentence and a topic, with this number of different topics."""
+    chance = random.Random(0)
+    words = ["parcel", "never", "arrived", "box", "damaged", "driver", "rude", "invoice", "wrong", "again"]
+    names = [first + second for first in words for second in words]
+    return [[" ".join(chance.choices(words, k=chance.randrange(5, 12))), names[at % topics]] for at in range(count)]
+
+
+COLOURS = [[town, colour, late] for town in ("Ashby", "Graz") for colour in ("red", "blue") for late in ("yes", "no")]
+ONLY_TEXTS = {
+    "rare label": [["my parcel never arrived and the box was open", "theft"], *tickets(3)],
+    "rare categories": [["Linz", "green", "yes"], *COLOURS * 10, ["Wels", "red", "no"], ["Graz", "pink", "no"]],
+    "three rows": tickets(2, 4)[:3],
+}
+
+
+@pytest.mark.parametrize("name", ONLY_TEXTS)
+def test_first_row_of_texts_is_never_taken_for_the_header(name, tmp_path):
+    rows = ONLY_TEXTS[name]
+    with pytest.raises(Unreadable, match=r"can be a header or a row.*header=true or false"):
+        read(tmp_path, text(rows, None))
+    assert len(read(tmp_path, text(rows, None), header="false", split="none")[0].train.y) == len(rows)
+
+
+@pytest.mark.parametrize(
+    ("header", "rows"),
+    [
+        (["text", "topic"], tickets(3)),
+        (["text", "topic"], tickets(60)),
+        (["What went wrong?", "Topic"], tickets(2, 4)),
+        (["town", "colour", "late"], ONLY_TEXTS["rare categories"]),
+        (["Where do you live now?", "Which colour do you like?", "Was your parcel late?"], COLOURS * 3),
+    ],
+)
+def test_header_above_texts_needs_no_statement(header, rows, tmp_path):
+    data, _ = read(tmp_path, text(rows, header), split="none")
+    assert (data.rules["target"], len(data.train.y)) == (header[-1], len(rows))

@@ -28,6 +28,7 @@ from harness.predictions.evaluator import (
 from harness.samples.parcels import (
     HEADER,
     changed,
+    filtered,
     from_german_excel,
     parcels,
     parquet,
@@ -302,3 +303,9 @@ def test_program_writes_the_same_bytes_each_time_or_the_failure(tmp_path):
     (model / "model.onnx").write_bytes(b"damaged")
     code, name, content = program("third")
     assert (code, name, json.loads(content)["problem"]) == (1, "failure.json", "model")
+
+
+def test_hidden_rows_are_scored_only_as_stated(run):
+    files = {"a.xlsx": filtered(ROWS, range(10))}
+    assert "10 hidden rows" in refusal(run, files)
+    assert [run(files, hidden_rows=choice)["rows"] for choice in ("use", "skip")] == [60, 50]

@@ -189,7 +189,8 @@ class _PartReader:
         is_filled = np.ones(len(lines), bool)
         is_filled[empty] = False
         rows = np.concatenate([spacers, headers, comments, headings])
-        return _Part(replace(found.without(rows), below_header=self.top.below_header), np.delete(is_filled, rows))
+        kept = replace(found.without(rows), below_header=self.top.below_header)
+        return _Part(replace(kept, doubtful_header=self.top.doubtful_header), np.delete(is_filled, rows))
 
 
 def _joined(parts: Sequence[_Part]) -> _Part:

@@ -11,11 +11,11 @@ from functools import cached_property
 from typing import Literal
 
 from polyshare.toolkit.data.cells import dates, numbers, words
-from polyshare.toolkit.data.files import numeric_header, row_names, unit_rows
+from polyshare.toolkit.data.files import numeric_header, row_names, text_header, unit_rows
 from polyshare.toolkit.data.names import key
 from polyshare.toolkit.data.options import Options
 from polyshare.toolkit.data.report import ReadingReport, Unreadable, counted
-from polyshare.toolkit.data.table import Row, check_size
+from polyshare.toolkit.data.table import Row, Table, check_size
 
 SEPARATORS = "\t;|,"  # of two that fit equally well, the first is less likely to occur in cells
 ROWS = 200  # the first rows of a file, which are examined
@@ -66,6 +66,7 @@ class Top:
     below_header: Sequence[dict[str, str]] = ()
     categories: Collection[str] = ()  # as in Expected: a row with one of them is neither a title nor a footer
     starts_with_values: bool = False  # the first of three or more columns has numbers or dates
+    doubtful_header: int | None = None  # as in Table
 
     @property
     def has_blank_rows(self) -> bool:
@@ -90,6 +91,16 @@ def find(
     if expected.every_row and is_below_blank_lines:
         report.notice(f"{file}: the first row is in line {top.line}")
     return top, itertools.chain((row for row in head if row[0] >= top.line), rows)
+
+
+def check_certain(table: Table) -> None:
+    """Raises Unreadable if the table's header may be a row of data."""
+    if table.doubtful_header is not None:
+        raise _ambiguous(table.file, table.doubtful_header)
+
+
+def _ambiguous(file: str, line: int) -> Unreadable:
+    return Unreadable(f"{file}, line {line} can be a header or a row. Choose with {_ADVICE}")
 
 
 def is_comment(cells: list[str]) -> bool:
@@ -135,6 +146,8 @@ def _of_sample(
     if at:
         sample.check_skipped(at, is_header=is_header)
         report.notice(f"{file}: skipped {counted(at, 'line')} above the table, which starts in line {seen[at][0]}")
+    is_guessed = is_header and options.header is None
+    doubtful_header = seen[at][0] if is_guessed and sample.may_be_row_of_texts(at) else None
     names = None
     units: list[dict[str, str]] = []
     if is_header:
@@ -164,7 +177,7 @@ def _of_sample(
     if not starts:
         raise Unreadable(f"{file} has a header and no rows")
     top = Top(names, width, min(starts), expected.every_row, expected.needs_values, units, expected.categories)
-    return replace(top, starts_with_values=width > 2 and 0 in sample.typed)
+    return replace(top, starts_with_values=width > 2 and 0 in sample.typed, doubtful_header=doubtful_header)
 
 
 def _is_empty_row(cells: list[str]) -> bool:
@@ -245,6 +258,15 @@ class _Sample:
         if not self._texts(first):
             report.notice(f"{self.file}: line {self.lines[first]} is read as the header (--param header=false)")
         return first, True
+
+    def may_be_row_of_texts(self, at: int) -> bool:
+        """Whether a table has only texts, and this row doesn't clearly differ from the other rows."""
+        row = self.rows[at]
+        if self.typed or len(row) != self.width or is_comment(row):
+            return False
+        if any(self._recurs(row).values()):
+            return True
+        return not text_header.stands_out(row, [other for other in self.full if other != row], self.examined)
 
     def names(self, at: int) -> list[str]:
         """The column names in a header, without single quotation marks and without the mark of a comment."""
@@ -422,7 +444,7 @@ class _Sample:
             return True
         is_only_exception = self._has_only_new_categories(row) and all(self._singles(one) == 1 for one in recurs)
         if self._texts(at) or is_only_exception:
-            raise Unreadable(f"{self.file}, line {self.lines[at]} can be a header or a row. Choose with {_ADVICE}")
+            raise _ambiguous(self.file, self.lines[at])
         return False
 
     def _is_above_saved_index(self, row: list[str]) -> bool:

@@ -8,6 +8,7 @@ import itertools
 import re
 import warnings
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Any
 
 import openpyxl
@@ -22,9 +23,10 @@ from polyshare.toolkit.data.table import Row, Table, as_text, columns_of
 
 _SIZE_RATIO = 5  # a sheet is a note if another has more than this many times its rows
 _MAX_EMPTY_CELLS = 1_000_000  # in empty rows, which take memory but no room in the file
-# openpyxl reports neither of these in its mode for large files. A formula whose value is an empty text has t="str".
+# openpyxl reports none of these in its mode for large files. A formula whose value is an empty text has t="str".
 _MERGED = re.compile(rb'mergeCell\s+ref="([A-Z]+\d+:[A-Z]+\d+)"')
 _UNCOMPUTED = re.compile(rb'<c r="(\w+)"(?: s="\d+")?><f[^<]*(?:</f>)?(?:<v ?/>|<v></v>)?</c>')
+_HIDDEN = re.compile(rb'<(?:\w+:)?row(?=[^<>]*\shidden="(?:1|true)")[^<>]*?\sr="(\d+)"')
 _CHUNK, _OVERLAP = 2**22, 2**14  # bytes; a formula has at most 8,192 characters
 
 
@@ -37,13 +39,17 @@ def read(
     with warnings.catch_warnings(action="ignore"):  # about styles and extensions
         book = openpyxl.load_workbook(packed, read_only=True, data_only=True, keep_links=False)
         sheet, width = _choose(file, book.worksheets, options.sheet, report)
-        filled = _with_merged_cells(_rows(sheet), _merged_ranges(file, sheet))
+        merged, hidden = _merged_and_hidden(file, sheet)
+        filled = _with_merged_cells(_rows(sheet), merged)
         padded = ((line, cells + [""] * (width - len(cells))) for line, cells in filled if line > options.skip)
         complete = _with_empty_rows(file, padded, width) if expected.every_row else padded
         top, rows = header.find(file, complete, options, report, expected)
         left_out = LeftOut()
+        if options.hidden_rows == "skip":
+            rows = _visible(rows, hidden, left_out)
         piece = columns_of(grid.whole_rows(file, itertools.islice(rows, most), top, left_out), top.width)
-    return grid.table(file, top, piece, left_out, "", report)
+    table = grid.table(file, top, piece, left_out, "", report)
+    return replace(table, hidden_lines=sorted(hidden.intersection(table.lines.tolist())))
 
 
 def titles(file: str, data: Bytes) -> list[str]:
@@ -55,20 +61,33 @@ def titles(file: str, data: Bytes) -> list[str]:
         return [sheet.title for sheet in book.worksheets if next(_rows(sheet), None)]
 
 
-def _merged_ranges(file: str, sheet: Any) -> list[tuple[int, int, int, int]]:
-    """The left, top, right and bottom of each range. Raises Unreadable for a formula that was saved without a value."""
+def _merged_and_hidden(file: str, sheet: Any) -> tuple[list[tuple[int, int, int, int]], set[int]]:
+    """The left, top, right and bottom of each merged range, and the numbers of the hidden rows.
+
+    Raises Unreadable for a formula that was saved without a value.
+    """
     found: set[bytes] = set()
+    hidden: set[int] = set()
     text = b""
     with sheet._get_source() as source:
         while chunk := source.read(_CHUNK):
             text = text[-_OVERLAP:] + chunk
             found.update(_MERGED.findall(text))
+            hidden.update(map(int, _HIDDEN.findall(text)))
             if b"<f" in text and (formula := _UNCOMPUTED.search(text)):
                 raise Unreadable(
                     f"{file}, cell {formula[1].decode()} has a formula without its value: open the file in a "
                     "spreadsheet program, and save it again"
                 )
-    return [range_boundaries(reference.decode()) for reference in sorted(found)]
+    return [range_boundaries(reference.decode()) for reference in sorted(found)], hidden
+
+
+def _visible(rows: Iterator[Row], hidden: set[int], left_out: LeftOut) -> Iterator[Row]:
+    for line, cells in rows:
+        if line in hidden:
+            left_out.add("hidden row", [line])
+        else:
+            yield line, cells
 
 
 def _with_merged_cells(rows: Iterator[Row], ranges: list[tuple[int, int, int, int]]) -> Iterator[Row]:

@@ -13,7 +13,7 @@ from polyshare.toolkit.data.cells import moments
 from polyshare.toolkit.data.cells.prose import SparseWeights
 from polyshare.toolkit.data.decisions import Decisions
 from polyshare.toolkit.data.encoding import Encoding, Feature
-from polyshare.toolkit.data.files import formats, unit_rows
+from polyshare.toolkit.data.files import formats, header, hidden_rows, unit_rows
 from polyshare.toolkit.data.files.header import Expected
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.options import Options
@@ -211,12 +211,21 @@ class Tables:
         if target and not target.isdecimal():
             expected = Expected(names=[target])
         files = self._read(sources, expected)
+        self._check_header([file.table for file in files if file.required])
         if target and any(file.table.find(target) for file in files):
             files = [file for file in files if file.table.find(target) or not file.table.has_header]
         tables = self._same_columns(files)
         if len(tables[0].columns) == 1:
             raise Unreadable(f"{tables[0].file} has only one column: name its separator with --param separator=…")
         return tables
+
+    def _check_header(self, tables: Sequence[Table]) -> None:
+        """Raises Unreadable if a header may be a row, unless a parameter or another file has its names."""
+        names = (self.options.target or "", *self.options.texts, *self.options.categories, *self.options.drop)
+        for table in (one for one in tables if one.doubtful_header is not None):
+            is_repeated = any(other is not table and other.columns.keys() == table.columns.keys() for other in tables)
+            if not is_repeated and not any(table.find(name) for name in names if name):
+                header.check_certain(table)
 
     def _read_held_out(self, sources: Sequence[Source]) -> list[Table]:
         """The validation or test tables, which probably have the header of the training tables."""
@@ -233,6 +242,7 @@ class Tables:
             notes = ReadingReport()  # kept only if the file can be read
             try:
                 table = formats.read(source, self.options, notes, expected)
+                hidden_rows.check_stated(table, self.options)
                 table = totals.without_totals(table, self.options, notes)
             except Unreadable as error:
                 if required:

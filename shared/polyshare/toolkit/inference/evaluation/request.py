@@ -19,7 +19,7 @@ from polyshare.toolkit.inference.evaluation.failure import Failure, reported_as
 PARAMETERS = ("target", "task", "text", "drop", "numbers", "categories", "missing", "decimal", "dates", "prepared")
 PARAMETERS_OF_DOUBTS = ("valid", "same_units", "span_gaps", "by_position", "zone", "midnight", "empty_rows")
 PARAMETERS_OF_SCORES = ("positive", "time", "group")
-PARAMETERS_OF_FILES = ("files", "sheet", "charset", "separator", "skip", "header")
+PARAMETERS_OF_FILES = ("files", "sheet", "hidden_rows", "charset", "separator", "skip", "header")
 
 
 @dataclass(frozen=True)

@@ -15,7 +15,7 @@ import numpy as np
 import pyarrow as pa
 
 from polyshare.toolkit.data import encoding, layout, totals
-from polyshare.toolkit.data.files import parts
+from polyshare.toolkit.data.files import hidden_rows, parts
 from polyshare.toolkit.data.files.header import Expected
 from polyshare.toolkit.data.files.sources import BEGINNING, Source
 from polyshare.toolkit.data.names import key
@@ -161,9 +161,10 @@ class EvaluationTables:
         return Expected(names=[name for name in self._targets if name and not name.isdecimal()])
 
     def _parts(self, source: Source, options: Options, report: ReadingReport) -> Iterator[Table]:
-        found = parts.read(source, options, report, self._expected)
-        # Which rows are totals must not depend on the parameters of the model's training.
-        return (totals.without_totals(part, Options.of(self._request.reading), report) for part in found)
+        stated = Options.of(self._request.reading)  # the rows must not depend on the parameters of the model's training
+        for part in parts.read(source, options, report, self._expected):
+            hidden_rows.check_stated(part, stated)
+            yield totals.without_totals(part, stated, report)
 
     def _first_part(self, source: Source, options: Options) -> Table:
         return next(parts.read(source, options, ReadingReport(), self._expected, BEGINNING))

@@ -16,7 +16,7 @@ import pyarrow as pa
 
 from polyshare.toolkit.data.cells import numbers
 from polyshare.toolkit.data.files import blocks, charsets, delimited, formats, parts
-from polyshare.toolkit.data.files.header import Expected
+from polyshare.toolkit.data.files.header import Expected, check_certain
 from polyshare.toolkit.data.files.left_out import LeftOut
 from polyshare.toolkit.data.files.sources import Source, naming
 from polyshare.toolkit.data.names import key
@@ -74,6 +74,7 @@ def read(
         if not all(map(_NAME.fullmatch, first.columns)):
             report.notice(f"{source.name} has no header (--param header=true)")
             return _tables(source, replace(options, header=False), report, expected, most)
+        check_certain(first)
         report.notice(f"the first line of {source.name} is read as its header (--param header=false)")
     return itertools.chain([first], tables)
 
