@@ -26,6 +26,7 @@ EVALUATION_SCHEMA: Final = "polyshare/evaluation-request/1"
 # 4: a file's name could still drop the file, or publish a report.
 # 5: settings, reports and vocabularies joined the model by their names and shapes.
 # 6: a stored environment could keep its own observer, see runner.earlier.observers.
+#    A folder `validation` could stay in the channel train.
 CONTRACT_REVISION: Final = 7
 MAX_SEED: Final = 2**31 - 1
 

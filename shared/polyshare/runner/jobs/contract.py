@@ -103,7 +103,7 @@ def training(
     _remove_repeated_folders(layout, invocation.inputs)
     if invocation.revision >= 3:
         words = json.dumps([*invocation.arguments, *parameters.values()])
-        if validation_channel.supply(layout.data, layout.code, words):
+        if validation_channel.supply(layout.data, layout.code, words, invocation.revision):
             named.append(validation_channel.NAME)
     write_config(layout, parameters, named)
     variables = environ(parameters, named, limits, program, code=layout.code.is_dir())

@@ -1,7 +1,7 @@
 """Offers a dataset's folder `validation` to a training as a channel (an input folder) of its own, since revision 3.
 
-The folder arrives inside the channel train, where programs for earlier revisions look for it. A program that is
-written for two channels would learn from it there, so such a program gets the channel train without the folder.
+The folder arrives inside the channel train, where a program could learn from it, so it is removed there. In the
+revisions 3 to 6, it stays unless the program's text mentions only the channel. A repetition needs that rule.
 """
 
 from __future__ import annotations
@@ -12,13 +12,14 @@ import shutil
 from pathlib import Path
 
 NAME = "validation"
+_ALWAYS_REMOVED_SINCE = 7  # a revision
 _PROGRAMS = (".py", ".sh", ".yaml", ".yml")
 _MOST_BYTES = 1024**2  # that are searched in a file
 _CHANNEL = re.compile(rb"SM_CHANNEL_VALIDATION\b|input/data/validation\b")
 _SUBFOLDER = re.compile(rb"""/ ?["']?validation["'/]|join(path)?\(.{0,200}["']validation["'/]""")
 
 
-def supply(data: Path, code: Path, arguments: str) -> bool:
+def supply(data: Path, code: Path, arguments: str, revision: int) -> bool:
     """Create the channel in `data`. Returns False if the dataset has no such folder, or an input has that channel."""
     folder = data / "train" / NAME
     if not folder.is_dir():
@@ -26,7 +27,7 @@ def supply(data: Path, code: Path, arguments: str) -> bool:
     is_new = not (data / NAME).exists()
     if is_new:
         shutil.copytree(folder, data / NAME, copy_function=_link)
-    if _reads_only_the_channel(code, arguments):
+    if revision >= _ALWAYS_REMOVED_SINCE or _reads_only_the_channel(code, arguments):
         shutil.rmtree(folder)
     return is_new
 

@@ -93,7 +93,9 @@ def test_image_gets_literal_arguments_instead_of_train(tmp_path: Path) -> None:
         (3, "environ['SM_CHANNEL_VALIDATION']", {"validation"}),
         (3, "open('/opt/ml/input/data/validation/a')", {"validation"}),
         (3, "environ.get('SM_CHANNEL_VALIDATION'); train / 'validation'", {"validation", "train/validation"}),
-        (3, "load_dataset(train)", {"validation", "train/validation"}),
+        (6, "load_dataset(train)", {"validation", "train/validation"}),
+        (7, "glob(train + '/**')", {"validation"}),
+        (7, "ImageFolder(train); ImageFolder(train / 'validation')", {"validation"}),
     ],
 )
 def test_folder_validation_becomes_a_channel(tmp_path: Path, revision: int, program: str, folders: set[str]) -> None:
@@ -104,6 +106,7 @@ def test_folder_validation_becomes_a_channel(tmp_path: Path, revision: int, prog
     invocation = contract.Invocation(revision=revision)
     run = contract.training(Prepared("uv:x"), layout, invocation, ["train"], Limits(), tmp_path / "log")
     assert {str(file.parent.relative_to(layout.data)) for file in layout.data.rglob("a")} == folders
+    assert (layout.data / "train/b").exists()
     assert ("SM_CHANNEL_VALIDATION" in run.environ) == ("validation" in folders)
 
 
