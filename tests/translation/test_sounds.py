@@ -152,14 +152,12 @@ def test_sounds_are_refused_if_the_program_has_changed_them(trainings, tmp_path)
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("length", [LENGTH, None])
-def test_a_model_that_was_not_observed_needs_its_rate_for_other_lengths(trainings, tmp_path, length):
+def test_a_model_that_was_not_observed_needs_its_rate(trainings, tmp_path, length):
     trained = trainings.train(*as_module(length), tmp_path, write=write_words)
-    first, final = trained.data / "down/0.wav", trained.own["final"]
+    final = trained.own["final"]
     predictor, _ = trainings.translate(trained)
-    if length:
-        np.testing.assert_allclose(scores_of(predictor.predict(first)), final[:1], rtol=1e-3)
     with pytest.raises(Refused, match=r'its sampling rate.*"sound"'):
-        predictor.predict(trained.data / "down/7.wav")
+        predictor.predict(trained.data / "down/0.wav")
     predictor, _ = trainings.translate(trained, signature={"sound": {"rate": RATE, "pad": True}})
     is_compared = np.arange(24) % 8 < (8 if length else 7)
     np.testing.assert_allclose(scores_of(predictor.predict(trained.data))[is_compared], final[is_compared], 1e-3, 1e-3)

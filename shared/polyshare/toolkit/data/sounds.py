@@ -15,7 +15,6 @@ from polyshare.toolkit.data.rules import SoundRules
 
 SUFFIXES = (".wav", ".flac", ".mp3", ".ogg", ".oga", ".opus", ".aif", ".aiff")
 MAX_SECONDS = 120  # attention needs memory by the square of a sound's length
-_LOUDEST = 2  # a network that has received larger numbers takes no samples from -1 to 1
 _DESCRIBE = "translate the model with a --signature such as"
 
 
@@ -62,16 +61,18 @@ def can_take(inputs: Sequence[Input]) -> bool:
 def as_input(source: Source, wanted: Input, rules: SoundRules | None) -> np.ndarray:
     """Returns the sound as a batch of one row, for an input that passes `can_take`. Raises Unreadable.
 
-    Without rules, the file must have exactly the samples of a row, as an array would.
+    A model without rules refuses every file: a fitting number of samples shows neither their rate nor their scale.
     """
+    if rules is None:
+        raise Unreadable(
+            f"{source.name} is a sound, and the model doesn't state its sampling rate: "
+            f'{_DESCRIBE} {{"sound": {{"rate": 16000, "scale": 1, "pad": true, "cut": true}}}}'
+        )
     sizes = [size if isinstance(size, int) else -1 for size in wanted["shape"][1:]]
     length = next(size for size in sizes if size != 1)
     sound = read(source)
     if not len(sound.samples):
         raise Unreadable(f"{source.name} has no samples")
-    if rules is None:
-        _check_unchanged(source, sound, wanted, length)
-        return sound.samples.reshape(1, *sizes)
     samples = sound.at(rules["rate"]) * np.float32(rules.get("scale", 1))
     if length < 0 and sound.seconds > MAX_SECONDS:
         raise too_long(source, sound)
@@ -84,17 +85,6 @@ def as_input(source: Source, wanted: Input, rules: SoundRules | None) -> np.ndar
 def fitted(samples: np.ndarray, length: int) -> np.ndarray:
     """The first samples, with silence after a short sound."""
     return np.pad(samples[:length], (0, max(0, length - len(samples))))
-
-
-def _check_unchanged(source: Source, sound: Recording, wanted: Input, length: int) -> None:
-    """Raises Unreadable unless the samples fit the input as they are, without resampling or scaling."""
-    is_scaled = np.abs(wanted.get("range") or 0).max() > _LOUDEST or "int" in wanted["dtype"]
-    if len(sound.samples) != length or is_scaled:
-        unknown = "the scale of its samples" if is_scaled else "its sampling rate"
-        raise Unreadable(
-            f"{source.name} has {len(sound.samples):,} samples at {sound.rate:,} Hz, and the model doesn't state "
-            f'{unknown}: {_DESCRIBE} {{"sound": {{"rate": 16000, "scale": 1, "pad": true, "cut": true}}}}'
-        )
 
 
 def _check_length(source: Source, count: int, length: int, rules: SoundRules) -> None:
