@@ -215,3 +215,16 @@ def test_the_public_sentence_of_a_failure_has_its_line_but_not_its_message(monke
     ((sentence, message),) = failures.found.items()
     assert sentence.rstrip("0123456789") == "reading failed with ValueError in test_checks.py, line "
     assert "a private cell" in message
+
+
+@pytest.mark.parametrize("is_shuffled", [False, True])
+def test_two_swapped_codes_are_not_raw(folder, is_shuffled):
+    # The grades 1 and 2 occur with the same sizes, so swapping them gives rows that the table has too.
+    sizes = {1: range(10), 2: range(10), 3: range(10, 20), 4: range(20, 30)}
+    table = pd.DataFrame([(grade, size) for grade in sizes for size in sizes[grade]] * 10, columns=["grade", "size"])
+    table["y"] = (table.grade == 1).astype(int)
+    table.to_csv(folder / "train.csv", index=False)
+    some = table.sample(frac=0.8, random_state=0) if is_shuffled else table
+    x = some[["grade", "size"]]
+    assert described(x, some.y)["preprocessing"]["takes"] == "raw"
+    assert described(x.replace({"grade": {1: 2, 2: 1}}), some.y)["preprocessing"]["takes"] == "prepared"

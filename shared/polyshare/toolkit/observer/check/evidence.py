@@ -22,6 +22,7 @@ from polyshare.toolkit.observer.sample import Sample, positions
 _MAX_WIDTH = 32  # of a sample whose other readings are searched
 _MAX_TARGETS = 8  # columns that are tried as the target
 _FEW_VALUES = 32
+_MAX_SWAPPED_VALUES = 12  # of a column in which each pair of values is tried as swapped
 _MIN_MISFITS = 20  # mixed rows that the table must lack, before found rows count as no coincidence
 
 
@@ -135,9 +136,33 @@ def _weighed(
         may_be_recoded = _passing(search, recoded, tests) != readings
         if readings:
             return ColumnEvidence(_match(readings[0], sample.columns), doubt if may_be_recoded else None)
-        if may_be_recoded:
+        if may_be_recoded or any(_passes_with_swap(sample, first, test) for test in tests):
             return None
     return ColumnEvidence(first)
+
+
+def _passes_with_swap(sample: Sample, first: ColumnMatch, test: _Test) -> bool:
+    """Whether the columns of `first` pass a test after two values of one column are swapped.
+
+    The search among recodings misses such a swap if the rows tell the column's other values apart.
+    """
+    if test.target in first.columns:
+        return False
+    codes = [column.codes(values) for column, values in zip(first.columns, sample.columns, strict=True)]
+    for at, (own, sampled) in enumerate(codes):
+        different = np.unique(sampled)
+        if not 1 < len(different) <= _MAX_SWAPPED_VALUES:
+            continue
+        rest = test.start
+        for other in codes[:at] + codes[at + 1 :]:
+            rest = rest.tied(*other)
+        if not test.holds(rest):
+            continue
+        for one, another in itertools.combinations(different, 2):
+            swapped = np.select([sampled == one, sampled == another], [another, one], sampled)
+            if test.holds(rest.tied(own, swapped)):
+                return True
+    return False
 
 
 def _passing(
@@ -185,7 +210,7 @@ def _with_recodings(columns: list[RegisteredColumn], values: np.ndarray) -> list
 
 
 def _recodings(values: np.ndarray) -> Iterator[np.ndarray]:
-    """Yield the column with its values reversed and rotated. These represent all permutations of its values."""
+    """Yield the column with its values reversed and rotated. These stand for the permutations that move most values."""
     different, ranks = np.unique(values.astype(np.float64), return_inverse=True)
     if len(different) > _FEW_VALUES:
         yield np.nanmin(different) + np.nanmax(different) - values
