@@ -32,9 +32,10 @@ def operator_model(path, operator, takes, gives):
     return _saved(path, graph)
 
 
-def pair_model(path, operator):
+def pair_model(path, operator, **attributes):
     """One operator, which takes the constant [1, 2] and the input x. All have the type int64."""
-    graph = _field(2, "pair") + _node(operator, ["pair", "x"], "y") + _constant("pair", np.array([1, 2], np.int64))
+    graph = _field(2, "pair") + _node(operator, ["pair", "x"], "y", **attributes)
+    graph += _constant("pair", np.array([1, 2], np.int64))
     unknown_shape = _field(1, "y") + _field(2, _field(1, _field(1, _TYPES["int64"])))
     return _saved(path, graph + _field(11, _value("x", "int64", (None,))) + _field(12, unknown_shape))
 
@@ -58,8 +59,12 @@ def token_model(path):
     return _saved(path, _field(2, "tokens") + graph + _field(12, _value("logits", "float32", (None, 1))))
 
 
-def _node(operator, inputs, output):
-    return _field(1, b"".join(_field(1, name) for name in inputs) + _field(2, output) + _field(4, operator))
+def _node(operator, inputs, output, **attributes):
+    """The attributes are integers."""
+    node = b"".join(_field(1, name) for name in inputs) + _field(2, output) + _field(4, operator)
+    for name, value in attributes.items():
+        node += _field(5, _field(1, name) + _field(3, value) + _field(20, 2))
+    return _field(1, node)
 
 
 def _constant(name, array):

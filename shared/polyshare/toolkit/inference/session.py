@@ -64,14 +64,11 @@ class RuntimeSession:
         if target.provider == CUDA:
             onnxruntime.preload_dlls(directory="")  # CUDA's and cuDNN's libraries, from the environment's wheels
         self.path, self._target = path, target
-        strict = target.provider != CPU and not target.allow_cpu
         try:
-            self.native = self._open(strict=strict)
+            self.native = self._open_supported()
         except Refused:
             raise
         except Exception as error:  # ONNX Runtime's own errors have no common class
-            if strict and "fallback to CPU EP has been explicitly disabled" in str(error):
-                raise Refused(self._unsupported_nodes()) from error
             raise Refused(f"{runtime()} can't run the model on {target.provider}: {_shorten(error)}") from error
         weakref.finalize(self, _abandon_in_fork, self.native, os.getpid())
         self.inputs = tuple(map(Tensor.of, self.native.get_inputs()))
@@ -97,6 +94,16 @@ class RuntimeSession:
         options.add_session_config_entry("session.record_ep_graph_assignment_info", "1")
         options.add_session_config_entry("session.intra_op.allow_spinning", "0")  # it is very slow on a busy machine
         return options
+
+    def _open_supported(self) -> Any:
+        """Open the model. Raises Refused if nodes need the CPU, and that is not allowed."""
+        strict = self._target.provider != CPU and not self._target.allow_cpu
+        try:
+            return self._open(strict=strict)
+        except Exception as error:
+            if strict and "fallback to CPU EP has been explicitly disabled" in str(error):
+                raise Refused(self._unsupported_nodes()) from error
+            raise
 
     def _open(self, *, strict: bool) -> Any:
         provider, options = self._target.provider, self._options()

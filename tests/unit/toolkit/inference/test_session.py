@@ -2,6 +2,7 @@ import numpy as np
 import pytest
 
 from harness.samples.echo_model import pair_model
+from polyshare.toolkit.data.report import Refused
 from polyshare.toolkit.inference.session import CUDA, ProviderChoice, RunFailed, RuntimeSession
 
 
@@ -23,3 +24,10 @@ def test_errors_of_onnx_runtime_come_with_their_likely_cause(tmp_path, operator,
     session = RuntimeSession(pair_model(tmp_path / "model.onnx", operator), ProviderChoice())
     with pytest.raises(RunFailed, match=f"{cause}.*ONNX Runtime says"):
         session.run(["y"], {"x": np.array(values)})
+
+
+def test_model_that_fails_on_the_cpu_too_is_refused_with_the_cause(tmp_path):
+    # ONNX Runtime first reports the nodes that the provider lacks, and only then builds their kernels.
+    model = pair_model(tmp_path / "model.onnx", "Mod", fmod=2)
+    with pytest.raises(Refused, match=r"can't run the model on AzureExecutionProvider.*fmod"):
+        RuntimeSession(model, ProviderChoice("AzureExecutionProvider"))
