@@ -11,7 +11,7 @@ import pytest
 
 from polyshare.toolkit.model_files.onnx_operators import OperatorRefused
 from polyshare.toolkit.programs.gate import batches, gate, measures
-from polyshare.toolkit.programs.gate.rows import InputSpace, generated
+from polyshare.toolkit.programs.gate.rows import InputSpace, _random, generated
 from polyshare.toolkit.programs.gate.search import searched
 from polyshare.toolkit.programs.gate.task import GateTask
 
@@ -116,6 +116,14 @@ def test_search_respects_the_signature() -> None:
     origins = [origin for one in made.plan for origin in one["origins"]]
     assert (origins.count("searched"), origins.count("random")) == (192, 64)
     assert not searched(signature, [], 7, 0).plan
+
+
+@pytest.mark.parametrize(("count", "whole"), [(1, 0), (2, 0), (3, 1), (9, 3)])
+def test_a_third_of_the_random_rows_have_whole_numbers(count: int, whole: int) -> None:
+    inputs = [{"name": "x", "dtype": "float64", "shape": [None, 2], "range": [0, 100]}]
+    space = InputSpace.of(GateTask.of({"inputs": inputs, "outputs": []}), None)
+    rows = _random(space, inputs[0], count, np.random.default_rng(1))
+    assert (rows == np.rint(rows)).all(axis=1).sum() == whole
 
 
 def test_invalid_ranges_are_refused() -> None:

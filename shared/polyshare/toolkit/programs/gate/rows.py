@@ -269,15 +269,16 @@ def _random(space: InputSpace, one: dict[str, Any], count: int, random: np.rando
         return space.typed(one, values)
     third = count // 3  # a third is spread wider than the data
     values[:third] = (low + high) / 2 + extent / 2 * random.standard_normal((third, *inner))
+    last = slice(count - third, count)
     if known is None:  # a third has whole numbers, which make ties
-        values[-third:] = np.where(extent >= 2, np.rint(values[-third:]), values[-third:])
+        values[last] = np.where(extent >= 2, np.rint(values[last]), values[last])
     elif known.dtype.kind in "fiub":  # a third is close to real rows
         near = known[random.integers(0, len(known), third)].astype(np.float64)
         values[third : 2 * third] = np.where(np.isfinite(near), near, 0) + extent * 0.05 * random.standard_normal(
             (third, *inner)
         )
         if np.all(known == np.rint(np.where(np.isfinite(known.astype(float)), known, 0.5))):
-            values[-third:] = np.rint(values[-third:])
+            values[last] = np.rint(values[last])
     return space.typed(one, values)
 
 
