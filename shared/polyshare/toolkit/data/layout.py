@@ -11,6 +11,7 @@ import re
 from collections.abc import Mapping, Sequence
 
 from polyshare.toolkit.data import split_names
+from polyshare.toolkit.data.earlier import splits as earlier_splits
 from polyshare.toolkit.data.files import leftovers
 from polyshare.toolkit.data.files.sources import Source
 from polyshare.toolkit.data.options import Options
@@ -112,7 +113,7 @@ def samples(sources: Sequence[Source], suffixes: Sequence[str]) -> Splits:
 def splits_of(sources: Sequence[Source], revision: int = REVISION) -> Mapping[Source, str | None]:
     """The split that the path of each file names, if it names one."""
     if revision < _WHOLE_NAMES_SINCE:
-        return split_names.of_earlier_revision(sources, revision)
+        return earlier_splits.of_revision(sources, revision)
     return split_names.of_files(sources)
 
 

@@ -7,14 +7,14 @@ data, as in cars_test.csv beside cars_train.csv or cars.csv. So dev-01 and blood
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from polyshare.toolkit.data.files.sources import Source
 
 Names = tuple[str, ...]  # the folders of a file, and its own name without the suffix of its format
 
-_SPLITS = {
+BY_WORD = {
     word: split
     for split, words in (
         ("train", "train training trainset traindata"),
@@ -23,11 +23,10 @@ _SPLITS = {
     )
     for word in words.split()
 }
-_WORD = re.compile("|".join(sorted(_SPLITS, key=len, reverse=True)))  # also within another word: datatest
+_WORD = re.compile("|".join(sorted(BY_WORD, key=len, reverse=True)))  # also within another word: datatest
 _SHARD = re.compile(r"-\d{5}-of-\d{5}.*")  # follows the split's name in a dataset of Hugging Face
 _SUFFIXES = (".train", ".test")
 _DEVICE = "dev"  # beside a number, it usually abbreviates "device"
-_JOINED_SINCE = 2  # the first revision of the layout that knows names such as datatest.txt
 
 
 class _Mention(NamedTuple):
@@ -74,49 +73,26 @@ def names_of(source: Source) -> Names:
 
 def whole_name(name: str) -> str | None:
     """The split that this name stands for by itself."""
-    return _SPLITS.get(_bare(_SHARD.sub("", name)))
+    return BY_WORD.get(_bare(_SHARD.sub("", name)))
 
 
 def mentioned(names: Sequence[str]) -> str | None:
     """The split of the first name that is exactly one, else of the last name that has one among its words."""
     for name in names:
-        if name.lower() in _SPLITS:
-            return _SPLITS[name.lower()]
+        if name.lower() in BY_WORD:
+            return BY_WORD[name.lower()]
     for name in reversed(names):
         words = re.findall(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])", name)
-        found = [_SPLITS[word.lower()] for word in words if word.lower() in _SPLITS]
+        found = [BY_WORD[word.lower()] for word in words if word.lower() in BY_WORD]
         if found:
             return "train" if "train" in found else found[-1]
     return None
 
 
-def of_earlier_revision(sources: Sequence[Source], revision: int) -> Mapping[Source, str | None]:
-    """The split of each file by an earlier `revision` of these rules, which a stored training has used.
-
-    Up to revision 2, most mentions of a split counted. Revision 1 also stands for a user's own program. In revision 1,
-    if no file mentions training, a mention counts only if the current rules find a split too.
-    """
-    current = of_files(sources)
-    splits = {one: mentioned(one.name.split("/")) for one in sources}
-    if revision >= _JOINED_SINCE:
-        splits = {one: split or current[one] for one, split in splits.items()}
-    if "train" in splits.values():
-        return splits
-    if revision < _JOINED_SINCE:
-        return {one: split and current[one] for one, split in splits.items()}
-    plain_stems = tuple(one.stem for one in sources if splits[one] is None)
-
-    def counts(source: Source) -> bool:
-        first_words = (re.split(r"[\W_\d]", name.lower())[0] for name in (*source.folders, source.stem))
-        return source.stem.startswith(plain_stems) or any(word in _SPLITS for word in first_words)
-
-    return {one: split if counts(one) else None for one, split in splits.items()}
-
-
 def _with_counterparts(places: set[Names]) -> dict[Names, str]:
     """The splits of the folders and files that differ from the training data only by a split's word."""
     mentions = [(place, mention) for place in places for mention in _mentions(place[-1])]
-    of_training = [mention for _, mention in mentions if _SPLITS[mention.word] == "train"]
+    of_training = [mention for _, mention in mentions if BY_WORD[mention.word] == "train"]
     letters = {mention.letters for mention in of_training}  # numbers can differ: train_2023 and test_2024
     exact = {(mention.before, mention.after) for mention in of_training}
     plain = {(*place[:-1], _bare(place[-1])) for place in places} if mentions else set()
@@ -128,11 +104,11 @@ def _with_counterparts(places: set[Names]) -> dict[Names, str]:
         else:
             is_beside_training = mention.letters in letters
         is_beside_plain = any(mention.letters) and (*place[:-1], mention.before + mention.after) in plain
-        if _SPLITS[mention.word] != "train" and (is_beside_training or is_beside_plain):
-            found[place] = _SPLITS[mention.word]
+        if BY_WORD[mention.word] != "train" and (is_beside_training or is_beside_plain):
+            found[place] = BY_WORD[mention.word]
             held_out_letters.add(mention.letters)
     for place, mention in mentions:
-        if _SPLITS[mention.word] == "train" and mention.letters in held_out_letters:
+        if BY_WORD[mention.word] == "train" and mention.letters in held_out_letters:
             found[place] = "train"
     return found
 

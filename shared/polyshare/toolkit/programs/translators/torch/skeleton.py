@@ -1,23 +1,20 @@
 """Rebuilds a PyTorch module from its skeleton and the registered weights. This runs user code, so use a sandbox.
 
 A skeleton is the module's structure without its weights, which the observer recorded during the training. The
-description's `skeleton` names its file: a blueprint (polyshare.toolkit.pickles.blueprint), or a pickle in a model of
-release 0.6.0.
+description's `skeleton` names its file: a blueprint (polyshare.toolkit.pickles.blueprint), or a pickle
+(see the package `earlier`).
 """
 
 from __future__ import annotations
 
 import json
 import marshal
-import pickle
 import sys
-from collections.abc import Callable, Sequence
-from contextlib import nullcontext, suppress
-from dataclasses import replace
-from functools import partial
+from collections.abc import Sequence
+from contextlib import nullcontext
 from pathlib import Path
 from types import CodeType
-from typing import IO, Any
+from typing import Any
 
 import numpy as np
 import torch
@@ -28,6 +25,7 @@ from polyshare.toolkit.pickles.torch_weights import State, marks_of
 from polyshare.toolkit.precision import pytorch
 from polyshare.toolkit.programs.translators.common.harness import Unsupported
 from polyshare.toolkit.programs.translators.networks import training_source
+from polyshare.toolkit.programs.translators.torch.earlier import pickled_skeleton
 
 _WAY_OUT = 'Describe the model with "source", "class" and "arguments", and translate it with --signature'
 _TOLERANCE = 5e-3  # a GPU may have given the recorded answers
@@ -56,7 +54,7 @@ def build(path: Path, state: State) -> TemplateCall:
     If these are the weights with which answers were recorded, the module must repeat those answers.
     """
     try:
-        content = _of_blueprint(path, state) if path.suffix == ".json" else _of_pickle(path, state)
+        content = _of_blueprint(path, state) if path.suffix == ".json" else pickled_skeleton.read(path, state, _WAY_OUT)
         called = TemplateCall(content["module"], content["template"])
         was_probed_in_float16 = any(dtype == torch.float16 for _, dtype in content["inputs"])
         with nullcontext() if was_probed_in_float16 else pytorch.in_float32():
@@ -78,12 +76,6 @@ def _of_blueprint(path: Path, state: State) -> dict[str, Any]:
     return {**content, "module": module, "template": template, "inputs": inputs}
 
 
-def _of_pickle(path: Path, state: State) -> dict[str, Any]:
-    with path.open("rb") as file:
-        python = pickle.load(file)
-        return _Unpickler(file, state, is_foreign=not _is_this_python(python)).load()
-
-
 def _with_batch_second(called: TemplateCall, inputs: list[tuple[list[int], torch.dtype]]) -> list[int]:
     def answers(rows: int) -> Any:
         return called(*(blueprint.made_up([rows, *shape[1:]], dtype) for shape, dtype in inputs))
@@ -100,29 +92,6 @@ def _from_source(marshalled: bytes) -> CodeType:
     return foreign_code.recompiled(foreign_code.origin_of(marshalled), training_source.FOLDER)
 
 
-def _pickled_origin(*fields: Any) -> foreign_code.Definition:
-    """Replaces CodeType in a pickle of another Python version: returns where the function is defined, not its code."""
-    names, _variables, file, name, _qualified, line = fields[8:14]
-    return foreign_code.Definition(file, name, line, frozenset(names))
-
-
-def _pickled_function(make: Callable[..., Any], origin: foreign_code.Definition, variables: Any, *rest: Any) -> Any:
-    """Build a pickled function from its recompiled source.
-
-    cloudpickle hides the file of a function's code. The function's global variables name the file, except in the main
-    module. In that case, all files of the source are searched.
-    """
-    source = training_source.FOLDER
-    found = []
-    for file in [variables["__file__"]] if "__file__" in variables else map(str, source.rglob("*.py")):
-        with suppress(ValueError, SyntaxError):  # the function is in another file
-            found.append(foreign_code.recompiled(replace(origin, file=file), source))
-    if len({(code.co_code, code.co_consts, code.co_names) for code in found}) != 1:
-        function = f"{origin.name} in line {origin.line}"
-        raise ValueError(f"it was trained with another Python, and its source has no unique function {function}")
-    return make(found[0], variables, *rest)
-
-
 def _check(called: TemplateCall, content: dict[str, Any]) -> None:
     """Raises ValueError unless the module answers as it did at the end of its training."""
     inputs = [blueprint.made_up(shape, dtype) for shape, dtype in content["inputs"]]
@@ -130,42 +99,3 @@ def _check(called: TemplateCall, content: dict[str, Any]) -> None:
         margin = _TOLERANCE * np.nan_to_num(np.abs(recorded), posinf=0).max(initial=0)
         if not np.allclose(answer.flatten()[: len(recorded)].tolist(), recorded, atol=margin, equal_nan=True):
             raise ValueError("it answers differently than in its training, as with random numbers or other packages")
-
-
-class _Unpickler(pickle.Unpickler):
-    def __init__(self, file: IO[bytes], state: State, *, is_foreign: bool) -> None:
-        super().__init__(file)
-        self._is_foreign = is_foreign
-        self._state = state
-        self._weights: State = {}  # tied layers share theirs
-
-    def find_class(self, module: str, name: str) -> Any:
-        found = super().find_class(module, name)
-        if self._is_foreign and name == "_builtin_type":  # cloudpickle's way to name CodeType
-            return lambda kind: _pickled_origin if kind == "CodeType" else found(kind)
-        if self._is_foreign and name == "_make_function":
-            return partial(_pickled_function, found)
-        return found
-
-    def persistent_load(self, reference: Any) -> Any:
-        match reference:
-            case "weight", name, dtype, is_parameter:
-                if name not in self._weights:
-                    self._weights[name] = blueprint.as_tensor(self._state[name].to(dtype, copy=True), is_parameter)
-                return self._weights[name]
-            case "constant", data, shape, dtype, is_parameter:
-                return blueprint.as_tensor(blueprint.from_bytes(data, shape, dtype), is_parameter)
-            case ("device",):
-                return torch.device("cpu")
-            case "unused", name:
-                return _unused(name)
-            case "value", value:
-                return value
-        raise pickle.UnpicklingError("it is from a later release")
-
-
-def _unused(name: str) -> Callable[..., None]:
-    def refuse(*_: object, **__: object) -> None:
-        raise Unsupported(f"the model calls {name} only for some inputs, so that was not observed. {_WAY_OUT}")
-
-    return refuse

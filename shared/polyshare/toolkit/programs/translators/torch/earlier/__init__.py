@@ -1,0 +1,1 @@
+"""Reads the PyTorch modules that the observers of earlier releases recorded."""
