@@ -39,8 +39,7 @@ class Decisions:
     def are_binding(self) -> bool:
         """Whether an ambiguous cell must mean what it meant in the training.
 
-        With a certificate of format 5 or earlier, which has no `separator`, the other rows of a new file decide
-        instead.
+        A certificate without a `separator` records no conventions, so the other rows of a new file decide instead.
         """
         return self.separator is not None
 

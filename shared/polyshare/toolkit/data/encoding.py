@@ -15,8 +15,9 @@ An encoding describes the columns of X, in order:
 | {"column": "note", "word": "smoke", "idf": 3.2} | the word's TF-IDF weight (polyshare.toolkit.data.cells.prose) |
 | {"column": "day", "part": "days", "missing": 19754.0} | whole days, `month` (1 to 12) or `weekday` (from 0) |
 
-A wave is `sin` or `cos` of the `hour`, `weekday` or `month`, each counted from 0. Only formats 2 and 3 wrote `part`.
-A new kind of feature gets a new key, so that stored models keep their features, and older releases refuse its cells.
+A wave is `sin` or `cos` of the `hour`, `weekday` or `month`, each counted from 0. No trainer writes `part`, but stored
+models have it. A new kind of feature gets a new key, so that stored models keep their features, and a reader that
+doesn't know the key refuses its cells.
 
 The `order` of a date's feature, such as "dmy", is that of the training data. It decides where a file's cells don't.
 Its `zone` or `offsets` are the local time of the training (polyshare.toolkit.data.cells.zones). A feature of numbers

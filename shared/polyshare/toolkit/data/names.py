@@ -12,7 +12,7 @@ _PLACEHOLDER = re.compile(r"|Unnamed: \d+(\.\d+)?|__index_level_\d+__|\.\.\.1")
 
 def key(name: str) -> str:
     """A column's name in a normal form, which is the same for all its spellings."""
-    # Certificates of format 2 have an empty name for a saved index, and keep # and ' in names.
+    # In a stored certificate, an empty name means a saved index, and a name can still have its # or '.
     name = name or "Unnamed: 0"
     folded = unicodedata.normalize("NFKC", name).casefold()
     return folded if folded.isalnum() else _IGNORED.sub("", _BETWEEN_DIGITS.sub(".", folded))

@@ -4,8 +4,8 @@ A column gives the model several inputs, its `features`: the date itself, and cy
 (see polyshare.toolkit.data.encoding). The first one records the training's `order` of day and month, its `zone` or
 `offsets`, and under `missing` its median, which fills empty cells.
 
-The training's conventions are *binding* (`options.trained.are_binding`) unless the model's certificate has format 5 or
-earlier. Some cells that contradict binding conventions are refused, whereas with an older model they are only reported.
+The training's conventions are *binding* (`options.trained.are_binding`) if the model's certificate records them.
+Some cells that contradict binding conventions are refused. Without that record, they are only reported.
 """
 
 from __future__ import annotations
@@ -292,7 +292,7 @@ def _note_local_times(
 
 
 def _note_zones(table: Table, name: str, clocks: times.Clocks, report: ReadingReport) -> None:
-    """Report the zones that a model with a certificate of format 5 or earlier ignores.
+    """Report the zones that a model without binding conventions ignores.
 
     They are not refused, because the training data may have had the same zones.
     """

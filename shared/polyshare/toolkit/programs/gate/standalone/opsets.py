@@ -28,7 +28,7 @@ def lowest(model: onnx.ModelProto) -> onnx.ModelProto:
 
 
 def oldest_runtime(domains: Mapping[str, int]) -> str:
-    """The first release of ONNX Runtime with these opsets. For newer opsets, it is the release that checks the file."""
+    """The oldest version of ONNX Runtime with these opsets. For newer opsets, it is the one that checks the file."""
     for release, opset, ml_opset in _RUNTIMES:
         if domains[""] <= opset and domains[ML] <= ml_opset:
             return release
