@@ -29,21 +29,35 @@ async def together(key: Hashable, work: Callable[[], _T], pool: Pool = "operatio
     This is no cache: a caller joins the next run, which begins after its call. Between two runs are `rest` seconds.
     """
     key = asyncio.get_running_loop(), key
+    if key not in _next and key not in _turns:  # most calls are alone, and need no task
+        return await _run(key, work, pool, rest)
     if key not in _next:
         _next[key] = asyncio.create_task(_run_next(key, work, pool, rest))
     result: _T = await asyncio.shield(_next[key])
     return result
 
 
-async def _run_next(key: Hashable, work: Callable[[], Any], pool: Pool, rest: float) -> Any:
+async def _run_next(key: Hashable, work: Callable[[], _T], pool: Pool, rest: float) -> _T:
     if key in _turns:
         await _turns[key].wait()
     del _next[key]
+    return await _run(key, work, pool, rest)
+
+
+async def _run(key: Hashable, work: Callable[[], _T], pool: Pool, rest: float) -> _T:
     _turns[key] = asyncio.Event()
     try:
-        return await in_thread(work, pool)
+        result: _T = await in_thread(work, pool)
+        return result
     finally:
-        asyncio.get_running_loop().call_later(rest, lambda: _turns.pop(key).set())
+        if rest:
+            asyncio.get_running_loop().call_later(rest, _end_turn, key)
+        else:
+            _end_turn(key)
+
+
+def _end_turn(key: Hashable) -> None:
+    _turns.pop(key).set()
 
 
 @cache

@@ -67,10 +67,8 @@ class SqlCatalogue:
     @contextmanager
     def _connect(self, *, writes: bool, flushed: bool = True) -> Iterator[sa.Connection]:
         try:
-            with self._engine.connect() as connection:
-                purpose(connection, writes=writes, flushed=flushed)
-                with connection.begin():
-                    yield connection
+            with self._engine.connect() as connection, _begin(connection, writes=writes, flushed=flushed):
+                yield connection
         except (OperationalError, PoolTimeout) as error:
             raise _unavailable(error) from error
         except DBAPIError as error:
@@ -82,6 +80,18 @@ class SqlCatalogue:
                     "the catalogue's database is not migrated: run python -m polyshare.catalogue upgrade"
                 ) from error
             raise
+
+
+def _begin(connection: sa.Connection, *, writes: bool, flushed: bool) -> sa.RootTransaction:
+    """Begin a transaction. If the connection has broken since its last use, as in a failover, it gets a new one."""
+    try:
+        purpose(connection, writes=writes, flushed=flushed)
+        return connection.begin()
+    except DBAPIError as error:
+        if not error.connection_invalidated:
+            raise
+    purpose(connection, writes=writes, flushed=flushed)
+    return connection.begin()
 
 
 def _unavailable(error: Exception) -> Unavailable:

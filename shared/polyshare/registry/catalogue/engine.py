@@ -54,15 +54,13 @@ def _sqlite(url: sa.URL) -> sa.Engine:
 def purpose(connection: sa.Connection, *, writes: bool, flushed: bool = True) -> None:
     """Set the kind of a connection's transactions, before the first one begins."""
     connection.info[_PURPOSE] = writes, flushed
-    if connection.dialect.name == "postgresql" and not writes:
-        connection.execution_options(isolation_level="REPEATABLE READ", postgresql_readonly=True)
 
 
-def _begin_by(engine: sa.Engine, begin: Callable[[PoolProxiedConnection, bool, bool], None]) -> None:
-    """Begin transactions with `begin(connection, writes, flushed)`."""
+def _begin_by(engine: sa.Engine, begin: Callable[[PoolProxiedConnection, bool | None, bool], None]) -> None:
+    """Begin transactions with `begin(connection, writes, flushed)`. `writes` is None if no purpose was set."""
 
     def begin_for_purpose(connection: PoolProxiedConnection) -> None:
-        writes, flushed = connection.info.get(_PURPOSE, (False, True))
+        writes, flushed = connection.info.get(_PURPOSE, (None, True))
         begin(connection, writes, flushed)
 
     sqlalchemy_internals.begin_with(engine, begin_for_purpose)
@@ -71,7 +69,7 @@ def _begin_by(engine: sa.Engine, begin: Callable[[PoolProxiedConnection, bool, b
 def _postgresql(url: sa.URL, pool: int, statement_seconds: int) -> sa.Engine:
     """Create an engine for PostgreSQL.
 
-    Each function has few connections, since functions scale out. `pool_pre_ping` and the timeouts handle failovers.
+    Each function has few connections, since functions scale out. The timeouts handle failovers.
 
     `?password_file=` is our own option, because libpq ignores a passfile that is readable by others, such as a secret
     mounted for a non-root user. The file is read for each connection, so the password can change at run time.
@@ -92,7 +90,6 @@ def _postgresql(url: sa.URL, pool: int, statement_seconds: int) -> sa.Engine:
         max_overflow=0,
         pool_timeout=_LOCK_SECONDS,
         pool_recycle=1800,
-        pool_pre_ping=True,
         hide_parameters=True,
         json_serializer=_json,
         json_deserializer=decoding.decoder(Any).decode,
@@ -157,7 +154,7 @@ def _tune_postgresql(milliseconds: Mapping[str, int], connection: Any, record: C
             connection.execute(f"SET {limit}")
     else:
         connection.prepare_threshold = None
-        record.info[_LOCAL_LIMITS] = "; ".join(f"SET LOCAL {limit}" for limit in limits)
+        record.info[_LOCAL_LIMITS] = [f"SET LOCAL {limit}" for limit in limits]
     connection.commit()
 
 
@@ -178,7 +175,7 @@ def _tune_sqlite(connection: object, _record: object) -> None:
     cursor.close()
 
 
-def _begin_sqlite(connection: PoolProxiedConnection, writes: bool, flushed: bool) -> None:
+def _begin_sqlite(connection: PoolProxiedConnection, writes: bool | None, flushed: bool) -> None:
     driver, info = connection.driver_connection, connection.info
     assert driver is not None
     level = "FULL" if flushed else "NORMAL"
@@ -188,14 +185,23 @@ def _begin_sqlite(connection: PoolProxiedConnection, writes: bool, flushed: bool
     driver.execute("BEGIN IMMEDIATE" if writes else "BEGIN")
 
 
-def _begin_postgresql(connection: PoolProxiedConnection, writes: bool, flushed: bool) -> None:
-    """Configure the next transaction. The driver sends BEGIN itself, before the first statement."""
+def _begin_postgresql(connection: PoolProxiedConnection, writes: bool | None, flushed: bool) -> None:
+    """Begin and configure a transaction in one round trip. Raises OperationalError if the connection is broken.
+
+    The driver would send BEGIN only with the first statement. Sent now, it finds a broken connection while nothing is
+    lost yet, and so replaces a ping.
+    """
+    import psycopg  # late: SQLite doesn't need it
+
     driver = connection.driver_connection
     assert driver is not None
-    # A read leaves False behind, and the resulting BEGIN READ WRITE would override a read-only server.
-    if writes and driver.read_only is False:
-        driver.read_only = None
-    if connection.info.get(_LOCAL_LIMITS) and not driver.autocommit:
-        driver.execute(connection.info[_LOCAL_LIMITS])
+    if driver.autocommit:
+        return
+    # BEGIN READ WRITE would override a read-only server.
+    statements = ["BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY" if writes is False else "BEGIN"]
+    statements += connection.info.get(_LOCAL_LIMITS, ())
     if writes and not flushed:
-        driver.execute("SET LOCAL synchronous_commit = off")
+        statements.append("SET LOCAL synchronous_commit = off")
+    result = driver.pgconn.exec_("; ".join(statements).encode())
+    if result.status != psycopg.pq.ExecStatus.COMMAND_OK:
+        raise psycopg.OperationalError(result.get_error_message())

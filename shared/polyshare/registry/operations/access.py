@@ -73,7 +73,9 @@ _MOVE = (
 _BY_ALIAS = sa.select(assets).join(_MOVE, _MOVE.c.asset == assets.c.id).where(~_MOVE.c.removed)
 _PLAIN = (_NEWEST_USABLE, _NEWEST)  # for a name without a version, in this order
 _READABLE_AMONG = sa.select(assets.c.id).where(in_list(assets.c.id, "ids"), READABLE)
-_READS_INPUTS = sa.select(models.c.id).where(models.c.id == opaque("model"), reads_inputs(models.c.id))
+_WITH_READ_INPUTS = sa.select(models.c.id).where(models.c.id == opaque("asset"), reads_inputs(models.c.id))
+READS_INPUTS = _WITH_READ_INPUTS.scalar_subquery().is_not(None)  # for the parameter `asset`
+_READS_INPUTS = sa.select(READS_INPUTS)
 # A scoring program's log can quote the model's answers, the dataset and the program.
 _HIDDEN_FROM_LOG_READER = sa.select(parents.c.parent).where(
     parents.c.asset == sa.bindparam("evaluation"),
@@ -149,24 +151,39 @@ def is_work_reader(connection: sa.Connection, caller: Caller, model: Asset, now:
 
     A translation's work files can quote those of its model, and a resumed training has the files of the earlier one.
     """
-    while connection.scalar(_READS_INPUTS, {"model": model.id, **caller_values(caller, now)}) is not None:
-        request = model.job_request
-        if request is None or not ("examples" in request or RESUMED in request["inputs"]):
-            return True
-        earlier = sa.select(parents.c.parent).where(parents.c.asset == model.id, parents.c.role.in_(("model", RESUMED)))
-        model = get_asset(connection, connection.scalars(earlier).one())
-    return False
+    return _reads_inputs(connection, caller, model, now) and _reads_earlier_work(connection, caller, model, now)
 
 
-def is_report_reader(connection: sa.Connection, caller: Caller, asset: Asset, now: float) -> bool:
+def is_report_reader(
+    connection: sa.Connection, caller: Caller, asset: Asset, now: float, *, reads_inputs: bool | None = None
+) -> bool:
     """Whether a reader of this asset may read its job's log and report.
 
-    The log of a training or of a scoring program can quote the job's inputs, so it needs read access to them too.
+    The log of a training or of a scoring program can quote the job's inputs, so it needs read access to them too. A
+    caller that has selected READS_INPUTS with other facts passes its value, which spares a query.
     """
     if "scorer" in (asset.evaluation_request or {}):
         values = {"evaluation": asset.id, **caller_values(caller, now)}
         return connection.scalar(_HIDDEN_FROM_LOG_READER, values) is None
-    return asset.kind != Kind.MODEL or is_work_reader(connection, caller, asset, now)
+    if asset.kind != Kind.MODEL:
+        return True
+    if reads_inputs is None:
+        return is_work_reader(connection, caller, asset, now)
+    return reads_inputs and _reads_earlier_work(connection, caller, asset, now)
+
+
+def _reads_inputs(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> bool:
+    return bool(connection.scalar(_READS_INPUTS, {"asset": model.id, **caller_values(caller, now)}))
+
+
+def _reads_earlier_work(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> bool:
+    """Whether the caller reads the inputs of all jobs whose work files this model's job has received."""
+    while (request := model.job_request) and ("examples" in request or RESUMED in request["inputs"]):
+        earlier = sa.select(parents.c.parent).where(parents.c.asset == model.id, parents.c.role.in_(("model", RESUMED)))
+        model = get_asset(connection, connection.scalars(earlier).one())
+        if not _reads_inputs(connection, caller, model, now):
+            return False
+    return True
 
 
 def find_to_govern(

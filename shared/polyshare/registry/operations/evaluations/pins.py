@@ -21,7 +21,7 @@ from polyshare.core.domain.metadata import stored_values
 from polyshare.core.domain.translations import OTHER_ANSWERS
 from polyshare.registry.catalogue.assets import Asset, find_assets, get_asset
 from polyshare.registry.catalogue.locks import lock_asset
-from polyshare.registry.catalogue.stages import last_among, stages_of
+from polyshare.registry.catalogue.stages import Stage, last_among, stages_of
 from polyshare.registry.catalogue.tables import assets
 from polyshare.registry.context import Ports
 from polyshare.registry.operations import journal
@@ -55,9 +55,12 @@ class TranslationChoice(NamedTuple):
     is_pinned: bool
 
 
-def chosen_translation(connection: sa.Connection, caller: Caller, model: Asset, now: float) -> TranslationChoice:
-    """The pinned translation, even if it is revoked, or else the newest."""
-    pin = pin_of(connection, model)
+def chosen_translation(
+    connection: sa.Connection, caller: Caller, model: Asset, now: float, *, stages: Sequence[Stage] | None = None
+) -> TranslationChoice:
+    """The pinned translation, even if it is revoked, or else the newest. The model's `stages` can spare a query."""
+    may_be_pinned = stages is None or any(row.stage == PINNED for row in stages)
+    pin = pin_of(connection, model) if may_be_pinned else None
     if pin is None:
         return TranslationChoice(newest_translation(connection, caller, model, now), is_pinned=False)
     readable = {row.id for row in _readable_translations(connection, caller, model, now)}

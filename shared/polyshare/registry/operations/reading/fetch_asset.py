@@ -32,13 +32,20 @@ from polyshare.registry.catalogue.attestations import attestations_of
 from polyshare.registry.catalogue.files import MAIN, REPORT, WORK, file_rows
 from polyshare.registry.catalogue.moves import Move, newest_move
 from polyshare.registry.catalogue.skipped import why_skipped
-from polyshare.registry.catalogue.tables import assets
+from polyshare.registry.catalogue.tables import assets, attestations
 from polyshare.registry.catalogue.writes import WriteState
 from polyshare.registry.context import Ports
-from polyshare.registry.operations.access import check_work_reader, find_content, is_report_reader, readable_among
+from polyshare.registry.operations.access import (
+    READS_INPUTS,
+    check_work_reader,
+    find_content,
+    is_report_reader,
+    readable_among,
+)
 from polyshare.registry.operations.audit import note_reader
 from polyshare.registry.operations.reading.lineage import ancestry
 from polyshare.registry.operations.reading.origin import origin_of
+from polyshare.registry.operations.rule import caller_values
 from polyshare.registry.operations.signing import sign_each
 from polyshare.registry.operations.uploads.blobs import part_digests
 from polyshare.registry.operations.uploads.stored_files import StoredFiles, files_to_find
@@ -56,6 +63,11 @@ _LATER_OF_RULES = (
     .order_by(assets.c.version)
     .limit(_MOST_SKIPPED)
 )
+_FACTS = sa.select(  # most documents then need none of these three queries
+    READS_INPUTS.label("reads_inputs"),
+    sa.exists().where(attestations.c.asset == sa.bindparam("asset")).label("is_attested"),
+    _LATER_OF_RULES.exists().label("has_later"),
+)
 
 
 def document(ports: Ports, caller: Caller, reference: str, *, allow_revoked: bool = True) -> AssetDocument:
@@ -69,11 +81,13 @@ def document_of(
     connection: sa.Connection, ports: Ports, caller: Caller, asset: Asset, alias: AliasDocument | None = None
 ) -> AssetDocument:
     """The document of an asset that `check_content` accepts. The caller's access decides about ancestors and report."""
+    now = ports.clock.now()
+    facts = connection.execute(_FACTS, {"asset": asset.id, **_version_of(asset), **caller_values(caller, now)}).one()
     listed = _files(connection, asset.id)
-    if listed[REPORT] and not is_report_reader(connection, caller, asset, ports.clock.now()):
+    if listed[REPORT] and not is_report_reader(connection, caller, asset, now, reads_inputs=facts.reads_inputs):
         listed[REPORT] = []
-    family = ancestry(connection, caller, asset, ports.clock.now())
-    attestations = attestations_of(connection, asset.id)
+    family = ancestry(connection, caller, asset, now)
+    skipped = _skipped_after(connection, caller, asset, now) if facts.has_later else []
     sealed, (record, address) = asset.sealed, asset.on_ledger
     content = _content(sealed.salt, sealed.content_root, listed["content"])
     request = asset.request
@@ -107,23 +121,26 @@ def document_of(
         erased=False,
         reason=asset.reason,
         cancelled=asset.ended_by_cancellation or UNSET,
-        attestations=attestations,
+        attestations=attestations_of(connection, asset.id) if facts.is_attested else [],
         alias=alias,
         origin=origin or UNSET,
-        skipped=_skipped_after(connection, caller, asset, ports.clock.now()) or UNSET,
+        skipped=skipped or UNSET,
         delivered=(reads_model and asset.delivered) or UNSET,
     )
 
 
 def _skipped_after(connection: sa.Connection, caller: Caller, asset: Asset, now: float) -> list[SkippedVersion]:
     """The later readable versions that a model's name skips: retrained ones that got no alias, or were rolled back."""
-    if asset.kind.noun != "model" or asset.version is None:
+    if asset.kind.noun != "model":
         return []
-    named = {"organisation": asset.organisation, "name": asset.name, "version": asset.version}
-    later = [read_brief(row) for row in connection.execute(_LATER_OF_RULES, named)]
+    later = [read_brief(row) for row in connection.execute(_LATER_OF_RULES, _version_of(asset))]
     causes = why_skipped(connection, later)
     readable = readable_among(connection, caller, list(causes), now) if causes else set()
     return [SkippedVersion(one.version or 0, one.address or "", causes[one.id]) for one in later if one.id in readable]
+
+
+def _version_of(asset: Asset) -> dict[str, object]:
+    return {"organisation": asset.organisation, "name": asset.name, "version": asset.version}
 
 
 def _find_with_move(

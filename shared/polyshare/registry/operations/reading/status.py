@@ -26,7 +26,7 @@ from polyshare.registry.catalogue.statements import one_of
 from polyshare.registry.catalogue.tables import assets, files, jobs, writes
 from polyshare.registry.catalogue.writes import WriteState
 from polyshare.registry.context import Ports
-from polyshare.registry.operations.access import find, is_report_reader
+from polyshare.registry.operations.access import READS_INPUTS, find, is_report_reader
 from polyshare.registry.operations.evaluations.pins import chosen_translation
 from polyshare.registry.operations.rule import READABLE, caller_values, translates
 from polyshare.registry.operations.usable import HAS_REVOKED_SOURCE
@@ -78,6 +78,7 @@ _FACTS = (
         jobs.c.attempt,
         jobs.c.log_tail,
         HAS_REVOKED_SOURCE.label("has_revoked_source"),
+        READS_INPUTS.label("reads_inputs"),
         _FAILURE.correlate(None).scalar_subquery().label("translation_failure"),
         sa.exists().where(writes.c.asset == _MINE, writes.c.state == WriteState.REJECTED).label("is_rejected"),
         sa.exists().where(files.c.asset == _MINE, files.c.part == "report").label("has_report"),
@@ -90,17 +91,19 @@ _FACTS = (
 
 def status(ports: Ports, caller: Caller, reference: str) -> Status:
     """The status of an asset, without the parts that the caller may not read. Raises NotFound."""
+    now = ports.clock.now()
     with ports.catalogue.reading() as connection:
-        asset = find(connection, caller, reference, ports.clock.now())
+        asset = find(connection, caller, reference, now)
         rows = stages_of(connection, asset.id)
-        chosen = chosen_translation(connection, caller, asset, ports.clock.now())
-        facts = connection.execute(_FACTS, {"asset": asset.id, "translation": chosen.translation}).one()
+        chosen = chosen_translation(connection, caller, asset, now, stages=rows)
+        values = {"asset": asset.id, "translation": chosen.translation, **caller_values(caller, now)}
+        facts = connection.execute(_FACTS, values).one()
         erasure_complete = asset.erased is not None and _is_erasure_complete(connection, asset)
         inbox_failure = _inbox_failure(connection, caller, asset)
         skipped = why_skipped(connection, [asset]).get(asset.id)
         log = facts.log_tail if facts.job is not None and asset.erased is None else ""
         has_output = bool(log) or facts.has_report
-        reads_log = not has_output or is_report_reader(connection, caller, asset, ports.clock.now())
+        reads_log = not has_output or is_report_reader(connection, caller, asset, now, reads_inputs=facts.reads_inputs)
         position = None
         if facts.job_state == JobState.QUEUED:
             places = _places_of(ports)

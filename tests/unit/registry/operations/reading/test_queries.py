@@ -13,8 +13,8 @@ from polyshare.registry.operations.reading.overview import View, summaries
 from polyshare.registry.operations.reading.status import status
 
 REQUESTS = {  # each with its number of queries
-    "status": (5, lambda ports, caller, model: status(ports, caller, model)),
-    "document": (5, lambda ports, caller, model: document(ports, caller, model)),
+    "status": (4, lambda ports, caller, model: status(ports, caller, model)),
+    "document": (4, lambda ports, caller, model: document(ports, caller, model)),
     "lineage": (7, lambda ports, caller, model: lineage(ports, caller, model)),
     "list": (4, lambda ports, caller, model: listing(ports, caller)),
     "search by name": (4, lambda ports, caller, model: listing(ports, caller, q=f"{caller.subject}-net")),
