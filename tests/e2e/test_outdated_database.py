@@ -35,6 +35,19 @@ class EmbeddedDatabase:
         shutil.copy(self._copy, self._file)
 
 
+class DamagedDatabase(EmbeddedDatabase):
+    """Its tokens can be read, but it can't be compared with the journal."""
+
+    def damage(self):
+        with closing(sqlite3.connect(self._file)) as connection:
+            connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+            query = "SELECT rootpage, page_size FROM sqlite_master, pragma_page_size WHERE name = 'advances'"
+            page, size = connection.execute(query).fetchone()
+        with self._file.open("r+b") as file:
+            file.seek((page - 1) * size)
+            file.write(bytes(size))
+
+
 class OwnDatabase:
     def __init__(self, home, server):
         url = server.make_database()
@@ -91,3 +104,28 @@ def test_an_outdated_database_is_refused_until_it_is_rebuilt(kind, tmp_path, req
         (only,) = client.list(name="meters").assets
         assert (only.id, client.status(original).revoked) == (original, True)
         assert "create_token" in machine.polyshare("audit").stdout
+
+
+@pytest.mark.exhaustive
+def test_a_database_that_cannot_be_compared_brings_back_no_revoked_token(tmp_path):
+    database, machine = DamagedDatabase(tmp_path), Machine(tmp_path)
+    with machine.running():
+        token = machine.json("token", "create", "nightly")["token"]
+        search = machine.state["url"].format(function="catalogue") + "/"
+
+        def status():
+            return httpx.get(search, headers={"authorization": f"Bearer {token}"}).status_code
+
+        machine.polyshare("down")
+        machine.polyshare("rebuild")
+        machine.up()
+        assert status() == 200
+        database.dump()
+        machine.polyshare("token", "revoke", "nightly")
+        machine.polyshare("down")
+        database.restore()
+        database.damage()
+        messages = machine.polyshare("rebuild").stderr
+        machine.up()
+        assert status() == 401
+        assert "create the machines' tokens" in messages

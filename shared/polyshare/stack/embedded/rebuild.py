@@ -5,9 +5,10 @@ from __future__ import annotations
 import subprocess
 import time
 from collections.abc import Callable
-from contextlib import closing, suppress
+from contextlib import closing
 from dataclasses import asdict, replace
 from pathlib import Path
+from typing import TypeVar
 
 from sqlalchemy.exc import DBAPIError
 
@@ -33,6 +34,7 @@ _WITHOUT_CREDENTIALS = (
 )
 
 Say = Callable[[str], None]
+_T = TypeVar("_T")
 
 
 def rebuild_database(layout: Layout, *, say: Say, is_restored: bool = False) -> dict[str, int]:
@@ -64,7 +66,9 @@ def _replace_file(layout: Layout, settings: Settings, is_restored: bool, say: Sa
     try:
         found = _patiently(lambda: _rebuilt(settings, draft), say)
         if layout.database.exists():
-            keep_credentials = is_restored or _are_credentials_current(settings, say)
+            keep_credentials = is_restored or _is_file_current(settings)
+            if not keep_credentials:
+                say(_WITHOUT_CREDENTIALS)
             carry_over(layout.database, draft, with_credentials=keep_credentials)
             aside = layout.database.with_name(f"{layout.database.name}.before-{_now()}")
             _move(layout.database, aside)
@@ -79,7 +83,9 @@ def _replace_file(layout: Layout, settings: Settings, is_restored: bool, say: Sa
 def _refill(layout: Layout, settings: Settings, say: Say) -> Rebuilt:
     """The operator's own database is rebuilt in its place."""
     upgrade(settings.database)
-    keep_credentials = _are_credentials_current(settings, say)
+    keep_credentials = _patiently(lambda: _is_current(settings), say)
+    if not keep_credentials:
+        say(_WITHOUT_CREDENTIALS)
     with closing(build(replace(settings, background=False))) as ports:
         _save_copy(layout, ports, say)
 
@@ -104,17 +110,18 @@ def _save_copy(layout: Layout, ports: Ports, say: Say) -> None:
     say(f"the old database is kept as {copy}")
 
 
-def _are_credentials_current(settings: Settings, say: Say) -> bool:
-    """Whether the old database's tokens, sessions and webhooks can be kept.
+def _is_current(settings: Settings) -> bool:
+    """Whether the old database has all changes of the journal, and so knows of all revoked credentials."""
+    with closing(build(settings)) as ports:
+        return not is_outdated(ports)
 
-    Returns False only if that database is known to be outdated. For a damaged database, or one of an older format, this
-    can't be known.
-    """
-    with suppress(Unavailable, DBAPIError), closing(build(settings)) as ports:
-        if is_outdated(ports):
-            say(_WITHOUT_CREDENTIALS)
-            return False
-    return True
+
+def _is_file_current(settings: Settings) -> bool:
+    """As `_is_current`. A file that can't be compared, such as a damaged one, may be an old copy."""
+    try:
+        return _is_current(settings)
+    except (Unavailable, DBAPIError):
+        return False
 
 
 def _now() -> str:
@@ -130,7 +137,7 @@ def _rebuilt(settings: Settings, draft: Path) -> Rebuilt:
         ports.catalogue.close()  # moves the write-ahead log into the database file
 
 
-def _patiently(act: Callable[[], Rebuilt], say: Say) -> Rebuilt:
+def _patiently(act: Callable[[], _T], say: Say) -> _T:
     for _ in polls(_PATIENCE, pause=1):
         try:
             return act()
