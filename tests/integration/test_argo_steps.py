@@ -790,6 +790,20 @@ def test_the_log_survives_its_rotation_and_a_lost_step(kube, platform, tmp_path)
     assert (lines, cause) == (output.splitlines(), b"b / last")
 
 
+def test_the_log_shows_where_a_rotation_has_lost_lines(kube, platform, tmp_path):
+    job = job_of(platform)
+    workflow = Workflow(kube, job, tmp_path)
+    workflow.start()
+    run(kube, ended(1), b"first\n")
+    with mock.patch.object(ClosedTraining, "_publish"):  # the step is lost before that
+        workflow.step().perform()
+    run(kube, ended(1), b"first\nlost\nlast\n")
+    kube.rotated["w-1-run-x", "run"] = 2
+    workflow.step().perform()
+    log = platform.contents(job, platform.completions[job.id]["report"])["run.log"].decode()
+    assert "first\n… lines may be missing here, because the node has rotated the log …\nlast\n" in log
+
+
 def test_a_lost_run_passes_on_its_working_folder(kube, platform, tmp_path):
     channels = {"train": {"d": b"1"}, "code": {"train.py": b""}}
     job = platform.add("train", channels, environment=environment.resolve_environment("uv:sklearn"), contract=4)

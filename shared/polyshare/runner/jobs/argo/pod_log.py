@@ -19,6 +19,7 @@ from polyshare.runner.jobs.growing_log import GrowingLog
 from polyshare.runner.sandbox.supervision.log import JobLog
 
 _TIME = re.compile(rb"\d{4}-\d\d-\d\dT[\d:.]{18}(Z|[-+][\d:]{5}) ")  # of a fixed width, so its text can be compared
+_GAP = "… lines may be missing here, because the node has rotated the log …\n".encode()
 _PAUSE = 1.0  # seconds between two requests
 _END_SECONDS = 5.0  # for the last lines of a pod that has ended
 _LONGEST_LINE = 1024 * 1024  # bytes that are held back
@@ -74,10 +75,16 @@ class PodLog:
     def _copy(self, pod: str, *, follows: bool) -> None:
         known = self._time
         is_new = not known
+        is_joined = not known  # whether the answer repeats a copied line, so that nothing lies in between
         for line in self._lines(pod, follows=follows):
             time = _TIME.match(line)
             if time and time[0].strip() > known:
                 is_new = True
+            if is_new and not is_joined:
+                with self._lock:
+                    self._writer.add(_GAP)
+            if time:
+                is_joined = True
             if is_new:
                 with self._lock:
                     self._writer.add(line[time.end() :] if time else line)
